@@ -172,12 +172,15 @@ invoice_emails = Table(
     Column("queued_at", _INSTANT, nullable=False),
     Column("sent_at", _INSTANT),
     Column("problem", Text),
+    Column("resent_at", _INSTANT),
+    Column("resent_by", String(200)),
     Index("invoice_emails_unsent", "sent_at", "number"),
 )
 """The emails with invoices and credit notes. `sent_at` is when the support service had the email; then
 `recipient` is NULL. `problem` is why there is no email: no-address, no-pdf (a character cannot be
-printed), forgotten (the customer was), or `refused: ...` with what support does not accept. Where all three
-are NULL, the customer was forgotten, and support still has to erase the email."""
+printed), forgotten (the customer was), `refused: ...` with what support does not accept, or what support
+reports later: bounced, undeliverable, cancelled. Where all three are NULL, the customer was forgotten, and
+support still has to erase the email. `resent_at` is when somebody last asked for it to be sent again."""
 
 customers = Table(
     "customers",
@@ -382,6 +385,7 @@ credit_transfers = Table(
     Column("problem", Text),
     Column("next_attempt_at", _INSTANT),
     Column("changed_at", _INSTANT, nullable=False),
+    Column("system", String(20)),
     Index("credit_transfers_due", "next_attempt_at"),
     CheckConstraint("amount >= 0", name="transfer_gives"),
 )
@@ -390,7 +394,8 @@ credit_transfers = Table(
 `amount` is what it should deduct, and `written` what it last accepted. `unanswered` is what it was asked for
 since then without an answer ("deduct" or "credit-note"), so that nobody knows whether it has done it.
 `problem` says why that did not work, or what it waits for. Once the invoice is issued, `document` is its
-number. `next_attempt_at` is NULL when nothing is left to do.
+number. `next_attempt_at` is NULL when nothing is left to do. `system` is the connector that has it, "api"
+where none has, and NULL where release 0.1.0 did not record that.
 """
 
 credit_links = Table(
