@@ -101,7 +101,7 @@ ACCESSES = (
     Access(
         "status",
         "the public status page, and what staff state about targets and terms",
-        reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS),
+        reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, JOURNAL),
         writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS),
     ),
     Access(

@@ -36,11 +36,12 @@ def test_a_service_may_use_exactly_the_topics_that_its_code_names(service: str) 
 
 
 def test_only_the_sla_service_writes_the_journal_and_the_projections_states() -> None:
-    """Auditors read them for the archive, and the console for the proof of a credit."""
+    """Auditors read them for the archive, the console for the proof of a credit, and the status service for
+    the verdict on terms."""
     readers = {topic: [a.service for a in ACCESSES if topic in a.reads] for topic in TOPICS}
     for topic in (JOURNAL, UPTIME_STATE, SLA_STATE):
         assert [access.service for access in ACCESSES if topic in access.writes] == ["sla"]
-        replaying = [] if topic is UPTIME_STATE else ["console"]
+        replaying = {JOURNAL: ["console", "status"], SLA_STATE: ["console"], UPTIME_STATE: []}[topic]
         assert sorted(readers[topic]) == sorted(["sla", "auditor", *replaying])
 
 
