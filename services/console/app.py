@@ -178,6 +178,8 @@ def _add_error_pages(app: FastAPI, console: Console) -> None:
 
     async def refused(request: Request, error: Exception) -> Response:
         refusal = cast(RequestRefused, error)
+        if refusal.status == 503:  # it has answered, and says why it cannot
+            return page(request, "unavailable", 503, str(refusal))
         if isinstance(refusal, ServiceAway):
             return page(request, "away", 503, refusal.service)
         log.warning("console.request.refused", service=refusal.service, status=refusal.status)

@@ -11,7 +11,8 @@ from services.console.people import LOCAL_PEOPLE
 from services.console.sessions import Sessions
 from services.console.settings import ConsoleSettings, SignInMissing
 from services.console.sign_in import local_path
-from shared.http import guarded
+from shared.errors import Unavailable
+from shared.http import guarded, new_api
 from shared.time import HOUR, MINUTE
 from shared.tokens import Token
 from tests.commands.helper import serve_api
@@ -205,3 +206,19 @@ def test_a_service_with_another_token_takes_no_other_part_of_a_screen_away(
 
     assert page.status_code == 200
     assert "Not answering at present: Support, Billing and Status page" in page.text
+
+
+def test_a_service_that_cannot_at_present_is_quoted(tmp_path: Path, clock: SetClock) -> None:
+    def refuse() -> None:
+        raise Unavailable("Events are still being read.")
+
+    support = new_api("support")
+    support.add_api_route("/{path:path}", refuse)
+    browser = new_console(tmp_path, clock)
+    sign_in(browser)
+    with serve_api(support, "support"):
+        page = browser.get("/tickets/T-1")
+
+    assert page.status_code == 503
+    assert "Events are still being read." in page.text
+    assert 'data-live="system"' in page.text
