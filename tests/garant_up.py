@@ -11,9 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from cli.local.child_process import stop_process
 from cli.local.ports import free_port, port_taken
 from cli.local.run_state import read_run
-from tests.waiting import eventually
+from tests.waiting import WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
 PORTS = (
@@ -35,12 +36,13 @@ def new_environment(home: Path) -> dict[str, str]:
     }
 
 
-def garant_in(environment: Mapping[str, str]) -> Garant:
-    """`garant` in this environment, which is added to the test's own."""
+def garant_in(environment: Mapping[str, str], program: str = GARANT) -> Garant:
+    """`garant` in this environment, which is added to the test's own. `program` may be that of another
+    installation."""
 
     def run(*arguments: str, status: int = 0) -> str:
         done = subprocess.run(
-            [GARANT, *arguments],
+            [program, *arguments],
             env={**os.environ, **environment},
             capture_output=True,
             text=True,
@@ -54,20 +56,23 @@ def garant_in(environment: Mapping[str, str]) -> Garant:
 
 
 @contextmanager
-def running(environment: Mapping[str, str]) -> Iterator[Garant]:
+def running(environment: Mapping[str, str], program: str = GARANT) -> Iterator[Garant]:
     """`garant up` while the block runs: everything is ready at its start, and stopped in order at its end."""
-    home, run = Path(environment["GARANT_HOME"]), garant_in(environment)
+    home, run = Path(environment["GARANT_HOME"]), garant_in(environment, program)
     output = home.with_name(f"{home.name}.output")
     with output.open("wb") as file:
         up = subprocess.Popen(
-            [GARANT, "up"], env={**os.environ, **environment}, stdout=file, stderr=subprocess.STDOUT
+            [program, "up"], env={**os.environ, **environment}, stdout=file, stderr=subprocess.STDOUT
         )
-    eventually(lambda: "stops everything" in output.read_text() or up.poll() is not None)
-    assert up.poll() is None, output.read_text()
-    assert "not declared" not in output.read_text()
-    yield run
-    run("down")
-    assert up.wait(60) == 0
+    try:
+        eventually(lambda: "stops everything" in output.read_text() or up.poll() is not None, 2 * WITHIN_S)
+        assert up.poll() is None, output.read_text()
+        assert "not declared" not in output.read_text()
+        yield run
+        run("down")
+        assert up.wait(60) == 0
+    finally:
+        stop_process(up, WITHIN_S)  # after a failure, too: it would outlive the tests
     assert "Traceback" not in output.read_text()
     assert read_run(home) is None
 

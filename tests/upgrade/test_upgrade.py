@@ -1,51 +1,135 @@
-"""After an upgrade, and after a restart, everything is still there and goes on."""
+"""What a release has stored opens whole with today's code, and the installation goes on.
+
+The fixtures get older every day: Kafka deletes their probe results, months close, terms fall due. So these
+tests state only what is true at any later time.
+"""
 
 from __future__ import annotations
 
-import json
-import tarfile
+from decimal import Decimal
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from tests.garant_up import new_environment, running
-from tests.upgrade.installation import FIXTURES, leave_installation, read_lists
+from shared.api_client import BILLING, STATUS, SUPPORT
+from shared.calendar import local_date, month_of, next_month
+from shared.database import wall_clock
+from shared.settings import KafkaSettings
+from shared.terms import BUILT_IN
+from tests.garant_up import GARANT, Garant, garant_in, new_environment, running
+from tests.upgrade.answers import Answers, find_losses, read_answers
+from tests.upgrade.installation import digest_replay, in_environment
+from tests.upgrade.releases import (
+    RELEASES,
+    database_settings,
+    empty_databases,
+    load_dump,
+    recorded_answers,
+    recorded_surface,
+    unpack,
+)
+from tests.upgrade.story import WAIVED_RISE
+from tests.upgrade.surface import api_routes, find_breaks, gather
 from tests.waiting import eventually
 
-THIS_VERSION = "this version"
-VERSIONS = [*sorted(path.stem for path in FIXTURES.glob("*.json")), THIS_VERSION]
+pytestmark = [pytest.mark.usefixtures("clean_environment"), pytest.mark.parametrize("release", RELEASES)]
+
+_SETTINGS = {
+    "GARANT_DEMO_HISTORY": "on",  # for the seller of the story's invoices
+    "GARANT_BILLING_ISSUE_INVOICES": "false",  # so that the test sees first what the release has left
+}
+_ISSUING = {"GARANT_BILLING_ISSUE_INVOICES": "true", "GARANT_BILLING_ISSUE_EVERY_S": "0.5"}
 
 
-@pytest.mark.parametrize("version", VERSIONS)
-def test_an_installation_goes_on_from_what_a_version_left(
-    version: str, tmp_path: Path, clean_environment: pytest.MonkeyPatch
+def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: Path) -> None:
+    before = recorded_answers(release)["home"]
+    environment = new_environment(unpack(release, "home", tmp_path)) | _SETTINGS
+    with in_environment(environment):
+        with running(environment) as garant:
+            assert list(find_losses(before, read_answers(before))) == []
+            check_routes_are_served(release)
+            check_that_it_goes_on(garant, before)
+            left = read_answers(one for one in before if one.endswith(("/ledger", "/credit-notes")))
+        with running(environment | _ISSUING) as garant:  # and from what this version has made of it
+            assert list(find_losses(left, read_answers(left))) == []
+            garant("verify")
+            if release == "0.1.0":
+                check_the_rise_stays_waived(garant)
+
+
+def test_the_backup_of_a_release_is_restored_and_goes_on(
+    release: str, tmp_path: Path, topics: KafkaSettings
 ) -> None:
-    home = tmp_path / "home"
-    if version == THIS_VERSION:
-        before = leave_installation(home)
-    else:
-        with tarfile.open(FIXTURES / f"{version}.tar.xz") as archive:
-            archive.extractall(tmp_path, filter="data")
-        before = json.loads((FIXTURES / f"{version}.json").read_text())
-    with running(new_environment(home)) as garant:
-        _check_contained(before, read_lists(garant))
-        garant("verify", "--settle", "0")
-        (first,) = {row["credit"] for row in before["credit ledger demo-app"]}
-        garant("demo", "break")
-        garant("demo", "mend")
-        eventually(lambda: garant("invoice", "next", "demo-app").count("demo-app/outage/") == 2)
-        assert first in garant("invoice", "next", "demo-app")
+    before, archive = recorded_answers(release)["backup"], str(unpack(release, "archive", tmp_path))
+    with empty_databases(tmp_path) as urls:
+        environment = new_environment(tmp_path / "home") | _SETTINGS | database_settings(urls)
+        garant = garant_in(environment)
+        assert "read again and compared" in garant("archive", "restore", archive)
+        for service, url in urls.items():
+            load_dump(release, service, url)
+        garant("archive", "align", "billing")
+        garant("archive", "align", "support")
+        with in_environment(environment), running(environment):
+            assert list(find_losses(before, read_answers(before))) == []
+            check_that_it_goes_on(garant, before)
+            if release == "0.1.0":
+                check_the_rise_stays_waived(garant)
+            garant("archive", "write", archive)
+    assert "Complete and undamaged" in garant("archive", "verify", "--records", archive)
 
 
-def _check_contained(before: Any, now: Any) -> None:
-    """Everything that was there is there; a newer version may say more about it."""
-    if isinstance(before, dict):
-        for name, value in before.items():
-            _check_contained(value, now[name])
-    elif isinstance(before, list):
-        assert len(before) == len(now)
-        for old, new in zip(before, now, strict=True):
-            _check_contained(old, new)
-    else:
-        assert before == now
+def test_the_archive_of_a_release_replays_to_the_same_bytes(release: str, tmp_path: Path) -> None:
+    archive = unpack(release, "archive", tmp_path)
+    assert "Complete and undamaged" in garant_in({})("archive", "verify", "--records", str(archive))
+    assert digest_replay(GARANT, archive) == recorded_answers(release)["replay"]
+
+
+def check_that_it_goes_on(garant: Garant, before: Answers) -> None:
+    """Old and new credits are deducted once each, and numbers continue."""
+    garant("verify")
+    (old,) = before["billing /subscriptions/demo-app/credits"]
+    garant("demo", "break")
+    garant("demo", "mend")
+    eventually(lambda: len(BILLING.get("/subscriptions/demo-app/credits")) == 2)
+    (held,) = (one for one in before["billing /held"] if one["account"] == "spedition-walser")
+    garant("credit", "release", held["credit"], "--key", "r-2", "--reason", "Agreed", "--by", "rita")
+    assert held["credit"] in garant("invoice", "next", "spedition-walser")
+
+    coming = next_month(month_of(local_date(wall_clock(), BUILT_IN.zone)))
+    garant("invoice", "issue", "--through", str(coming), "--subscription", "demo-app")
+    invoices = BILLING.get_all("/invoices", subscription="demo-app")
+    deducted = [(line["credit"], Decimal(line["amount"])) for one in invoices for line in one["lines"]]
+    credits = BILLING.get("/subscriptions/demo-app/credits")
+    assert sorted(one for one in deducted if one[0]) == sorted(
+        (one["credit"], -Decimal(one["granted"])) for one in credits
+    )
+    assert (old["credit"], -Decimal(old["open"])) in deducted
+    documents = [*before["billing /invoices"], *before["billing /credit-notes"]]
+    assert min(one["number"] for one in invoices) > max(one["number"] for one in documents)
+    assert BILLING.request("GET", f"/invoices/{documents[0]['number']}/pdf").body.startswith(b"%PDF")
+
+    garant("demo", "write", "The import fails", "--text", "It stops at line 7.")
+    new, *_ = SUPPORT.get("/tickets", account="demo")
+    assert new["subject"] == "The import fails"
+    assert f"support /tickets/{new['ticket']}" not in before
+    (incident,) = STATUS.get("/incidents", open=True)
+    garant("incident", "resolve", incident["incident"], "--text", "Exports are quick again.")
+    assert STATUS.get("/incidents", open=True) == []
+    garant("verify")
+
+
+def check_the_rise_stays_waived(garant: Garant) -> None:
+    """0.1.0 did not charge a rise where no next invoice came. Its customer gets no bill for it now."""
+    garant("invoice", "issue", "--subscription", WAIVED_RISE)
+    assert [one["total"] for one in BILLING.get_all("/invoices", subscription=WAIVED_RISE)] == ["1297.20"]
+    assert BILLING.get(f"/subscriptions/{WAIVED_RISE}/next-invoice") is None
+
+
+def check_routes_are_served(release: str) -> None:
+    """test_surface.py builds the applications itself, and would miss routes that a service leaves out."""
+    for client in (BILLING, SUPPORT, STATUS):
+        served = gather(api_routes(client.name, client.get("/openapi.json")))
+        prefix = f"route {client.name} "
+        released = {name: one for name, one in recorded_surface(release).items() if name.startswith(prefix)}
+        assert released
+        assert find_breaks(released, served) == []

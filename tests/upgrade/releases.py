@@ -1,0 +1,71 @@
+"""What each release has left in `fixtures/VERSION/`, and how a test gets a copy of it.
+
+| file | what |
+| --- | --- |
+| home.tar.xz | the folder of `garant up`: Kafka's disk, the SQLite databases, the agents' folders |
+| archive.tar.xz, SERVICE.sql.xz | the backup of an installation on PostgreSQL |
+| answers.json.xz | what the services of both said in the end, and the digest of the archive's replay |
+| surface.txt | what programs can rely on, see `surface.py` |
+| migrations.sha256 | the checksums of its migrations |
+"""
+
+from __future__ import annotations
+
+import json
+import lzma
+import tarfile
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+from sqlalchemy import NullPool, create_engine
+
+from tests.databases import empty_url
+from tests.upgrade.surface import Surface, parse_surface
+
+ROOT = Path(__file__).resolve().parents[2]
+FIXTURES = Path(__file__).parent / "fixtures"
+RELEASES = sorted(path.name for path in FIXTURES.glob("*") if path.is_dir())
+DATABASES = ("billing", "support", "status")
+
+
+def unpack(release: str, name: str, folder: Path) -> Path:
+    """Unpacks "home" or "archive" into `folder`, and returns its path."""
+    with tarfile.open(FIXTURES / release / f"{name}.tar.xz") as archive:
+        archive.extractall(folder, filter="data")
+    return folder / name
+
+
+def recorded_answers(release: str) -> dict[str, Any]:
+    return json.loads(lzma.decompress((FIXTURES / release / "answers.json.xz").read_bytes()))
+
+
+def recorded_surface(release: str) -> Surface:
+    return parse_surface((FIXTURES / release / "surface.txt").read_text())
+
+
+def checksum_migrations(root: Path) -> str:
+    """The migrations in a checkout with the files that they read, in the form of `sha256sum`."""
+    files = sorted(file for file in root.glob("services/*/migrations/versions/*") if file.is_file())
+    return "".join(f"{sha256(file.read_bytes()).hexdigest()}  {file.relative_to(root)}\n" for file in files)
+
+
+def load_dump(release: str, service: str, url: str) -> None:
+    """Fills the empty PostgreSQL database at `url` with the release's dump of a service."""
+    script = lzma.decompress((FIXTURES / release / f"{service}.sql.xz").read_bytes())
+    # Without a pool, because the script changes the search path of its connection.
+    with create_engine(url, poolclass=NullPool).begin() as connection:
+        connection.connection.driver_connection.execute(script)
+
+
+@contextmanager
+def empty_databases(folder: Path) -> Iterator[dict[str, str]]:
+    """The URL of an empty PostgreSQL database for each service."""
+    with ExitStack() as stack:
+        yield {name: stack.enter_context(empty_url("postgresql", folder)) for name in DATABASES}
+
+
+def database_settings(urls: dict[str, str]) -> dict[str, str]:
+    return {f"GARANT_{name.upper()}_DATABASE_URL": url for name, url in urls.items()}

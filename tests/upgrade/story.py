@@ -1,0 +1,128 @@
+"""What happens in an installation before it becomes a fixture. It comes on top of the demonstration's 90
+days, and uses commands and APIs only, so that any release can be made to live through it."""
+
+from __future__ import annotations
+
+import json
+import os
+from datetime import date, timedelta
+from pathlib import Path
+
+import httpx
+
+from shared.api_client import BILLING, STATUS, SUPPORT
+from shared.calendar import add_months, local_date, month_of
+from shared.database import wall_clock
+from shared.terms import BUILT_IN
+from tests.garant_up import Garant
+from tests.waiting import eventually
+
+WAIVED_RISE = "rise-then-ended"
+"""A subscription whose price rose inside an invoiced term, and which has ended since."""
+_CORRECTED = "cloud-zurich"
+_ADDRESS = ("--street", "Seeweg", "--number", "1", "--postal-code", "8002", "--town", "Zürich")
+
+
+def live_through_story(garant: Garant, folder: Path) -> None:
+    """The environment of this process names the installation. `folder` is for files that commands read."""
+    month = month_of(local_date(wall_clock(), BUILT_IN.zone))
+    _change_prices(garant, month)
+    _decide_credits(garant, month)
+    _void_invoices(garant)
+    _write_to_support(garant, folder)
+    _tell_the_public(garant)
+    _publish_what_is_rejected(garant, folder)
+    garant("demo", "break")
+    garant("demo", "mend")
+    eventually(lambda: "demo-app/outage/" in garant("invoice", "next", "demo-app"))
+    # The demonstration's servers are a port of this run, which is somebody else's when the fixture is opened.
+    for target in STATUS.get_all("/targets"):
+        if target["target"] != "demo-app":
+            STATUS.delete(f"/targets/{target['target']}")
+
+
+def _change_prices(garant: Garant, month: date) -> None:
+    """Yearly subscriptions at 1,200.00 whose price changes after their invoice. Three of them end."""
+    start, change, ended = (str(add_months(month, -months)) for months in (2, 1, 0))
+    for name, price, ends_on in (
+        (WAIVED_RISE, "2400.00", ended),
+        ("fall-then-ended", "600.00", ended),
+        ("rise-then-ending", "2400.00", str(add_months(month, 10))),
+        ("rise-running", "2400.00", None),
+    ):
+        garant("customer", "put", name, "--name", f"{name} AG", *_ADDRESS, "--email", f"ap@{name}.example")
+        plan = {"price": "1200.00", "term": "year", "starts_on": start, "invoice_from": start}
+        where = {
+            "deployment": "cloud",
+            "language": "de",
+            "targets": [_CORRECTED if "fall" in name else "demo-app"],
+        }
+        BILLING.post("/subscriptions", {"account": name, "subscription": name, **plan, **where})
+        garant("invoice", "issue", "--through", start, "--subscription", name)
+        garant("subscription", "change", name, change, "--price", price)
+        if ends_on:
+            garant("subscription", "cancel", name, ends_on)
+
+
+def _decide_credits(garant: Garant, month: date) -> None:
+    """An outage of five days is stated and then shortened. Its credits are released, paid out, deducted
+    elsewhere, or left as they are."""
+    days = [add_months(month, -1) + timedelta(days=number) for number in (2, 7)]
+    reason = ("--reason", "The agents missed it", "--by", "olga")
+    until = ("--until", f"{days[1]}T12:00:00Z")
+    garant("target", "correct", _CORRECTED, "down", "--from", f"{days[0]}T06:00:00Z", *until, *reason)
+    _wait_for_revision(1)
+    garant("target", "correct", _CORRECTED, "up", "--from", f"{days[1]}T00:00:00Z", *until, *reason)
+    _wait_for_revision(2)
+    held = next(one for one in BILLING.get_all("/held") if one["subscription"] == "huber-metallbau")
+    garant(
+        "credit", "release", held["credit"], "--key", "r-1", "--reason", "It was our fault", "--by", "rita"
+    )
+    paid, deducted = (_largest_credit(one) for one in ("gartenbau-zingg", "studio-bernasconi"))
+    garant("credit", "settle", paid["credit"], paid["open"], "--key", "s-1", "--reason", "Paid by bank")
+    garant("credit", "settle", deducted["credit"], "5.00", "--key", "s-2", "--document", "ERP-4711")
+
+
+def _wait_for_revision(revision: int) -> None:
+    for name in ("huber-metallbau", "gartenbau-zingg", "studio-bernasconi", "fall-then-ended"):
+        path = f"/subscriptions/{name}/ledger"
+        eventually(lambda path=path: any(one["revision"] == revision for one in BILLING.get_all(path)))
+
+
+def _largest_credit(subscription: str) -> dict[str, str]:
+    return max(BILLING.get(f"/subscriptions/{subscription}/credits"), key=lambda one: float(one["open"]))
+
+
+def _void_invoices(garant: Garant) -> None:
+    """One that deducted a credit is replaced, another is answered with a credit note."""
+    deducting = next(
+        invoice
+        for invoice in BILLING.get_all("/invoices")
+        if any(line["kind"] == "deduction" for line in invoice["lines"])
+    )
+    garant("invoice", "void", deducting["number"], "--reason", "Wrong address", "--replace")
+    last = BILLING.get_all("/invoices", subscription="baeckerei-aeschbacher")[-1]
+    garant("invoice", "void", last["number"], "--reason", "A month for free")
+    eventually(lambda: BILLING.get_all("/credit-notes", account="fall-then-ended"))
+
+
+def _write_to_support(garant: Garant, folder: Path) -> None:
+    garant("demo", "write", "The export fails", "--text", "It stops at page 3.")
+    (ticket,) = (one["ticket"] for one in SUPPORT.get("/tickets", account="demo"))
+    trace = folder / "trace.txt"
+    trace.write_text("Seite 3: Überlauf\n")
+    garant("ticket", "note", ticket, "It is the page break.", "--attach", str(trace))
+    garant("ticket", "log", ticket, "25")
+
+
+def _tell_the_public(garant: Garant) -> None:
+    garant("incident", "open", "--title", "Slow exports", "--text", "We are looking into it.")
+    form = f"http://127.0.0.1:{os.environ['GARANT_STATUS_PORT']}/en/subscribe/"
+    httpx.post(form, data={"email": "anna@demo.example"}, trust_env=False).raise_for_status()
+
+
+def _publish_what_is_rejected(garant: Garant, folder: Path) -> None:
+    file = folder / "events.jsonl"
+    event = {"type": "SubscriptionCancelled", "account": "nobody", "subscription": "none", "ends_on": None}
+    file.write_text(json.dumps(event) + "\n")
+    garant("publish", str(file))

@@ -1,0 +1,129 @@
+"""A program that was written against a release keeps working: nothing that the release offered goes away."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.upgrade.installation import print_surface
+from tests.upgrade.releases import RELEASES, ROOT, recorded_surface
+from tests.upgrade.surface import PACKAGES, Surface, find_breaks, parse_surface
+
+pytestmark = pytest.mark.usefixtures("clean_environment")
+
+CHANGES = [
+    (
+        "cli/main.py",
+        r' +"ps": .*\n',
+        "",
+        "command garant ps: is gone",
+    ),
+    (
+        "cli/audit/verify.py",
+        '"--settle",',
+        '"--wait",',
+        "command garant verify: has lost --settle",
+    ),
+    (
+        "services/billing/credits_api.py",
+        '"/held"',
+        '"/waiting"',
+        "route billing GET /held: is gone",
+    ),
+    (
+        "services/console/app.py",
+        r'@app.get\("/events"\)',
+        "",
+        "route console GET /events: is gone",
+    ),
+    (
+        "services/billing/api_responses.py",
+        r" +void_reason: .*\n",
+        "",
+        "route billing GET /invoices answer: has lost void_reason",
+    ),
+    (
+        "cli/local/settings.py",
+        r" +maven_url: .*\n",
+        "",
+        "setting GARANT_MAVEN_URL: is gone",
+    ),
+    (
+        "services/probe/metrics.py",
+        r'\["outcome"\]',
+        '["result"]',
+        "metric garant_probe_results: has lost outcome",
+    ),
+    (
+        "deploy/chart/values.schema.json",
+        '"fullnameOverride"',
+        '"name"',
+        "chart schema: has lost fullnameOverride",
+    ),
+    (
+        "shared/events/subscriptions.py",
+        r" +language: .*\n",
+        "",
+        "event SubscriptionStarted: has lost language",
+    ),
+    (
+        "cli/local/ports.py",
+        r"\nLOWEST, HIGHEST",
+        "\nLOWEST, _HIGHEST",
+        "python cli.local.ports: has lost HIGHEST",
+    ),
+    (
+        "cli/local/ports.py",
+        "host: str = HOST",
+        "host: str",
+        "python cli.local.ports.accepts(): now requires host",
+    ),
+    (
+        "cli/local/jars.py",
+        "lock: Path, console: Console",
+        "console: Console, lock: Path",
+        "python cli.local.jars.fetch_jars(): has lost 0:lock",
+    ),
+    (
+        "cli/local/local_kafka.py",
+        r"def alive\(",
+        "def runs(",
+        "python cli.local.local_kafka.LocalKafka: has lost alive",
+    ),
+]
+"""In which file what is replaced by what, and what must be said about it."""
+
+
+def read_surface_now() -> Surface:
+    """In a process of its own, which may import another copy of the packages."""
+    return parse_surface(print_surface(sys.executable, "--with-imports"))
+
+
+def test_everything_that_a_release_offered_is_still_there() -> None:
+    """If this fails, put it back: what has moved stays importable where it was."""
+    now = read_surface_now()
+    assert "0.1.0" in RELEASES
+    breaks = [f"{one}: {text}" for one in RELEASES for text in find_breaks(recorded_surface(one), now)]
+    assert not breaks, "\n".join(breaks)
+
+
+def test_a_removal_of_each_kind_is_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for folder in (*PACKAGES, "deploy/chart"):
+        shutil.copytree(ROOT / folder, tmp_path / folder)
+    for name, old, new, _ in CHANGES:
+        text, count = re.subn(old, new, (tmp_path / name).read_text())
+        assert count, f"{name} no longer has {old}"
+        (tmp_path / name).write_text(text)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    breaks = find_breaks(recorded_surface("0.1.0"), read_surface_now())
+    assert [said for *_, said in CHANGES if said not in breaks] == []
+
+
+def test_what_is_added_and_what_is_no_longer_required_break_nothing() -> None:
+    released = parse_surface("command garant x\t!--key --key\n")
+    now = parse_surface("command garant x\t--json --key\ncommand garant y\t!argument0 argument0\n")
+    assert find_breaks(released, now) == []
