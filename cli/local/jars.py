@@ -7,12 +7,12 @@ import hashlib
 import ssl
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from http.client import HTTPException
 from pathlib import Path
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
+import certifi
 from msgspec import Struct
 from rich.console import Console
 from rich.progress import track
@@ -56,9 +56,7 @@ def read_lock(lock: Path) -> list[Jar]:
     try:
         lines = lock.read_text().splitlines()
     except OSError as error:
-        raise JarsUnavailable(
-            f"{lock} cannot be read ({error.strerror}). Run Garant from a clone of its repository."
-        ) from error
+        raise JarsUnavailable(f"{lock} cannot be read ({error.strerror}). Install Garant again.") from error
     jars = []
     for number, line in enumerate(lines, 1):
         if not line.strip() or line.startswith("#"):
@@ -131,10 +129,7 @@ def _download(jar: Jar, folder: Path, repository: str) -> None:
 def _tls_context() -> ssl.SSLContext:
     """Trusts the machine's certificate authorities, and Mozilla's, because Python may not find any."""
     context = ssl.create_default_context()
-    with suppress(ImportError):
-        import certifi
-
-        context.load_verify_locations(certifi.where())
+    context.load_verify_locations(certifi.where())
     return context
 
 

@@ -17,13 +17,14 @@ from cli.local.child_process import ends_with_starter, stop_process
 from cli.local.jars import fetch_jars
 from cli.local.java import java_command, record_start
 from cli.local.ports import HOST, accepts, free_port
+from shared.checkout import DEPLOY_FILES
 from shared.errors import OperatorError
 from shared.health import check_port
 from shared.kafka import BrokerUnreachable, wait_for_broker
 from shared.private_files import make_private_folder
 from shared.settings import KafkaSettings
 
-DEPLOY = Path(__file__).resolve().parents[2] / "deploy" / "kafka"
+DEPLOY = DEPLOY_FILES / "kafka"
 STOP_S = 30.0
 _START_S = 60.0
 
@@ -149,7 +150,7 @@ def broker_properties(folder: Path = DEPLOY) -> dict[str, str]:
         text = (folder / "broker.properties").read_text()
     except OSError as error:
         raise BrokerFailed(
-            f"{folder} cannot be read ({error.strerror}). Run Garant from a clone of its repository, or set "
+            f"{folder} cannot be read ({error.strerror}). Install Garant again, or set "
             "GARANT_KAFKA_BOOTSTRAP to a Kafka that you have."
         ) from error
     lines = (line.strip().partition("=") for line in text.splitlines())

@@ -6,8 +6,10 @@ import errno
 import gc
 import math
 import os
+import shlex
 import shutil
 import signal
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,6 +18,7 @@ from pathlib import Path
 
 import click
 from rich.console import Console
+from rich.markup import escape
 
 from cli.commands.ps import status_table
 from cli.local.demo.command import broken_flag
@@ -199,7 +202,16 @@ def _print_next_steps(settings: LocalSettings, console: Console, *, with_history
     ]
     if settings.probes is None:
         lines += [
-            "\nSee an outage become a credit, in another terminal:",
-            "  source .venv/bin/activate; garant demo break; garant demo mend; garant invoice next demo-app",
+            "\nSee an outage become a credit, in another terminal in this folder:",
+            f"  {escape(_activation())}garant demo break; garant demo mend; garant invoice next demo-app",
         ]
     console.print("\n".join([*lines, "\nCtrl-C stops everything."]), soft_wrap=True)
+
+
+def _activation() -> str:
+    """What makes a new shell find this `garant`, if it is in a virtual environment."""
+    script = Path(sys.prefix) / "bin" / "activate"
+    if not script.is_file():
+        return ""
+    shown = script.relative_to(Path.cwd()) if script.is_relative_to(Path.cwd()) else script
+    return f"source {shlex.quote(str(shown))}; "

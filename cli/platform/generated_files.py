@@ -7,9 +7,11 @@ from pathlib import Path
 
 import click
 
+from shared.checkout import CHECKOUT
 from shared.errors import OperatorError
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = CHECKOUT or Path()
+"""Where there is no clone, the current folder: never among the installed packages."""
 
 
 class OutOfDate(OperatorError):

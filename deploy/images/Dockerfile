@@ -20,6 +20,8 @@ RUN /uv/bin/uv sync --no-default-groups --no-install-project
 COPY shared shared
 COPY cli cli
 COPY services services
+COPY deploy/kafka/broker.properties deploy/kafka/jars.lock deploy/kafka/log4j2.yaml deploy/kafka/
+COPY deploy/mail/jars.lock deploy/mail/
 COPY deploy/images/finish.py deploy/images/finish.py
 RUN /uv/bin/uv sync --no-default-groups \
  && /uv/bin/uv export --no-default-groups --no-emit-project --format cyclonedx1.5 --output-file /sbom.json > /dev/null \
@@ -57,8 +59,6 @@ RUN mkdir -p /usr/share/man/man1 /usr/share/man/man7 \
 USER 10001:10001
 
 FROM build AS build-trial
-COPY deploy/kafka deploy/kafka
-COPY deploy/mail deploy/mail
 # Its packages belong to the list of what is in the image.
 COPY --from=base-trial /var/lib/dpkg/status /var/lib/dpkg/status
 RUN /opt/garant/bin/python -m cli.local.jars deploy/kafka/jars.lock /kafka/libs \

@@ -31,7 +31,7 @@ def garant(kafka: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Gar
     with pytest.MonkeyPatch.context() as patch:
         for name, value in environment.items():
             patch.setenv(name, value)
-        assert "make up" in garant_in(environment)("demo", "break", status=1)
+        assert "garant up" in garant_in(environment)("demo", "break", status=1)
         with running(environment) as run:
             yield run
 

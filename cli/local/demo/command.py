@@ -105,8 +105,8 @@ def _change(*, broken: bool) -> None:
     began = format_instant(time.time_ns() // 1_000_000 - _SLOT_MS)
     if not settings.sla_url and read_run(flag.parent) is None:
         raise DemoFailed(
-            f"Garant is not running in {flag.parent}. Start it with `make up`. If it runs already, go to the "
-            "folder in which you started it, or set GARANT_HOME as there."
+            f"Garant is not running in {flag.parent}. Start it with `garant up`. If it runs already, go to "
+            "the folder in which you started it, or set GARANT_HOME as there."
         )
     _target(settings)  # before anything changes
     ports = (settings.http_port, settings.tcp_port)
@@ -145,6 +145,6 @@ def _target(settings: DemoSettings) -> dict[str, Any]:
         targets = send_request("GET", f"{url}/targets", timeout_s=5).json()
     except (OSError, ValueError):
         raise DemoFailed(
-            f"The SLA service does not answer at {url}. Start Garant with `make up`, then run this again."
+            f"The SLA service does not answer at {url}. Start Garant with `garant up`, then run this again."
         ) from None
     return next((target for target in targets if target["target"] == TARGET), {})

@@ -1,0 +1,91 @@
+"""Every imported package is declared: one that only comes along with another can go away with its update."""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+import tomllib
+from collections.abc import Iterable, Iterator
+from functools import cache
+from importlib.metadata import distributions
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
+RUNTIME = PROJECT["project"]["dependencies"]
+OURS = {"cli", "services", "shared", "tests", "bench"}
+IN_OTHER_ENVIRONMENTS = {"tests/connectors/tryton_data.py", "tests/console/identity_provider.py"}
+"""Run by the Python of a server that the tests install."""
+
+
+def test_the_product_imports_only_what_it_depends_on() -> None:
+    assert find_undeclared(sources("cli", "services", "shared"), RUNTIME) == []
+
+
+def test_tests_and_tools_import_only_what_is_declared_for_development() -> None:
+    declared = [
+        *RUNTIME,
+        *PROJECT["project"]["optional-dependencies"]["local"],
+        *PROJECT["dependency-groups"]["dev"],
+    ]
+    assert find_undeclared(sources("tests", "bench", "deploy"), declared) == []
+
+
+def test_an_undeclared_package_is_noticed_also_inside_a_function_or_a_shared_namespace() -> None:
+    text = "import json, yaml\nfrom opentelemetry import sdk, trace\ndef f():\n    import certifi, no_such\n"
+    assert find_undeclared({"a.py": text}, ["PyYAML>=6", "opentelemetry-sdk"]) == [
+        "a.py: certifi",
+        "a.py: no_such (not installed)",
+        "a.py: opentelemetry-api",
+    ]
+
+
+def sources(*folders: str) -> dict[str, str]:
+    files = {str(file.relative_to(ROOT)): file for one in folders for file in (ROOT / one).rglob("*.py")}
+    return {name: file.read_text() for name, file in files.items() if name not in IN_OTHER_ENVIRONMENTS}
+
+
+def find_undeclared(texts: dict[str, str], requirements: Iterable[str]) -> list[str]:
+    declared = {normalized(re.match(r"[\w.-]+", one)[0]) for one in requirements}
+    return sorted(
+        {
+            f"{name}: {' or '.join(sorted(providers))}"
+            for name, text in texts.items()
+            for module in imported(text)
+            if not (providers := find_providers(module)) & declared
+        }
+    )
+
+
+def imported(text: str) -> Iterator[str]:
+    for node in ast.walk(ast.parse(text)):
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+            names = (prefix + alias.name for alias in node.names)
+            yield from (one for one in names if one.split(".")[0] not in OURS | sys.stdlib_module_names)
+
+
+def find_providers(module: str) -> set[str]:
+    """The distributions that have `module`, or the nearest package that it is in."""
+    name = module
+    while name and name not in providers_by_module():
+        name = name.rpartition(".")[0]
+    return providers_by_module().get(name, {f"{module} (not installed)"})
+
+
+@cache
+def providers_by_module() -> dict[str, set[str]]:
+    providers: dict[str, set[str]] = {}
+    for distribution in distributions():
+        owner = normalized(distribution.name)
+        for file in distribution.files or ():
+            if file.suffix in (".py", ".so"):
+                parts = [*file.parts[:-1], file.name.split(".")[0]]
+                for length in range(1, len(parts) + 1):
+                    providers.setdefault(".".join(parts[:length]), set()).add(owner)
+    return providers
+
+
+def normalized(name: str) -> str:
+    return re.sub(r"[-_.]+", "-", name).lower()
