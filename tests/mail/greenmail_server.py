@@ -9,6 +9,7 @@ import threading
 import time
 from email import message_from_bytes
 from email.message import EmailMessage
+from email.policy import SMTP
 from pathlib import Path
 
 from imapclient import IMAPClient
@@ -89,15 +90,19 @@ class GreenMailServer(MailServer):
                 for email in self.messages(STRANGER)[reported:]:
                     reported += 1
                     self._report(email.raw)
-            except (OSError, IMAPClient.Error):  # it was stopped
-                return
+            except (OSError, IMAPClient.Error):
+                if process.poll() is None and self._process is process:  # else it was stopped meanwhile
+                    raise
 
     def _report(self, raw: bytes) -> None:
         sender = str(message_from_bytes(raw)["Return-Path"]).strip("<>")
         local, _, domain = sender.partition("@")
-        bounce = EmailMessage()
+        bounce = EmailMessage(policy=SMTP)
+        bounce["Return-Path"] = "<>"
         bounce["From"], bounce["To"] = f"MAILER-DAEMON@{AUTHSERV_ID}", sender
         bounce["Subject"], bounce["Auto-Submitted"] = "Undelivered Mail Returned to Sender", "auto-replied"
         bounce.set_content(f"<{STRANGER}>: 5.1.1 no such user")
-        # GreenMail has a mailbox for each +tag.
-        self.deliver(bounce.as_bytes(), "", f"{local.partition('+')[0]}@{domain}")
+        # Not by SMTP: GreenMail refuses every recipient after the empty sender of a bounce (MAIL FROM:<>),
+        # and it has a mailbox for each +tag.
+        with self.imap(f"{local.partition('+')[0]}@{domain}") as client:
+            client.append("INBOX", bounce.as_bytes())

@@ -114,11 +114,18 @@ class MailServer(ABC):
 
 
 def mail_server(folder: Path) -> MailServer:
-    """A server that does not run yet; call `start`. `GARANT_TEST_MAIL`=greenmail chooses GreenMail where both
-    could run."""
+    """A server that does not run yet; call `start`. `GARANT_TEST_MAIL` chooses "greenmail" or
+    "postfix" (with Dovecot); without it, Postfix is used where it can run."""
     from tests.mail.debian_server import DebianServer, can_run
     from tests.mail.greenmail_server import GreenMailServer
 
-    if can_run() and os.environ.get("GARANT_TEST_MAIL") != "greenmail":
-        return DebianServer(folder)
-    return GreenMailServer(folder)
+    chosen = os.environ.get("GARANT_TEST_MAIL") or ("postfix" if can_run() else "greenmail")
+    if chosen == "greenmail":
+        return GreenMailServer(folder)
+    if chosen != "postfix":
+        raise RuntimeError(f"GARANT_TEST_MAIL is {chosen!r}: choose greenmail or postfix.")
+    if not can_run():
+        raise RuntimeError(
+            "GARANT_TEST_MAIL=postfix needs root, and Debian's postfix, dovecot-imapd and dovecot-lmtpd."
+        )
+    return DebianServer(folder)

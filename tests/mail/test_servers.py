@@ -1,0 +1,20 @@
+"""The mail servers of the tests do alike what the tests count on."""
+
+from email import message_from_bytes
+
+from tests.mail.servers import BOUNCING_DOMAIN
+from tests.waiting import eventually
+
+
+def test_an_email_to_nobody_comes_back_to_its_return_address_without_one_of_its_own(mail):
+    user = mail.new_user()
+    return_address = user.replace("@", "+tag@")
+    mail.deliver(
+        f"From: {user}\r\nSubject: Hello\r\n\r\nAnybody?\r\n".encode(),
+        return_address,
+        f"zoe@{BOUNCING_DOMAIN}",
+    )
+    (stored,) = eventually(lambda: mail.messages(user))
+    bounce = message_from_bytes(stored.raw)
+    assert (bounce["Return-Path"], bounce["To"]) == ("<>", return_address)
+    assert b"no such user" in stored.raw
