@@ -67,12 +67,29 @@ def test_the_migrations_make_the_tables_of_the_code(engine: Engine) -> None:
 
 
 def test_at_the_first_start_everything_is_history(engine: Engine) -> None:
-    subscribe(engine, ANNA, None, EARLIER)
+    subscribe(engine, ANNA, None, NOW + HOUR)
     page = site(API, changes=[change(DOWN)], incidents=(incident(update()),), maintenance=(maintenance(),))
     first = new_dispatcher(engine)
     assert first.dispatch(page) == 0
     assert queued_emails(engine) == []
     assert first.dispatch(site(API, changes=[change(DOWN), change(UP, NOW + MINUTE)])) == 1
+
+
+@ON_BOTH
+@pytest.mark.parametrize("by_email", [True, False])
+def test_what_happens_after_somebody_subscribed_is_news_even_on_the_first_page(engine, by_email):
+    if by_email:
+        subscribe(engine, ANNA, None, EARLIER)
+    else:
+        with write_transaction(engine) as connection:
+            add_webhook(connection, "https://a.example/", None, None, clock(EARLIER))
+    past = [change(DOWN, EARLIER - 2 * MINUTE), change(UP, EARLIER - MINUTE, before=DOWN)]
+    page = site(API, changes=[*past, change(DOWN)], maintenance=(maintenance(Phase.CANCELLED),))
+    assert new_dispatcher(engine).dispatch(page) == 1
+    assert new_dispatcher(engine).dispatch(page) == 0
+    emails = [about["condition"] for _, about in queued_emails(engine)]
+    calls = [call["data"]["condition"] for call in queued_calls(engine)]
+    assert (emails, calls) == ((["down"], []) if by_email else ([], ["down"]))
 
 
 def test_subscribers_of_a_component_that_goes_down_are_notified_once(engine: Engine) -> None:

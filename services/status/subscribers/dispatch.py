@@ -12,7 +12,7 @@ from hashlib import sha256
 from typing import Any
 
 import structlog
-from sqlalchemy import Connection, Engine, delete, or_
+from sqlalchemy import Connection, Engine, delete, func, or_, select
 
 from services.status.metrics import ANNOUNCEMENTS
 from services.status.site import ConditionChange, Site
@@ -25,7 +25,7 @@ from services.status.subscribers.announcements import (
 from services.status.subscribers.notifications import change_body
 from services.status.subscribers.subscriptions import list_subscribers
 from services.status.subscribers.webhooks import queue_calls
-from services.status.tables import announced, notifications
+from services.status.tables import announced, notifications, subscribers, webhooks
 from shared.database import Clock, insert_missing, write_transaction
 from shared.failpoints import failpoint
 from shared.time import DAY, Instant
@@ -52,9 +52,9 @@ class Dispatcher:
     def dispatch(self, site: Site) -> int:
         """Announces what is new on `site`; returns how many announcements that makes.
 
-        At the first start ever, and of a component that is new on the page, everything is history: it is
-        noted, and nobody is notified. Raises DBAPIError while the database is away; then nothing has
-        happened.
+        On the first page ever, what happened before anybody subscribed is history: it is noted, and nobody is
+        notified. So is the past of a component that is new on the page. Raises DBAPIError while the database
+        is away; then nothing has happened.
         """
         now = self._clock()
         found = list(find_announcements(site, now - STALE_MS))
@@ -95,15 +95,25 @@ def _note(
     what subscribers are to be notified of."""
     rows = [{"key": key, "at": now} for key in sorted({_FIRST_START, *keys})]
     new = set(insert_missing(connection, announced, rows))
+    added = set() if _FIRST_START in new else new
     if _FIRST_START in new:
-        return []
+        # People can subscribe before the first page is noted: while Kafka is away, or just before a crash.
+        since = _first_subscribed_at(connection)
+        found = [one for one in found if since is not None and one.at is not None and one.at > since]
     return [
         one
         for one in found
         if one.key in new
-        and not (one.components and new.issuperset(f"component/{id}" for id in one.components))
+        and not (one.components and added.issuperset(f"component/{id}" for id in one.components))
         and (not isinstance(one.subject, ConditionChange) or differs_from_last_known(site, one.subject))
     ]
+
+
+def _first_subscribed_at(connection: Connection) -> int | None:
+    """When the oldest subscriber or webhook came (ms); None where there is none."""
+    columns = (subscribers.c.confirmed_at, webhooks.c.created_at)
+    oldest = [connection.execute(select(func.min(column))).scalar() for column in columns]
+    return min((at for at in oldest if at is not None), default=None)
 
 
 def _queue(connection: Connection, site: Site, fresh: Sequence[Announcement], now: Instant) -> None:
