@@ -7,8 +7,14 @@ silently drop what it publishes under them.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
 
+import structlog
+from kafka import KafkaConsumer, TopicPartition
+from kafka.errors import KafkaError
 from msgspec import Struct
 from sqlalchemy import Engine, select
 
@@ -18,16 +24,25 @@ from shared.database import Clock, read_transaction
 from shared.errors import OperatorError
 from shared.event_outbox import EventOutbox
 from shared.events import BillingEvent, Event
-from shared.kafka import offsets_since, open_reader, read_topic
+from shared.kafka import BrokerUnreachable, offsets_since, open_reader, partition_offsets, read_topic
+from shared.kafka_security import blocking_arguments
 from shared.settings import KafkaSettings
 from shared.time import DAY, parse_instant
+from shared.topics import Topic
+
+log = structlog.get_logger()
 
 _CLOCKS_DIFFER_BY = DAY
 """How much the clocks of service and broker may differ."""
+_RETRY_S, _WAIT_S = 0.2, 10.0
 
 
 class DatabaseOutOfSync(OperatorError):
     """Kafka and the database of a service do not have the same published events."""
+
+
+class DatabaseBehind(DatabaseOutOfSync):
+    """Kafka has events of a service that its database has lost."""
 
 
 class PublishedEvent(Struct, frozen=True):
@@ -42,9 +57,10 @@ class PublishedEvent(Struct, frozen=True):
 
 def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0) -> Iterator[PublishedEvent]:
     """Reads the events of `outbox` from Kafka, in order within each partition, and passes over those of
-    others. Begins with the first record that was appended at `since_ms` or later. Raises like
-    `read_topic`."""
+    others. Begins with the first record that was appended at `since_ms` or later. Waits for transactions of
+    other producers that are open. Raises like `read_topic`."""
     with open_reader(kafka) as reader:
+        _wait_for_transactions(kafka, outbox.topic, reader)
         starts = offsets_since(kafka, outbox.topic, since_ms, reader) if since_ms else None
         for record in read_topic(kafka, outbox.topic, starts=starts, reader=reader):
             try:
@@ -52,15 +68,37 @@ def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0)
                 if origin.stream != outbox.stream:
                     continue
                 event = outbox.decode(record.value or b"")
+                recorded_at = parse_instant(record.headers.get("ce_time", ""))
             except (ValueError, Undecodable):
                 continue  # published by something else
-            recorded_at = parse_instant(record.headers["ce_time"])
             yield PublishedEvent(origin.offset, recorded_at, record.timestamp_ms, record.value or b"", event)
 
 
+def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: Any) -> None:
+    """Returns once all that is on `topic` now can be read. An open transaction hides every later record of
+    its partition, also ours; the broker aborts it after its `transaction.timeout.ms` at the latest. Raises
+    BrokerUnreachable after some seconds, upon which a service that starts tries again."""
+    readable = partition_offsets(kafka, topic, reader=reader)[topic]
+    try:
+        with closing(KafkaConsumer(**blocking_arguments(kafka))) as consumer:  # it sees beyond transactions
+            ends = consumer.end_offsets([TopicPartition(kafka.topic(topic), number) for number in readable])
+    except KafkaError as error:
+        raise BrokerUnreachable(f"No Kafka broker answered at {kafka.bootstrap}: {error}") from error
+    deadline = time.monotonic() + _WAIT_S
+    while any(readable[one.partition][1] < end for one, end in ends.items()):
+        if time.monotonic() >= deadline:
+            log.warning("outbox.waits_for_transaction", topic=topic.name)
+            raise BrokerUnreachable(
+                f"Another producer has a transaction open on {topic.name}, which hides the records after it. "
+                "Try again when it has ended."
+            )
+        time.sleep(_RETRY_S)
+        readable = partition_offsets(kafka, topic, reader=reader)[topic]
+
+
 def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, clock: Clock) -> None:
-    """Raises DatabaseOutOfSync where Kafka has an event of `outbox` that the database does not know, or lacks
-    the last one that the database has published.
+    """Raises DatabaseBehind where Kafka has an event of `outbox` that the database does not know, and
+    DatabaseOutOfSync where it lacks the last one that the database has published.
 
     Reads only what was appended since that one, or the whole topic where there is none. Other instances may
     publish meanwhile.
@@ -80,6 +118,7 @@ def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, 
                     outbox,
                     f"{outbox.topic.name} has event {one.sequence} of {outbox.service}, which this database "
                     "does not know: the database is new, or was restored from a backup.",
+                    DatabaseBehind,
                 )
         return is_there
 
@@ -104,8 +143,10 @@ def _is_known(engine: Engine, outbox: EventOutbox, one: PublishedEvent) -> bool:
         return one.sequence <= (last_number.scalar_one_or_none() or 0)
 
 
-def _out_of_sync(outbox: EventOutbox, what: str) -> DatabaseOutOfSync:
-    return DatabaseOutOfSync(
+def _out_of_sync(
+    outbox: EventOutbox, what: str, kind: type[DatabaseOutOfSync] = DatabaseOutOfSync
+) -> DatabaseOutOfSync:
+    return kind(
         f"{what} Nothing was published. Stop all instances of {outbox.service}, run `garant archive align "
         f"{outbox.service}`, and start them again; docs/operations/backup-and-restore.md says more."
     )

@@ -1,13 +1,13 @@
 """The billing service: its HTTP API, its consumer, the event outbox and the loop that issues invoices.
 
-It works without Kafka too: subscriptions wait in the outbox, and invoices are issued.
+When it starts, it first books what Kafka has and its database has lost. From then on it works without Kafka
+too: events wait in the outbox, and invoices are issued.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -27,7 +27,10 @@ from services.billing.invoice_emails import send_invoice_emails
 from services.billing.invoice_schedule import list_pending_invoices
 from services.billing.issue_invoices import issue_due_invoices
 from services.billing.parties import InvoicingRules
+from services.billing.restore_database import restore_at_start
+from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.settings import SUPPORT_TOKEN, TOKEN, BillingSettings
+from services.billing.startup_gate import StartupGate
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX
 from shared.database import (
     TRANSFERRING_CREDITS,
@@ -42,7 +45,6 @@ from shared.event_outbox import publish_outbox
 from shared.health import Heartbeat, check_port
 from shared.leader_election import leadership
 from shared.metrics import update_lag
-from shared.outbox_check import compare_with_log
 from shared.service_runner import KafkaConnection, run_service
 from shared.settings import DatabaseSettings, KafkaSettings
 from shared.support_client import SupportClient
@@ -52,8 +54,6 @@ from shared.topics import Topic
 log = structlog.get_logger()
 
 _UPDATE_GAUGES_EVERY_S = 5.0
-_WAIT_FOR_KAFKA_S = 30.0
-"""How long invoices wait for Kafka after a start. While it is away, they are issued without it."""
 
 
 async def serve(
@@ -88,16 +88,16 @@ async def _run(
         engine, settings.rules, token, clock, heartbeat.stuck, lambda: connection.problems(subscriber)
     )
 
-    async def compare() -> None:
-        for outbox in (EVENT_OUTBOX, CREDIT_OUTBOX):
-            await asyncio.to_thread(compare_with_log, kafka, engine, outbox, clock)
+    gate = StartupGate(kafka, engine)
+    api.add_middleware(gate.guard)
+    restore = partial(gate.open_after, partial(restore_at_start, kafka, engine, settings, clock))
 
     tasks = {
-        "consumer": connection.run(compare),
+        "consumer": connection.run(restore),
         "invoice emails": send_invoice_emails(
             engine, support, clock, partial(heartbeat.beat, "invoice emails")
         ),
-        "invoices": _issue_invoices(settings, connection, engine, clock, partial(heartbeat.beat, "invoices")),
+        "invoices": _issue_invoices(settings, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }
     for name, outbox in (("outbox", EVENT_OUTBOX), ("credit events", CREDIT_OUTBOX)):
@@ -105,19 +105,18 @@ async def _run(
         tasks[name] = publish_outbox(connection, engine, outbox, metrics.PUBLISHED, clock, beat)
     if settings.rules.credits_only:
         beat = partial(heartbeat.beat, "credit transfers")
-        tasks["credit transfers"] = _transfer_credits(settings, engine, connector, clock, beat)
+        tasks["credit transfers"] = _transfer_credits(settings, gate, engine, connector, clock, beat)
     await run_service(BILLING_DATABASE, api, (settings.host, settings.port), tasks, connection)
 
 
 async def _issue_invoices(
     settings: BillingSettings,
-    connection: KafkaConnection,
+    gate: StartupGate,
     engine: Engine,
     clock: Clock,
     beat: Callable[[], None],
 ) -> None:
-    with suppress(TimeoutError):  # a restored database ends the service before it issues anything
-        await asyncio.wait_for(connection.connected.wait(), _WAIT_FOR_KAFKA_S)
+    await gate.wait(beat)
     while True:
         numbers = await asyncio.to_thread(
             issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, beat
@@ -130,12 +129,14 @@ async def _issue_invoices(
 
 async def _transfer_credits(
     settings: BillingSettings,
+    gate: StartupGate,
     engine: Engine,
     connector: Connector | None,
     clock: Clock,
     beat: Callable[[], None],
 ) -> None:
     """Transfers credits to the system that issues the invoices. On PostgreSQL one instance at a time does."""
+    await gate.wait(beat)
     async with leadership(engine, TRANSFERRING_CREDITS, settings.issue_every_s, beat):
         while True:
             await asyncio.to_thread(plan_transfers, engine, clock)
@@ -156,12 +157,15 @@ def issue_and_update_gauges(
     the ledger. Returns the numbers. Calls `beat` before each document."""
     with read_transaction(engine) as connection:
         pending = list_pending_invoices(connection, rules, clock())
+        is_unconfirmed = is_restore_unconfirmed(connection)
     numbers: list[str] = []
-    if issue:
+    if is_unconfirmed:
+        log.error("billing.invoice.blocked", reason=UNCONFIRMED)
+    elif issue:
         numbers = issue_due_invoices(engine, pending, rules, clock, beat)
         numbers += issue_credit_notes(engine, rules, clock, beat)
     metrics.INVOICES.inc(len(numbers))
-    metrics.INVOICES_BLOCKED.set(sum(one.blocked_by is not None for one in pending))
+    metrics.INVOICES_BLOCKED.set(sum(is_unconfirmed or one.blocked_by is not None for one in pending))
     metrics.SUBSCRIPTIONS_TO_APPROVE.set(sum(one.needs_approval for one in pending))
     with read_transaction(engine) as connection:
         update_ledger_gauges(connection, clock())

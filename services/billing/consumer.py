@@ -19,28 +19,24 @@ import structlog
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from prometheus_client import Counter
-from sqlalchemy import Engine, select
+from sqlalchemy import Engine
 
 from services.billing import metrics
 from services.billing.closed_months import decode_closed_month, store_closed_months
 from services.billing.credit_ledger import book_credit
 from services.billing.credit_limits import CreditLimits
+from services.billing.published_subscriptions import store_published
 from services.billing.quota_warnings import decode_warning, store_warning
-from services.billing.subscriptions import record_event
-from services.billing.tables import EVENT_OUTBOX, positions, subscription_events
-from shared.cloudevents import Origin, origin_of
-from shared.codec import Undecodable, decode_credit, decode_event
+from services.billing.tables import positions
+from shared.cloudevents import Origin
+from shared.codec import Undecodable, decode_credit
 from shared.consumer_offsets import advance_offsets, consume_topics, partition_name
-from shared.database import Clock, read_transaction, write_transaction
-from shared.errors import InvalidRequest, NotFound
+from shared.database import Clock, write_transaction
 from shared.events import (
     Credit,
-    SubscriptionCancelled,
-    SubscriptionChanged,
-    SubscriptionStarted,
 )
 from shared.failpoints import failpoint
-from shared.kafka import Batch, send_to_dead_letters
+from shared.kafka import Batch, Record, send_to_dead_letters
 from shared.service_runner import KafkaConnection
 from shared.topics import CREDITS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from shared.tracing import spans
@@ -87,6 +83,7 @@ class _Consumer:
         topics = {self._kafka.topic(topic): topic for topic in CREDITS_ONLY_TOPICS}
         offsets: dict[str, int] = {}
         months: dict[int, list[Any]] = defaultdict(list)
+        subscription_records: list[Any] = []
         for record in batch:
             topic = topics[record.topic]
             if topic == CREDITS:
@@ -94,10 +91,12 @@ class _Consumer:
             elif topic == QUOTA:
                 await self.handle_quota_event(record)
             elif topic == SUBSCRIPTION_EVENTS:
-                await self.handle_subscription_event(record)
+                subscription_records.append(record)
             else:
                 months[record.partition].append(record)
             offsets[partition_name(topic.name, record.partition)] = record.offset
+        if subscription_records:
+            await self.handle_subscription_events(subscription_records)
         for partition, records in months.items():
             await self.handle_months(consumer, partition, records)
         await asyncio.to_thread(self._store_offsets, offsets)
@@ -121,27 +120,9 @@ class _Consumer:
         store = partial(store_warning, self._engine, clock=self._clock)
         await self._handle(record, QUOTA, "warning", decode_warning, store, metrics.WARNINGS)
 
-    async def handle_subscription_event(self, record: Any) -> None:
-        """Stores what another system has published about a subscription, and what we have published ourselves
-        where a restored database has lost it. The SLA service reports what it rejects, so here that is only
-        logged."""
-        own = _own_origin(record)
-        if own is not None and await asyncio.to_thread(self._has_event, own.offset):
-            return
-        origin = str(own or Origin(SUBSCRIPTION_EVENTS.name, record.partition, record.offset))
-        try:
-            event = decode_event(record.value or b"")
-            if isinstance(event, SubscriptionStarted | SubscriptionChanged | SubscriptionCancelled):
-                await asyncio.to_thread(
-                    record_event, self._engine, event, self._clock, origin, is_published=True
-                )
-        except (Undecodable, InvalidRequest, NotFound) as error:
-            log.warning("billing.subscription.rejected", origin=origin, reason=str(error))
-
-    def _has_event(self, number: int) -> bool:
-        c = subscription_events.c
-        with read_transaction(self._engine) as connection:
-            return connection.execute(select(c.sequence).where(c.sequence == number)).first() is not None
+    async def handle_subscription_events(self, records: list[Any]) -> None:
+        """Stores what another system has published about subscriptions."""
+        await asyncio.to_thread(store_published, self._engine, map(_to_record, records), self._clock)
 
     async def _handle(
         self,
@@ -197,13 +178,9 @@ class _Consumer:
             log.info("billing.months.closed", partition=partition, months=len(closed))
 
 
-def _own_origin(record: Any) -> Origin | None:
-    """The origin of an event that this service has published; None for another system's."""
-    try:
-        origin = origin_of(record.headers)
-    except ValueError:
-        return None
-    return origin if origin is not None and origin.stream == EVENT_OUTBOX.stream else None
+def _to_record(one: Any) -> Record:
+    headers = {name: (value or b"").decode("utf-8", "replace") for name, value in one.headers}
+    return Record(one.partition, one.offset, one.timestamp, one.key, one.value, headers)
 
 
 async def _read_end(consumer: Any, partition: TopicPartition) -> int:

@@ -6,15 +6,17 @@ needs no more than these events: sla.credits also has credits that a daily limit
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from sqlalchemy import Connection, insert, select
 
-from services.billing.credit_balances import PRICE, CreditBalance, LedgerEntry, UnsettledCredit
+from services.billing.credit_balances import CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.codec import decode_billing_event
 from shared.database import Clock
 from shared.events import CreditApproved, CreditSettled
+from shared.events.billing import SettledBy
 from shared.money import Amount
 from shared.time import Instant
 
@@ -63,13 +65,13 @@ def record_use(
     """Adds a ledger entry that changes what is open `of` a credit by `amount`, and publishes it.
 
     `document` is the number of the invoice or credit note, or the reference of a payment. `entry` has the
-    other columns of the ledger entry.
+    other columns of the ledger entry. The settlement of a price change is published, too: a restored database
+    would otherwise refund it again.
     """
     names = ("account", "subscription", "credit", "cause", "period", "currency")
     same = {name: getattr(of, name) for name in names}
     connection.execute(insert(ledger_entries).values(booked_at=now, amount=amount, **same, **entry))
-    if of.cause == PRICE:
-        return  # a refund after a lower price belongs to no credit
+    key = entry.get("settlement_key")
     event = CreditSettled(
         account=of.account,
         subscription=of.subscription,
@@ -77,5 +79,15 @@ def record_use(
         amount=Amount(-amount),
         currency=of.currency,
         document=document,
+        by=_settled_by(document, entry),
+        settlement=None if key == document else key,
     )
     CREDIT_OUTBOX.add(connection, event, lambda: now, None, subscription=event.subscription)
+
+
+def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy:
+    if entry["kind"] != "settlement":
+        return "void" if entry["kind"] == "reversal" else "invoice"
+    if entry.get("document") is not None:
+        return "other-system"
+    return "hand" if entry["settlement_key"] == document else "credit-note"

@@ -22,6 +22,7 @@ from services.billing.credit_limits import (
     check_limits,
 )
 from services.billing.quarantine import quarantine_credit
+from services.billing.restored_events import book_restored_events
 from services.billing.tables import ledger_entries, limit_checks, releases, values_of
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
@@ -104,9 +105,10 @@ def book_credit(
         day = local_date(now, limits.zone)
         check = _check_limits(connection, credit, day, limits)
         _store_credit(connection, credit, content, now, day, check)
+        is_approved = book_restored_events(connection, credit.subscription, credit.credit)
         publish_credit(connection, credit.subscription, credit.credit, clock)
         failpoint("billing.credit.booking")
-        return "held" if check.hold_reason and credit.amount > 0 else "booked"
+        return "held" if check.hold_reason and credit.amount > 0 and not is_approved else "booked"
 
 
 def publish_credit(connection: Connection, subscription: str, credit: str, clock: Clock) -> None:

@@ -9,6 +9,7 @@ from msgspec import Struct
 from sqlalchemy import Connection, Engine, select, update
 
 from services.billing.credit_balances import (
+    OFFSET_NOTE,
     PRICE,
     CreditBalance,
     LedgerEntry,
@@ -22,6 +23,7 @@ from services.billing.invoice_draft import PriceChange
 from services.billing.invoice_schedule import next_term
 from services.billing.invoices import Invoice, list_invoices_after_end
 from services.billing.price_settlement import read_price_changes
+from services.billing.restored_events import RESTORED
 from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import find_subscription, read_subscriptions
 from services.billing.tables import credit_transfers, ledger_entries, subscriptions
@@ -112,9 +114,9 @@ def settle_credit(
 
     `document` is the number of another billing system's invoice or credit note that deducted the amount or,
     below zero, that no longer counts. A refund after a lower price can be settled like a credit. Returns
-    False where the same `key` settled the same before. Raises NotFound for an unknown credit, Conflict where
-    the key was used for something else, and InvalidRequest for more than is open, or than a document can have
-    deducted.
+    False where the same was settled before. Raises NotFound for an unknown credit, Conflict where the key was
+    used for something else or the document's deduction is booked under another key, and InvalidRequest for
+    more than is open, or than a document can have deducted.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
@@ -134,7 +136,12 @@ def settle_credit(
         balance = next((one for one in balances if one.credit == credit), None)
         if balance is None:
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")
+        if document is None and _is_on_lost_invoice(connection, balance, amount, key):
+            return False
         if document is not None:
+            if _is_deducted(connection, balance, amount, key, document):
+                _close_transfer(connection, key, document, clock())
+                return False
             _check_deducted(amount, balance, ledger, document)
         elif amount == 0 or amount * balance.open < 0 or abs(amount) > abs(balance.open):
             raise InvalidRequest(
@@ -157,10 +164,47 @@ def settle_credit(
         return True
 
 
+def _is_on_lost_invoice(connection: Connection, balance: CreditBalance, amount: Amount, key: str) -> bool:
+    """Whether a restore has booked the line of an invoice that `key` names, like "2026-000123/1". With
+    release 0.1.0 a person had to settle those."""
+    c = ledger_entries.c
+    same = c.subscription == balance.subscription, c.credit == balance.credit, c.amount == -amount
+    restored = c.document == key.partition("/")[0], c.settlement_key.startswith(RESTORED)
+    return connection.execute(select(c.sequence).where(*same, *restored)).first() is not None
+
+
+def _is_deducted(
+    connection: Connection, balance: CreditBalance, amount: Amount, key: str, document: str
+) -> bool:
+    """Whether the ledger has this deduction by `document` already, from somebody who did not know its `key`.
+    Raises Conflict where the caller has chosen a second key for it.
+
+    A document may well deduct the same amount twice under two references, which are two lines.
+    """
+    c = ledger_entries.c
+    of_document = c.subscription == balance.subscription, c.credit == balance.credit, c.document == document
+    earlier = connection.execute(select(c.settlement_key, c.amount).where(*of_document)).all()
+    same = [row.settlement_key for row in earlier if row.amount == -amount]
+    if amount <= 0 or not same or -sum(row.amount for row in earlier) < amount:
+        return False
+    transfer = credit_transfers.c
+    of_credit = transfer.subscription == balance.subscription, transfer.credit == balance.credit
+    references = set(connection.execute(select(transfer.reference).where(*of_credit)).scalars())
+    if key in references:
+        return not references.issuperset(same)
+    if same[-1] == document or same[-1].startswith(RESTORED):  # all that a restore knew of its key
+        return True
+    raise Conflict(
+        f"{document} has deducted {format_amount(amount)} of {balance.credit} already, as settlement "
+        f"{same[-1]!r}; nothing was settled again. If it deducts more than is booked, settle what is booked "
+        "below zero, then all that it deducts"
+    )
+
+
 def _check_deducted(amount: Amount, balance: CreditBalance, ledger: list[LedgerEntry], document: str) -> None:
     """Raises InvalidRequest for an amount that `document` cannot have deducted. It may be more than is open
-    now, because the credit may have been lowered since. Below zero it is at most what the document
-    deducted."""
+    now, because the credit may have been lowered since, but not more than was open at any time since the
+    customer last got something of it. Below zero it is at most what the document deducted."""
     entries = [one for one in ledger if one.credit == balance.credit]
     deducted = -sum(one.amount for one in entries if one.document == document)
     highest = max((one.total or 0 for one in entries), default=0)
@@ -168,6 +212,22 @@ def _check_deducted(amount: Amount, balance: CreditBalance, ledger: list[LedgerE
         raise InvalidRequest(f"{balance.credit} was never worth {format_amount(amount)}")
     if -amount > deducted:
         raise InvalidRequest(f"{document} has deducted {format_amount(deducted)} of {balance.credit}")
+    if amount > max(_most_open(entries), 0):
+        raise InvalidRequest(
+            f"{format_amount(balance.open)} is open on {balance.credit}, so {document} cannot deduct "
+            f"{format_amount(amount)}; `garant credit list {balance.subscription}` shows what is settled"
+        )
+
+
+def _most_open(entries: list[LedgerEntry]) -> int:
+    """The most that was open of a credit since the customer last got something of it. An offset gives the
+    customer nothing, and may come after the other system has written its line."""
+    open_amount = most = 0
+    for entry in entries:
+        open_amount += entry.amount
+        is_paid = entry.kind != "credit" and entry.amount < 0 and entry.note != OFFSET_NOTE
+        most = open_amount if is_paid else max(most, open_amount)
+    return most
 
 
 def _close_transfer(connection: Connection, reference: str, document: str, now: Instant) -> None:

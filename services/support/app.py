@@ -26,13 +26,13 @@ from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.notifications.write_notifications import write_notifications
+from services.support.restore_database import restore_at_start
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE
 from shared.database import Clock, lock_database_file, migrate, open_engine, wall_clock, write_transaction
 from shared.event_outbox import publish_outbox
 from shared.health import Heartbeat, check_port
 from shared.metrics import update_lag
-from shared.outbox_check import compare_with_log
 from shared.service_runner import KafkaConnection, Task, run_service
 from shared.settings import DatabaseSettings, KafkaSettings
 from shared.tokens import service_token
@@ -81,9 +81,9 @@ async def _run(
     def beat(part: str) -> Callable[[], None]:
         return lambda: heartbeat.beat(part)
 
-    compare = partial(asyncio.to_thread, compare_with_log, kafka, engine, EVENT_OUTBOX, clock)
+    restore = partial(asyncio.to_thread, restore_at_start, kafka, engine, clock)
     parts: dict[str, Task] = {
-        "consumer": connection.run(compare),
+        "consumer": connection.run(restore),
         "outbox": publish_outbox(
             connection,
             engine,

@@ -30,9 +30,16 @@ class CreditApproved(Struct, frozen=True, tag=True, tag_field="type"):
     period: Id
 
 
-class CreditSettled(Struct, frozen=True, tag=True, tag_field="type"):
+SettledBy = Literal["invoice", "void", "credit-note", "other-system", "hand"]
+
+
+class CreditSettled(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """The customer got `amount` of the credit, or gave it back (below zero). `document` is the number of the
-    invoice or credit note, or the reference of a payment."""
+    invoice or credit note, or the reference of a payment.
+
+    `by` says which of these it is; release 0.1.0 left it out. `settlement` is the id of the settlement, where
+    that is not `document`.
+    """
 
     account: Id
     subscription: Id
@@ -40,6 +47,8 @@ class CreditSettled(Struct, frozen=True, tag=True, tag_field="type"):
     amount: Amount
     currency: Currency
     document: Annotated[str, Meta(max_length=600)]
+    by: SettledBy | None = None
+    settlement: Annotated[str, Meta(max_length=600)] | None = None
 
 
 BillingEvent = CreditApproved | CreditSettled

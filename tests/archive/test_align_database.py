@@ -18,6 +18,7 @@ from services.billing.invoice_schedule import list_pending_invoices
 from services.billing.issue_invoices import issue_through
 from services.billing.subscriptions import record_event, set_invoice_from
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX
+from services.support.restore_database import restore_at_start
 from services.support.tables import EVENT_OUTBOX as TICKET_OUTBOX
 from services.support.tables import SUPPORT_DATABASE
 from services.support.tickets.requester import Requester
@@ -162,3 +163,33 @@ def test_open_tickets_that_the_database_has_lost_are_withdrawn(
         assert open_ticket(connection, new, wall_clock)[0] > "T-000002"
     publish(topics, restored, TICKET_OUTBOX)
     assert "Withdrawn" not in align_database(topics, "support")
+
+
+def test_support_resynchronises_its_dump_when_it_starts_but_no_empty_database(
+    topics: KafkaSettings, new_database: NewDatabase
+) -> None:
+    """A wrong URL must not withdraw every open ticket."""
+    before, dump, empty = (new_database(SUPPORT_DATABASE) for _ in range(3))
+    new = NewTicket(Requester("A-1", None, "fr", "S-1"), "serious", Instant(wall_clock() - 1_000), "api")
+    for engine in (dump, before, before):
+        with write_transaction(engine) as connection:
+            open_ticket(connection, new, wall_clock)
+    publish(topics, before, TICKET_OUTBOX)
+    with pytest.raises(DatabaseOutOfSync, match="run `garant archive align support`"):
+        restore_at_start(topics, empty, wall_clock)
+    restore_at_start(topics, dump, wall_clock)
+    ((number, event),) = unsent(dump, TICKET_OUTBOX)
+    assert (number, type(event), event.ticket) == (3, TicketWithdrawn, "T-000002")
+
+
+def test_an_event_that_an_archive_lacks_is_published_again_although_it_has_a_later_one(
+    topics: KafkaSettings, new_database: NewDatabase
+) -> None:
+    engine = new_database(BILLING_DATABASE)
+    book(engine, credit("33.27"), wall_clock)
+    with write_transaction(engine) as connection:
+        CREDIT_OUTBOX.mark_sent(connection, [1], wall_clock)
+    book(engine, credit("1.00", account="A-2", subscription="S-2"), wall_clock)
+    publish(topics, engine, CREDIT_OUTBOX)
+    align_database(topics, "billing")
+    assert [number for number, _ in unsent(engine, CREDIT_OUTBOX)] == [1]

@@ -1,0 +1,96 @@
+"""Stores what another billing system has published on subscription.events, and what billing has published
+there itself where a restored database has lost it.
+
+Producers choose partitions in different ways, so the events of one subscription may be in several of them.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+import structlog
+from sqlalchemy import Engine, select
+
+from services.billing.subscriptions import record_event
+from services.billing.tables import EVENT_OUTBOX, subscription_events
+from shared.cloudevents import ORIGIN, Origin, parse_origin
+from shared.codec import Undecodable, decode_event
+from shared.database import Clock, read_transaction
+from shared.errors import InvalidRequest, NotFound
+from shared.events import SubscriptionEvent
+from shared.kafka import Record
+from shared.topics import SUBSCRIPTION_EVENTS
+
+log = structlog.get_logger()
+
+
+def store_published(engine: Engine, records: Iterable[Record], clock: Clock) -> None:
+    """Stores each event once. The SLA service reports what it rejects, so here that is only logged."""
+    # Where two producers' clocks differ, a change may seem older than the start that it follows.
+    early: dict[str, list[tuple[Record, SubscriptionEvent]]] = defaultdict(list)
+    for record in merge_by_time(records):
+        event = _decode(record)
+        if event is None:
+            continue
+        if not _store(engine, record, event, clock):
+            early[event.subscription].append((record, event))
+            continue
+        for other, change in early.pop(event.subscription, ()):
+            if other.partition == record.partition or not _store(engine, other, change, clock):
+                _log_rejected(other, f"{event.subscription} had not started")
+    for subscription, waiting in early.items():
+        for record, _ in waiting:
+            _log_rejected(record, f"{subscription} was never started")
+
+
+def merge_by_time(records: Iterable[Record]) -> Iterator[Record]:
+    """The records of one topic, the oldest first, as far as the order of each partition allows."""
+    partitions: dict[int, list[Record]] = defaultdict(list)
+    for record in records:
+        partitions[record.partition].append(record)
+    return iter(heapq.merge(*partitions.values(), key=lambda one: one.timestamp_ms))
+
+
+def _decode(record: Record) -> SubscriptionEvent | None:
+    try:
+        event = decode_event(record.value or b"")
+    except Undecodable as error:
+        _log_rejected(record, str(error))
+        return None
+    return event if isinstance(event, SubscriptionEvent) else None
+
+
+def _store(engine: Engine, record: Record, event: SubscriptionEvent, clock: Clock) -> bool:
+    """Returns False where the subscription has not started."""
+    origin = _origin(record)
+    if origin.stream == EVENT_OUTBOX.stream and _has_event(engine, origin.offset):
+        return True
+    try:
+        record_event(engine, event, clock, str(origin), is_published=True)
+    except NotFound:
+        return False
+    except InvalidRequest as error:
+        _log_rejected(record, str(error))
+    return True
+
+
+def _origin(record: Record) -> Origin:
+    """The number under which billing has published the event, or else where the record is."""
+    place = Origin(SUBSCRIPTION_EVENTS.name, record.partition, record.offset)
+    try:
+        origin = parse_origin(record.headers.get(ORIGIN, ""))
+    except ValueError:
+        return place
+    return origin if origin.stream == EVENT_OUTBOX.stream else place
+
+
+def _has_event(engine: Engine, number: int) -> bool:
+    c = subscription_events.c
+    with read_transaction(engine) as connection:
+        return connection.execute(select(c.sequence).where(c.sequence == number)).first() is not None
+
+
+def _log_rejected(record: Record, reason: str) -> None:
+    log.warning("billing.subscription.rejected", origin=str(_origin(record)), reason=reason)

@@ -1,0 +1,126 @@
+"""What a restore can tell about the invoices and credit notes that the database has lost.
+
+Kafka has only those that used a credit, and of these only the number. So billing continues after the highest
+number that it learns of, and invoices nothing that a lost invoice may have charged until a person has looked.
+"""
+
+from __future__ import annotations
+
+import re
+
+from sqlalchemy import Connection, delete, insert, select
+
+from services.billing.credit_events import record_use
+from services.billing.invoice_schedule import list_pending_invoices, next_term
+from services.billing.parties import InvoicingRules, find_seller
+from services.billing.restore_tables import unbooked_events, unconfirmed_restores
+from services.billing.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
+from services.billing.subscriptions import find_held_subscriptions, find_subscription, read_subscription
+from services.billing.tables import counters, invoice_starts, invoices, ledger_entries, voids
+from shared.calendar import local_date
+from shared.database import insert_missing
+from shared.errors import InvalidRequest
+from shared.events import CreditSettled
+from shared.events.billing import SettledBy
+from shared.outbox_restore import advance_counter
+from shared.time import Instant
+
+UNCONFIRMED = (
+    "the database was restored, and customers may have invoices that it lacks: stop billing and run "
+    "`garant archive align billing --last-invoice NUMBER`; docs/operations/backup-and-restore.md says more"
+)
+"""Why no document is issued while `is_restore_unconfirmed`."""
+_NUMBER = re.compile(r"(?P<prefix>.*?)(?P<year>\d{4})-(?P<number>\d{6,18})")
+
+
+def find_settled_by(
+    connection: Connection, event: CreditSettled, at: Instant, rules: InvoicingRules
+) -> SettledBy | None:
+    """What settled a credit at `at`. Release 0.1.0 did not say, but its own documents have numbers of our
+    series. None where it was a person or another system."""
+    if event.by is not None:
+        return event.by
+    if find_voided_deduction(connection, event) is not None:
+        return "void"
+    number = _NUMBER.fullmatch(event.document)
+    if number is None or rules.credits_only or int(number["year"]) > local_date(at, rules.zone).year:
+        return None
+    seller = find_seller(rules)
+    if number["prefix"] != (seller.invoice_prefix if seller else ""):
+        return None
+    subscription = find_subscription(connection, event.subscription)
+    is_invoiced = subscription is not None and next_term(connection, subscription) is None
+    return "credit-note" if is_invoiced and event.amount > 0 else "invoice"
+
+
+def note_lost_document(
+    connection: Connection, event: CreditSettled, by: SettledBy | None, at: Instant
+) -> None:
+    """Keeps the number of the document in `event` from being used again, and its term from being invoiced
+    again. An invoice that the database has, and that was voided since, becomes void."""
+    if by not in ("invoice", "void", "credit-note"):
+        return
+    skip_invoice_numbers(connection, event.document)
+    known = connection.execute(select(invoices).where(invoices.c.number == event.document)).one_or_none()
+    if known is not None:
+        if by == "void":
+            runs = read_subscription(connection, known.subscription).runs_on(known.term_start)
+            void = {
+                "voided_at": at,
+                "reason": "voided before the database was restored",
+                "after_end": not runs,
+            }
+            insert_missing(connection, voids, [{"number": known.number, **void}])
+        return
+    subscription = find_subscription(connection, event.subscription)
+    if subscription is not None and (by != "credit-note" or next_term(connection, subscription) is not None):
+        hold_subscription(connection, subscription.id, at)
+
+
+def hold_subscription(connection: Connection, subscription: str, at: Instant) -> None:
+    """Keeps a subscription from being invoiced until somebody says from when."""
+    if not find_held_subscriptions(connection, subscription):
+        connection.execute(
+            insert(invoice_starts).values(subscription=subscription, invoice_from=None, set_at=at)
+        )
+
+
+def finish_voids(connection: Connection, subscription: str, now: Instant) -> None:
+    """Undoes what voided invoices still deduct: Kafka may have got only the first events of a void."""
+    c = ledger_entries.c
+    waiting = select(unbooked_events.c.credit).where(unbooked_events.c.subscription == subscription)
+    is_void = c.invoice.in_(select(voids.c.number))
+    left = STANDING_DEDUCTIONS.where(c.subscription == subscription, is_void, c.credit.not_in(waiting))
+    for entry in connection.execute(left).all():
+        undone = {"invoice": entry.invoice, "invoice_line": entry.invoice_line, "reverses": entry.sequence}
+        record_use(connection, now, entry.invoice, entry, -entry.amount, kind="reversal", **undone)  # type: ignore[arg-type]
+
+
+def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
+    """Lets billing continue after an invoice or credit note that the database has lost. Raises InvalidRequest
+    for what is no number."""
+    number = _NUMBER.fullmatch(last_invoice)
+    if number is None:
+        raise InvalidRequest(f"{last_invoice} is no number of an invoice; write it like 2026-000123")
+    advance_counter(connection, counters, f"invoices/{number['year']}", [int(number["number"])])
+
+
+def ask_for_confirmation(
+    connection: Connection, rules: InvoicingRules, now: Instant, has_voids: bool
+) -> None:
+    """Stops all documents where Kafka cannot have told of every one: an invoice is due, which may have been
+    issued without a credit, or a void may have had its credit note."""
+    if not rules.credits_only and (has_voids or list_pending_invoices(connection, rules, now, limit=1)):
+        insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
+
+
+def is_restore_unconfirmed(connection: Connection) -> bool:
+    """Whether no document may be issued, because its number may be on one that the database has lost."""
+    return connection.execute(select(unconfirmed_restores).limit(1)).first() is not None
+
+
+def confirm_restore(connection: Connection, last_invoice: str | None) -> None:
+    """Lets documents be issued again, after `last_invoice` if customers have any that the database lacks."""
+    if last_invoice is not None:
+        skip_invoice_numbers(connection, last_invoice)
+    connection.execute(delete(unconfirmed_restores))

@@ -1,0 +1,105 @@
+"""Resynchronises support's database with Kafka after one of them was restored.
+
+Kafka does not have everything that the database knew about tickets. So support only continues after the
+highest numbers in Kafka, and withdraws the lost tickets that were open.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+import structlog
+from sqlalchemy import Connection, Engine, select
+
+from services.support.tables import EVENT_OUTBOX, counters, positions, tickets
+from services.support.tickets.full_text import index_ticket
+from services.support.tickets.requester import Requester
+from services.support.tickets.ticket_events import NewTicket, insert_ticket, record_event
+from shared.database import Clock, read_transaction, write_transaction
+from shared.events import TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
+from shared.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
+from shared.outbox_restore import (
+    advance_counter,
+    check_consumed,
+    describe_restored,
+    publish_again,
+    read_counter,
+    store_event,
+    take_lost_events,
+)
+from shared.settings import KafkaSettings
+
+log = structlog.get_logger()
+
+_TICKET = re.compile(r"T-(\d+)")
+
+
+def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None:
+    """Resynchronises a database that is older than Kafka. Raises DatabaseOutOfSync where a person has to
+    decide: Kafka is the older one, or the database has no events at all. That may be a wrong URL, which must
+    not withdraw every open ticket."""
+    try:
+        compare_with_log(kafka, engine, EVENT_OUTBOX, clock)
+    except DatabaseBehind:
+        with read_transaction(engine) as connection:
+            if not read_counter(connection, counters, EVENT_OUTBOX.topic.name):
+                raise
+        report = restore_database(kafka, engine, clock, publishes_again=False)
+        log.warning("support.database.restored", report=report)
+        compare_with_log(kafka, engine, EVENT_OUTBOX, clock)
+
+
+def restore_database(
+    kafka: KafkaSettings, engine: Engine, clock: Clock, *, publishes_again: bool = True
+) -> list[str]:
+    """Returns what was done, in lines. Events that Kafka lacks are published again only with
+    `publishes_again`, for which no instance may run. Raises NotAligned, and like `read_topic`."""
+    with read_transaction(engine) as connection:
+        check_consumed(kafka, connection, positions, "support")
+    published = list(read_published(kafka, EVENT_OUTBOX))
+    with write_transaction(engine) as connection:
+        lost = take_lost_events(connection, EVENT_OUTBOX, published)
+        again = publish_again(connection, EVENT_OUTBOX, published) if publishes_again else 0
+        advance_counter(connection, counters, "tickets", _ticket_numbers(published))
+        withdrawn = _withdraw_lost_tickets(connection, published, clock)
+    report = [describe_restored(EVENT_OUTBOX, f"{len(lost)} events are only in Kafka", again)]
+    if withdrawn:
+        report.append(f"Withdrawn, because the database has lost them: {', '.join(withdrawn)}")
+    return report
+
+
+def _withdraw_lost_tickets(
+    connection: Connection, published: Sequence[PublishedEvent], clock: Clock
+) -> list[str]:
+    """Withdraws the open tickets that only Kafka has, and returns their ids.
+
+    The emails that opened them are read again and open new ones. Tickets whose ids another system has chosen
+    are left to that system.
+    """
+    opened, open_now = dict[str, tuple[PublishedEvent, TicketOpened]](), set[str]()
+    for one in published:
+        match one.event:
+            case TicketOpened(ticket=ticket):
+                opened[ticket] = one, one.event
+                open_now.add(ticket)
+            case TicketReopened(ticket=ticket):
+                open_now.add(ticket)
+            case TicketClosed(ticket=ticket) | TicketWithdrawn(ticket=ticket):
+                open_now.discard(ticket)
+    known = set(connection.execute(select(tickets.c.ticket)).scalars())
+    lost = [ticket for ticket in sorted(open_now - known) if _TICKET.fullmatch(ticket)]
+    for ticket in lost:
+        one, event = opened[ticket]
+        who = Requester(event.account, None, "en", event.subscription)
+        new = NewTicket(who, event.severity, event.received_at, "kafka", event.kind, ticket=ticket)
+        insert_ticket(connection, new)
+        store_event(connection, EVENT_OUTBOX, one, ticket=ticket)
+        record_event(connection, TicketWithdrawn(event.account, ticket, clock()), clock)
+        index_ticket(connection, ticket)
+    return lost
+
+
+def _ticket_numbers(published: Sequence[PublishedEvent]) -> list[int]:
+    opened = [_TICKET.fullmatch(one.event.ticket) for one in published if isinstance(one.event, TicketOpened)]
+    return [int(match[1]) for match in opened if match]

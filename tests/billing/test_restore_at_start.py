@@ -1,0 +1,116 @@
+"""Billing starts on a database that was restored, and books what Kafka has before it does anything else."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cli.archive.align_database import align_database
+from cli.local.ports import free_port
+from services.billing.app import issue_and_update_gauges
+from services.billing.closed_months import store_closed_months
+from services.billing.credit_notes import issue_credit_notes, list_credit_notes
+from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
+from shared.database import wall_clock
+from shared.kafka import read_topic
+from shared.settings import KafkaSettings
+from shared.topics import BILLING_CREDITS, CREDITS
+from tests.archive.test_align_database import publish as publish_outboxes
+from tests.billing.helper import CREDIT, billing_database, credit, month_closed
+from tests.billing.restores import Restorable, add_customer, seller_rules
+from tests.billing.service import Service, run_service, wait_for
+from tests.billing.test_service import publish
+
+PAYOUT = {"settlement": "PAY-2", "credit": CREDIT, "amount": "20.00", "reason": "by transfer"}
+
+
+@pytest.fixture
+def it(tmp_path: Path) -> Iterator[Restorable]:
+    with billing_database("sqlite", tmp_path) as engine:
+        it = Restorable(engine, wall_clock, seller_rules(tmp_path))
+        add_customer(it)
+        it.start(starts_on="2025-01-01")
+        yield it
+
+
+def lose_database(it: Restorable, kafka: KafkaSettings) -> None:
+    """Kafka gets all that has happened, and the database is its dump again."""
+    publish(kafka, CREDITS, [record.value for record in it.records])
+    publish_outboxes(kafka, it.engine, EVENT_OUTBOX, CREDIT_OUTBOX)
+    it.load_dump()
+
+
+async def first_answer(service: Service, method: str, path: str, body: Any = None) -> Any:
+    """Asks as soon as the service listens."""
+    while True:
+        try:
+            return await service.request(method, path, body)
+        except OSError:
+            await asyncio.sleep(0.01)
+
+
+async def test_nothing_is_paid_issued_held_or_published_twice(
+    topics: KafkaSettings, it: Restorable, tmp_path: Path
+) -> None:
+    it.issue("2025-01-01", it.rules)
+    it.cancel("2026-01-01")
+    store_closed_months(it.engine, [month_closed("2025-12")], "sla.credits/0", -1)
+    it.book(credit("20000.00", period="2025-10"))
+    it.dump()
+    it.release("S-1/uptime/2025-10")
+    it.book(credit("20.00"))
+    it.settle(CREDIT, "20.00")
+    (number,) = issue_credit_notes(it.engine, it.rules, it.clock)
+    await asyncio.to_thread(lose_database, it, topics)
+
+    settings = {"seller_file": it.rules.seller_file, "issue_every_s": 0.1}
+    async with run_service(topics, str(it.engine.url), tmp_path, **settings) as service:
+        with pytest.raises(AssertionError, match=r"0\.00 is open"):
+            await first_answer(service, "POST", "/subscriptions/S-1/settlements", PAYOUT)
+        assert await service.request("GET", "/held") == []
+        await asyncio.to_thread(publish, topics, CREDITS, [credit("1.00", period="2025-12")])
+
+        async def published() -> bool:
+            return len(await asyncio.to_thread(lambda: list(read_topic(topics, BILLING_CREDITS)))) == 4 + 2
+
+        await wait_for(published)
+    (note,) = it.read(list_credit_notes)
+    assert (note.number > number, note.total) == (True, 1_08)
+    assert set(it.open_amounts().values()) == {"0.00"}
+
+
+async def test_where_an_invoice_may_be_lost_none_is_issued_until_somebody_gives_the_last_number(
+    topics: KafkaSettings, it: Restorable, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An invoice that deducts nothing leaves no event."""
+    it.dump()
+    (lost,) = it.issue("2025-01-01", it.rules)
+    it.book(credit("20.00"))
+    await asyncio.to_thread(lose_database, it, topics)
+    async with run_service(topics, str(it.engine.url), tmp_path, issue_every_s=0.1) as service:
+        with pytest.raises(AssertionError, match="garant archive align billing --last-invoice"):
+            await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})
+    assert issue_and_update_gauges(it.engine, it.rules, it.clock) == []
+
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path))
+    monkeypatch.setenv("GARANT_BILLING_DATABASE_URL", str(it.engine.url))
+    await asyncio.to_thread(align_database, topics, "billing", lost.number)
+    async with run_service(topics, str(it.engine.url), tmp_path, issue_invoices=False) as service:
+        answer = await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})
+    assert answer["issued"][0] > lost.number
+
+
+async def test_no_money_moves_before_kafka_has_answered_once(
+    topics: KafkaSettings, it: Restorable, tmp_path: Path
+) -> None:
+    it.book(credit("20.00"))
+    away = topics.model_copy(update={"bootstrap": f"127.0.0.1:{free_port()}", "wait_s": 3})
+    async with run_service(away, str(it.engine.url), tmp_path) as service:
+        with pytest.raises(AssertionError, match="try again once Kafka answers"):
+            await first_answer(service, "POST", "/subscriptions/S-1/settlements", PAYOUT)
+        assert await service.granted() == {"2025-11": "20.00"}
+    assert it.open_amounts() == {CREDIT: "20.00"}
