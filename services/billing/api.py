@@ -17,13 +17,16 @@ from services.billing import api_requests as requests
 from services.billing import api_responses as responses
 from services.billing import metrics
 from services.billing.closed_months import list_months
+from services.billing.credit_balances import LedgerEntry
 from services.billing.credits_api import credit_routes, ledger_routes, review_routes
 from services.billing.customer_api import customer_routes
+from services.billing.final_invoices import find_final_invoice
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_schedule import list_pending_invoices, next_term
 from services.billing.invoices import Invoice, list_invoices, read_invoice
-from services.billing.issue_invoices import issue_through, preview_invoice, void_invoice
+from services.billing.issue_invoices import issue_final_invoice, issue_through, preview_invoice, void_invoice
 from services.billing.parties import InvoicingRules
+from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.settings import TOKEN
 from services.billing.subscriptions import (
     check_account,
@@ -62,6 +65,7 @@ def build_api(
     for routes in (
         _subscription_routes(engine, rules, clock),
         _invoice_routes(engine, rules, clock),
+        _final_invoice_routes(engine, rules, clock),
         ledger_routes(engine, clock),
         credit_routes(engine, clock),
         customer_routes(engine, clock),
@@ -192,10 +196,13 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
 
     @routes.get("/subscriptions/{subscription}/next-invoice", response_model=responses.DraftResponse | None)
     def next_invoice(subscription: AnyId) -> InvoiceDraft | None:
-        """Shows the next invoice as it would be issued now; null where no further term begins."""
+        """Shows the next invoice as it would be issued now; null where no further term begins and no final
+        invoice is called for."""
         with read_transaction(engine) as connection:
             current = read_subscription(connection, subscription)
             term = None if rules.credits_only else next_term(connection, current)
+            if term is None and (final := find_final_invoice(connection, current, rules)):
+                term = final.term
             return None if term is None else preview_invoice(connection, current, term, rules)
 
     @routes.get("/invoices", responses=PAGED, response_model=list[responses.InvoiceResponse])
@@ -218,10 +225,7 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
     @routes.post("/invoices")
     def issue(body: requests.IssueInvoices) -> responses.IssuedResponse:
         """Issues the invoices of all terms that begin by a date, also ahead of time."""
-        if rules.credits_only:
-            raise InvalidRequest(
-                "another system issues the invoices; GARANT_BILLING_INVOICED_BY says which one"
-            )
+        _check_invoiced_here(rules)
         if body.through > add_months(local_date(clock(), rules.zone), _MAX_MONTHS_AHEAD):
             raise InvalidRequest(
                 f"{body.through} is more than {_MAX_MONTHS_AHEAD} months ahead; give an earlier date"
@@ -230,7 +234,7 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
         if body.subscription is None:
             with read_transaction(engine) as connection:
                 pending = list_pending_invoices(connection, rules, clock())
-            waiting = [one.subscription.id for one in pending if one.needs_approval]
+            waiting = [one.subscription.id for one in pending if one.needs_approval and not one.final]
 
         def is_chosen(subscription: str) -> bool:
             return subscription not in waiting and body.subscription in (None, subscription)
@@ -247,10 +251,18 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
         page: Annotated[requests.DraftQuery, Query()], cut: CutPage
     ) -> list[responses.PendingInvoiceResponse]:
         """Lists the next invoice of each subscription, if its term has begun or begins by `through`: as it
-        would be issued now, and what it waits for. Those whose terms begin first come first."""
+        would be issued now, and what it waits for. Those whose terms begin first come first. A final invoice
+        is listed from the end of its subscription on."""
         with read_transaction(engine) as connection:
             pending = list_pending_invoices(
-                connection, rules, clock(), page.through, page.account, page.after, page.limit + 1
+                connection,
+                rules,
+                clock(),
+                page.through,
+                page.account,
+                page.after,
+                page.limit + 1,
+                only_final=page.only_final,
             )
             return [
                 responses.PendingInvoiceResponse.of(
@@ -270,5 +282,39 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
         """Voids an invoice, so that the credits that it used are open again."""
         replacement = void_invoice(engine, number, body.reason, rules, clock, replace=body.replace)
         return responses.VoidedResponse(voided=number, replaced_by=replacement)
+
+    return routes
+
+
+def _check_invoiced_here(rules: InvoicingRules) -> None:
+    if rules.credits_only:
+        raise InvalidRequest("another system issues the invoices; GARANT_BILLING_INVOICED_BY says which one")
+
+
+def _final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["invoices"])
+
+    @routes.post("/subscriptions/{subscription}/final-invoice", response_model=responses.InvoiceResponse)
+    def issue_final(subscription: AnyId) -> Invoice:
+        """Issues the final invoice now, without waiting for the time to waive it, or for the last month."""
+        _check_invoiced_here(rules)
+        number = issue_final_invoice(engine, subscription, rules, clock)
+        metrics.INVOICES.inc()
+        with read_transaction(engine) as connection:
+            return read_invoice(connection, number)
+
+    @routes.post("/subscriptions/{subscription}/waivers")
+    def waive(subscription: AnyId, body: requests.WaiveRise) -> responses.WaivedResponse:
+        """Waives the price rises that a final invoice would charge. The same request again changes
+        nothing."""
+        seen = None if body.amount is None else parse_amount(body.amount)
+        waived = waive_price_rises(engine, subscription, body.author, body.reason, clock, seen)
+        return responses.WaivedResponse.model_validate({"waived": waived})
+
+    @routes.get("/subscriptions/{subscription}/waivers", response_model=list[responses.LedgerEntryResponse])
+    def waivers(subscription: AnyId) -> list[LedgerEntry]:
+        """Lists what was waived of price settlements, by whom and why, oldest first."""
+        with read_transaction(engine) as connection:
+            return list_waivers(connection, subscription)
 
     return routes

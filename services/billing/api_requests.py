@@ -108,10 +108,20 @@ class VoidInvoice(RequestBody):
 
 class IssueInvoices(RequestBody):
     """Issues the invoices of all terms that begin by the local date `through`, which may be two years ahead.
-    With a `subscription`, issues only that subscription's invoices, even if more than two terms are due."""
+    With a `subscription`, issues only that subscription's invoices, even if more than two terms are due.
+    Final invoices are issued if the time to waive them is over by that date."""
 
     through: Day
     subscription: Id | None = None
+
+
+class WaiveRise(RequestBody):
+    """Who decided (`author`) that no final invoice is issued, and why. If the price rises come to another
+    `amount` by now (without VAT, before credits), nothing is waived."""
+
+    author: Annotated[Text, StringConstraints(strip_whitespace=True, min_length=1, max_length=200)]
+    reason: Reason
+    amount: Money | None = None
 
 
 class SetInvoiceFrom(RequestBody):
@@ -175,6 +185,7 @@ class DraftQuery(PageById):
 
     through: Day | None = None
     account: AnyId | None = None
+    only_final: bool = Field(default=False, description="Only final invoices, which can be waived")
 
 
 class InvoiceQuery(PageById):

@@ -174,6 +174,11 @@ class DraftResponse(BaseModel):
     subscription: str
     term_start: date
     term_end: date = Field(description="The first date after the term")
+    is_final: bool = Field(
+        default=False,
+        description="Whether it is a final invoice, for a price rise that no other invoice follows. It has "
+        "no fee, and both dates of its term are the subscription's `ends_on`",
+    )
     currency: str
     lines: list[InvoiceLineResponse] = Field(description="Without VAT")
     vat: list[VatResponse] = Field(description="The VAT of each rate. Lines and VAT add up to the total")
@@ -207,11 +212,18 @@ class PendingInvoiceResponse(DraftResponse):
     account: str
     uninvoiced_terms: int = Field(description="How many terms have begun and are not invoiced yet")
     needs_approval: bool = Field(
-        description="Whether it is issued only on request, because there are more than two"
+        description="Whether it is issued only on request, because there are more than two, or because "
+        "it is a final invoice that was voided before"
     )
     waits_for_month: str | None = Field(description="The month before, whose credits are not known yet")
     issue_at: Time = Field(description="When it is issued without waiting for that month")
+    not_before: Time | None = Field(
+        default=None, description="Until when a final invoice waits, so that it can be waived"
+    )
     blocked_by: str | None = Field(description="What somebody must complete first, such as an address")
+    needs_void: bool = Field(
+        default=False, description="Whether a final invoice waits for another one to be voided"
+    )
     needs_invoice_from: bool = Field(
         description="Whether somebody must say from when it is invoiced: it was restored from Kafka"
     )
@@ -223,6 +235,9 @@ class PendingInvoiceResponse(DraftResponse):
             {
                 **structs.asdict(draft),
                 "vat": draft.vat,
+                "is_final": draft.is_final,
+                "not_before": pending.not_before,
+                "needs_void": pending.final is not None and pending.final.blocked_by is not None,
                 "account": pending.subscription.started.account,
                 "uninvoiced_terms": pending.uninvoiced_terms,
                 "needs_approval": pending.needs_approval,
@@ -286,6 +301,10 @@ class IssuedResponse(BaseModel):
     issued: list[str]
     waiting: list[str]
     blocked: list[str]
+
+
+class WaivedResponse(BaseModel):
+    waived: Money = Field(description="Without VAT; 0.00 where it was waived before")
 
 
 class VoidedResponse(BaseModel):

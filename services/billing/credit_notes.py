@@ -29,17 +29,18 @@ from services.billing.invoice_document import (
     take_off_refund,
     write_invoice,
 )
-from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, credit_day
+from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, PriceChange, credit_day
 from services.billing.invoice_emails import queue_email
 from services.billing.invoice_schedule import is_last_month_closed
+from services.billing.invoiced_terms import read_charged_rates, with_vat_number
 from services.billing.invoices import lock_invoices, next_invoice_number
 from services.billing.parties import InvoiceBlocked, InvoicingRules
-from services.billing.price_settlement import read_price_changes
+from services.billing.price_settlement import CREDIT_NOTE, read_price_changes
 from services.billing.settlements import list_unsettled, read_unsettled
 from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import read_subscription
 from services.billing.tables import credit_notes, values_of
-from services.billing.vat import rate_on, split_by_rate
+from services.billing.vat import VatRate, rate_on
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import NotFound
@@ -86,19 +87,21 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
         today = local_date(now, rules.zone)
         number = next_invoice_number(connection, today, parties.seller.invoice_prefix)
         lines = tuple(_credit_lines(connection, subscription, credits, parties, rules.zone))
+        draft = InvoiceDraft(id, today, today, currency, lines, Amount(0), Amount(0))
         invoice = write_invoice(
-            InvoiceDraft(id, today, today, currency, lines, Amount(0), Amount(0)),
+            draft,
             number,
             today,
             account,
-            *parties,
+            with_vat_number(connection, parties.seller, draft),
+            parties.customer,
             choose_language(parties.customer, subscription.started.language),
             read_last_revisions(connection, [one.credit for one in credits]),
             rules.zone,
         )
         _store(connection, credit_what_is_left(invoice), id, now, parties.customer.email)
         for index, credit in enumerate(credits, 1):
-            settlement = {"settlement_key": f"{number}/{index}", "note": f"credit note {number}"}
+            settlement = {"settlement_key": f"{number}/{index}", "note": CREDIT_NOTE + number}
             record_use(connection, now, number, credit, -credit.amount, kind="settlement", **settlement)
         return number
 
@@ -111,18 +114,21 @@ def _credit_lines(
     zone: str,
 ) -> Iterator[InvoiceLine]:
     """A line for each credit, as an invoice would deduct it."""
-    rates = parties.seller.rates_for(parties.customer)
-    entries = read_entries(connection, subscription.id)
-    changes = {one.term_start: one for one in read_price_changes(connection, subscription, entries)}
+    rates = read_charged_rates(connection, subscription, parties.seller.rates_for(parties.customer))
+    changes = _read_changes(connection, subscription)
     for credit in credits:
         amount, period = Amount(-credit.amount), credit.period
         if credit.cause == PRICE:
-            change = changes[date.fromisoformat(period)]
-            for _, _, part, percent in split_by_rate(rates, amount, change.first_day, change.end):
-                yield InvoiceLine("price-settlement", part, period=period, vat_percent=percent)
+            yield from changes[period].lines(amount, rates)
         else:
             percent = rate_on(rates, credit_day(period, zone) or date.max)
             yield InvoiceLine("deduction", amount, credit.credit, credit.cause, period, percent)
+
+
+def _read_changes(connection: Connection, subscription: Subscription) -> dict[str, PriceChange]:
+    """The open price changes, by the period that they have as credits."""
+    changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
+    return {one.term_start.isoformat(): one for one in changes}
 
 
 def credit_voided_invoice(
@@ -137,12 +143,18 @@ def credit_voided_invoice(
     prefix = invoice.number[: -len("2026-000001")]
     number = next_invoice_number(connection, today, prefix)
     credit_note = cancel_invoice(invoice, number, today)
+    changes, rates = (
+        _read_changes(connection, subscription),
+        [VatRate(date.min, invoice.lines[0].vat_percent)],
+    )
     for credit in read_unsettled(connection, subscription):
         if credit.cause == PRICE and credit.amount < 0:
-            less = take_off_refund(credit_note, date.fromisoformat(credit.period), -credit.amount)
+            change, less = changes[credit.period], credit_note
+            for line in change.lines(-credit.amount, rates):
+                less = take_off_refund(less, change.term_start, line.amount, line)
             if less.total >= 0:
                 credit_note = less
-                settlement = {"settlement_key": f"{number}/{credit.period}", "note": f"credit note {number}"}
+                settlement = {"settlement_key": f"{number}/{credit.period}", "note": CREDIT_NOTE + number}
                 record_use(connection, now, number, credit, -credit.amount, kind="settlement", **settlement)
     _store(connection, credit_note, subscription.id, now, _find_email(connection, invoice.account))
 

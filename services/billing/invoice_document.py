@@ -15,7 +15,7 @@ from services.billing.credit_balances import CreditBalance
 from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, credit_day, draft_invoice
 from services.billing.parties import Customer, Party, Seller
 from services.billing.qr_bill import Address, make_reference
-from services.billing.vat import VatAmount, sum_vat, total_with_vat
+from services.billing.vat import TaxedLine, VatAmount, sum_vat, total_with_vat
 from shared.calendar import month_of, next_month
 from shared.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount
@@ -48,7 +48,7 @@ class InvoiceDocument(Struct, frozen=True):
     customer gets something.
 
     `last_day` is the last date of the term. `payment_account` is the seller's IBAN, and `of_invoice` the
-    voided invoice that a credit note is for.
+    voided invoice that a credit note is for. A final invoice (`is_final`) has no term.
     """
 
     kind: Literal["invoice", "credit-note"]
@@ -70,6 +70,7 @@ class InvoiceDocument(Struct, frozen=True):
     last_day: date | None = None
     of_invoice: str | None = None
     notes: tuple[str, ...] = ()
+    is_final: bool = False
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
@@ -120,12 +121,16 @@ def write_invoice(
     service published it. Raises ValueError where the seller has no account for the currency."""
     locale = invoice_locale(language)
     payment_account = seller.account_for(draft.currency)
+    percents = {line.vat_percent for line in draft.lines if line.kind != "rounding"}
+    abroad = "note_abroad" if percents == {"0"} else "note_partly_abroad"
+    left, held = ("note_left", "note_held_final") if draft.is_final else ("note_carried_over", "note_held")
     notes = [
+        *([locale.text("note_final", day=locale.day(draft.term_end - _DAY))] if draft.is_final else ()),
         *([locale.text("note_replaces", number=replaces)] if replaces else ()),
-        *([locale.text("note_abroad")] if any(one.percent == "0" for one in draft.vat) else ()),
+        *([locale.text(abroad)] if "0" in percents else ()),
         *(
             locale.text(key, amount=money(locale, amount, draft.currency))
-            for key, amount in (("note_carried_over", draft.carried_over), ("note_held", draft.held))
+            for key, amount in ((left, draft.carried_over), (held, draft.held))
             if amount
         ),
     ]
@@ -145,9 +150,10 @@ def write_invoice(
         total=draft.total,
         payment_account=payment_account,
         payment_reference=make_reference(payment_account, number, seller.reference_prefix),
-        first_day=draft.term_start,
-        last_day=draft.term_end - _DAY,
+        first_day=None if draft.is_final else draft.term_start,
+        last_day=None if draft.is_final else draft.term_end - _DAY,
         notes=tuple(notes),
+        is_final=draft.is_final,
     )
 
 
@@ -164,12 +170,16 @@ def cancel_invoice(invoice: InvoiceDocument, number: str, issued_on: date) -> In
     return structs.replace(note, number=number, of_invoice=invoice.number)
 
 
-def take_off_refund(note: InvoiceDocument, term_start: date, amount: int) -> InvoiceDocument:
+def take_off_refund(
+    note: InvoiceDocument, term_start: date, amount: int, taxed_like: TaxedLine | None = None
+) -> InvoiceDocument:
     """The credit note for a voided invoice, less what the customer got before because the price had fallen
-    in a term."""
+    in a term. That has the VAT of the note's first line, unless it is `taxed_like` another one."""
     locale = invoice_locale(note.language)
     detail = locale.text("line_price_detail", day=locale.day(term_start))
-    refund = DocumentLine(locale.text("line_refunded"), detail, -amount, note.lines[0].vat_percent)
+    refund = DocumentLine(
+        locale.text("line_refunded"), detail, -amount, (taxed_like or note.lines[0]).vat_percent
+    )
     lines = (*note.lines, refund)
     return structs.replace(note, lines=lines, rounding=0, total=total_with_vat(lines))
 
@@ -183,6 +193,7 @@ def _credit_note(invoice: InvoiceDocument, issued_on: date, text: str) -> Invoic
         payment_account="",
         payment_reference="",
         notes=(invoice_locale(invoice.language).text(text),),
+        is_final=False,
     )
 
 

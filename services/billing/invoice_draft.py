@@ -8,8 +8,9 @@ database.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from datetime import date
+from fractions import Fraction
 from typing import Literal
 
 from msgspec import Struct
@@ -19,7 +20,7 @@ from services.billing.credit_balances import CreditBalance
 from services.billing.subscription_state import Term
 from services.billing.vat import VatAmount, VatRate, rate_on, split_by_rate, sum_vat, total_with_vat
 from shared.calendar import local_date
-from shared.money import Amount
+from shared.money import Amount, round_half_up
 from shared.time import parse_instant
 
 LineKind = Literal["fee", "price-settlement", "deduction", "taken-back", "rounding"]
@@ -44,13 +45,35 @@ class InvoiceLine(Struct, frozen=True):
 class PriceChange(Struct, frozen=True):
     """What an invoiced term still costs (`amount` above zero) or gives back, since its price changed. The
     other price holds from `first_day` to `end` (exclusive). Where the term's invoice `is_void`, the amount
-    undoes what was settled for it."""
+    undoes what was settled for it. `by_rate` says in which proportions the amount is about days that were
+    charged at each rate of VAT, as far as invoices tell."""
 
     term_start: date
     amount: Amount
     first_day: date
     end: date
     is_void: bool = False
+    by_rate: tuple[tuple[str | None, int], ...] = ()
+
+    @property
+    def is_rise(self) -> bool:
+        """Whether a final invoice charges it, if no other one follows."""
+        return self.amount > 0 and not self.is_void
+
+    def lines(self, amount: int, vat_rates: Sequence[VatRate]) -> Iterator[InvoiceLine]:
+        """A line for each rate of VAT, which together settle `amount` of it. `vat_rates` decide where
+        invoices do not tell."""
+        weights = [(percent, part) for percent, part in self.by_rate if part * amount > 0] or [
+            (percent, part)
+            for _, _, part, percent in split_by_rate(vat_rates, amount, self.first_day, self.end)
+        ]
+        whole, so_far, settled = sum(weight for _, weight in weights), 0, 0
+        for percent, weight in weights:
+            so_far += weight
+            if part := round_half_up(Fraction(amount * so_far, whole or 1)) - settled:
+                period = self.term_start.isoformat()
+                yield InvoiceLine("price-settlement", Amount(part), period=period, vat_percent=percent)
+            settled += part
 
 
 class InvoiceDraft(Struct, frozen=True):
@@ -72,6 +95,11 @@ class InvoiceDraft(Struct, frozen=True):
         """The tax of each rate. Lines and tax add up to the total."""
         return sum_vat(self.lines)
 
+    @property
+    def is_final(self) -> bool:
+        """Whether it is a final invoice: its term is empty, and lies where the subscription ends."""
+        return self.term_start == self.term_end
+
 
 def draft_invoice(
     subscription: str,
@@ -84,6 +112,7 @@ def draft_invoice(
     round_to_5_cents: bool,
     vat_rates: Sequence[VatRate] = (),
     zone: str = "UTC",
+    charged_rates: Sequence[VatRate] = (),
 ) -> InvoiceDraft:
     """Drafts the invoice of a term that costs `fee`. `credits` are those that may be deducted, in the order
     in which they were booked, and `price_changes` those of earlier terms.
@@ -91,13 +120,15 @@ def draft_invoice(
     Where a credit was lowered after it had been deducted, the difference is taken back from other open
     credits, so the customer never pays more than the fee and the price changes. Then credits are deducted
     until nothing is left to pay; the rest is carried over. `round_to_5_cents` adds a line that rounds the
-    total to 0.05. Each line has the VAT rate of the dates (in `zone`) that it is about.
+    total to 0.05. Each line has the VAT rate of the dates (in `zone`) that it is about: the fee one of
+    `vat_rates`, and all others one of `charged_rates`, where those are given. A final invoice has no fee.
     """
     lines = [
         InvoiceLine("fee", part, period=None if part == fee else first.isoformat(), vat_percent=percent)
         for first, _, part, percent in split_by_rate(vat_rates, fee, *term)
-        if part or not fee
+        if (part or not fee) and term[0] < term[1]
     ]
+    vat_rates = charged_rates or vat_rates
     price_changes_left = _settle_price_changes(lines, price_changes, vat_rates)
     credit_lines = [_credit_line(balance, term[0], vat_rates, zone) for balance in credits]
     above_zero = [line for line in credit_lines if line.amount < 0]
@@ -121,10 +152,8 @@ def _settle_price_changes(
     something back, as far as there is something to pay. Returns what is left."""
     left = 0
     for change in sorted(price_changes, key=lambda change: (change.amount < 0, change.term_start)):
-        for _, _, part, percent in split_by_rate(vat_rates, change.amount, change.first_day, change.end):
-            period = change.term_start.isoformat()
-            line = InvoiceLine("price-settlement", part, period=period, vat_percent=percent)
-            left += part - _add_part(lines, line, lambda total: total >= 0)
+        for line in change.lines(change.amount, vat_rates):
+            left += line.amount - _add_part(lines, line, lambda total: total >= 0)
     return left
 
 

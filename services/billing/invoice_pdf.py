@@ -3,13 +3,13 @@ programs inside (Factur-X)."""
 
 from __future__ import annotations
 
-from functools import cache
+from functools import cache, partial
 from importlib.resources import as_file, files
 from typing import Any
 
 import segno
 from jinja2 import Environment, PackageLoader, StrictUndefined, Template
-from msgspec import json
+from msgspec import json, structs
 from stdnum import iban
 
 from services.billing.invoice_document import DocumentParty, InvoiceDocument, invoice_locale, money
@@ -21,7 +21,7 @@ from services.billing.qr_bill import (
     format_reference,
     qr_code_text,
 )
-from services.billing.vat import VatAmount
+from services.billing.vat import VatAmount, sum_vat
 from shared.errors import InvalidRequest
 from shared.locale import Locale
 from shared.money import Amount, format_amount
@@ -73,9 +73,10 @@ def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
 def render_factur_x(document: InvoiceDocument) -> bytes:
     """The document for programs: the XML of Factur-X and ZUGFeRD, as EN 16931 has it."""
     taxes: list[Any] = list(document.vat)
-    if not taxes:
-        taxes = [{"percent": None, "net": document.net, "vat": 0}]
-    xml = _template().render(document=document, taxes=taxes, amount=format_amount, category=_vat_category)
+    if untaxed := [line.amount for line in document.lines if line.vat_percent is None]:
+        taxes.append({"percent": None, "net": sum(untaxed), "vat": 0})
+    category = partial(_vat_category, has_vat=bool(document.vat))
+    xml = _template().render(document=document, taxes=taxes, amount=format_amount, category=category)
     return xml.encode()
 
 
@@ -84,13 +85,18 @@ def _template() -> Template:
     return _environment.get_template("factur-x.xml")
 
 
-def _vat_category(percent: str | None) -> str:
-    """The standard's code: not subject to VAT, supplied abroad, or taxed."""
-    return "O" if percent is None else "G" if percent == "0" else "S"
+def _vat_category(percent: str | None, has_vat: bool) -> str:
+    """The standard's code: not subject to VAT, supplied abroad, or taxed. It allows the first only on a
+    document without any VAT, so beside other lines a supply of a seller who was not registered is exempt."""
+    if percent is None:
+        return "E" if has_vat else "O"
+    return "G" if percent == "0" else "S"
 
 
 def _title(document: InvoiceDocument, locale: Locale) -> str:
-    return locale.text(document.kind.replace("-", "_"), number=document.number)
+    return locale.text(
+        "final_invoice" if document.is_final else document.kind.replace("-", "_"), number=document.number
+    )
 
 
 def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
@@ -159,11 +165,13 @@ def _sums(document: InvoiceDocument, locale: Locale) -> list[tuple[str, str]]:
 
 def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
     """The texts of the payment part and receipt, and the QR code as SVG."""
+    # Where the code names one rate, programs apply it to the whole amount.
+    lines = [structs.replace(line, vat_percent=line.vat_percent or "0") for line in document.lines]
     information = billing_information(
         document.number,
         document.issued_on,
         document.seller.vat_number,
-        document.vat,
+        sum_vat(lines) if document.vat else (),
         (document.due_on - document.issued_on).days,
     )
     text = qr_code_text(

@@ -3,7 +3,8 @@
 A term's invoice is issued when the months before the term are closed and their credits are booked. Until then
 it is a draft. Where that takes longer than `issue_after_hours` after the term began, it is issued without
 them. More than two terms of a subscription at once need approval, because then a clock is wrong, or another
-system invoiced the customer before.
+system invoiced the customer before. A final invoice waits for the subscription's last month, and for the days
+in which it can be waived.
 """
 
 from __future__ import annotations
@@ -13,11 +14,13 @@ from collections.abc import Collection, Iterator
 from datetime import date
 from itertools import takewhile
 
-from msgspec import Struct
-from sqlalchemy import Connection, and_, func, select
+from msgspec import Struct, structs
+from sqlalchemy import Connection, func, select
 
 from services.billing.closed_months import find_booked_months
 from services.billing.customers import find_parties
+from services.billing.final_invoices import IS_FINAL, FinalInvoice, find_final_invoice
+from services.billing.invoices import REPLACED_BY
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import (
@@ -34,25 +37,18 @@ MAX_TERMS_AT_ONCE = 2
 HELD = "it was restored from Kafka: say from when it is invoiced, with `garant subscription invoice-from`"
 """Why a subscription in `find_held_subscriptions` gets no invoice."""
 
-_later = invoices.alias("later")
-_is_later = and_(
-    _later.c.subscription == invoices.c.subscription,
-    _later.c.term_start == invoices.c.term_start,
-    _later.c.edition > invoices.c.edition,
-)
 _cancelled_terms = (
     select(invoices.c.subscription, invoices.c.term_start)
     .select_from(invoices)
     .join(voids)
-    .outerjoin(_later, _is_later)
-    .where(voids.c.after_end, _later.c.number.is_(None))
+    .where(voids.c.after_end, REPLACED_BY.is_(None))
 )
 """The terms whose last invoice was voided because the subscription was to end before them. Where it runs on
 after all, they are invoiced again."""
 
 
 class PendingInvoice(Struct, frozen=True):
-    """The invoice of a term that has begun and is not invoiced yet.
+    """The invoice of a term that has begun and is not invoiced yet, or the `final` invoice of a subscription.
 
     `uninvoiced_terms` is how many such terms the subscription has. `waits_for_month` is the first date of the
     month that is not closed yet, if any, and `issue_at` is when the invoice is issued without it.
@@ -65,6 +61,9 @@ class PendingInvoice(Struct, frozen=True):
     waits_for_month: date | None
     issue_at: Instant
     blocked_by: str | None = None
+    final: FinalInvoice | None = None
+    not_before: Instant | None = None
+    """Until when a final invoice waits in any case."""
 
     @property
     def place(self) -> str:
@@ -73,11 +72,14 @@ class PendingInvoice(Struct, frozen=True):
 
     @property
     def needs_approval(self) -> bool:
-        """Whether so many terms are due at once that somebody must approve their invoices."""
-        return self.uninvoiced_terms > MAX_TERMS_AT_ONCE
+        """Whether somebody must approve it: too many terms are due at once, or it would bring back a final
+        invoice that somebody has voided."""
+        return self.uninvoiced_terms > MAX_TERMS_AT_ONCE or (self.final is not None and self.final.was_voided)
 
     def is_due(self, now: Instant) -> bool:
         """Whether the invoice is to be issued now."""
+        if self.not_before is not None and now < self.not_before:
+            return False
         is_ready = self.waits_for_month is None or now >= self.issue_at
         return is_ready and not self.needs_approval and self.blocked_by is None
 
@@ -90,17 +92,25 @@ def list_pending_invoices(
     account: str | None = None,
     after: str = "",
     limit: int | None = None,
+    *,
+    only_final: bool = False,
 ) -> list[PendingInvoice]:
     """The next invoice of each subscription that has a term which begins by `through` (by default today) and
-    is not invoiced; only those of `account`, if given. Returns the first `limit` after the place `after`;
-    those whose terms begin first come first."""
+    is not invoiced, or that ends by then and gets a final invoice; only those of `account`, if given. Returns
+    the first `limit` after the place `after`; those whose terms begin first come first."""
     if rules.credits_only:
         return []
     today = local_date(now, rules.zone)
-    every = list_uninvoiced_terms(connection, through or today, account)
+    every, finals = list[tuple[Subscription, list[Term]]](), dict[str, FinalInvoice]()
+    for subscription, terms in _list_terms(connection, through or today, account):
+        if terms and not only_final:
+            every.append((subscription, terms))
+        elif not terms and (final := find_final_invoice(connection, subscription, rules)):
+            every.append((subscription, [final.term]))
+            finals[subscription.id] = final
     places = {_place(subscription, terms[0]): (subscription, terms) for subscription, terms in every}
     uninvoiced = [places[place] for place in sorted(places) if place > after][:limit]
-    months = {one.id: _last_month_before(one, terms[0][0]) for one, terms in uninvoiced}
+    months = {one.id: _month_to_wait_for(one, terms[0]) for one, terms in uninvoiced}
     closed = find_booked_months(connection, {month for month in months.values() if month})
     parties = find_parties(connection, rules, {one.payer for one, _ in uninvoiced})
     held = find_held_subscriptions(connection)
@@ -109,17 +119,32 @@ def list_pending_invoices(
         problem = InvoiceBlocked(HELD) if subscription.id in held else parties.get(subscription.payer)
         month = months[subscription.id]
         is_closed = month is None or (subscription.id, month) in closed
-        pending.append(
-            PendingInvoice(
-                subscription,
-                terms[0],
-                sum(start <= today for start, _ in terms),
-                waits_for_month=None if is_closed else month,
-                issue_at=Instant(day_start(terms[0][0], rules.zone) + rules.issue_after_hours * HOUR),
-                blocked_by=str(problem) if isinstance(problem, InvoiceBlocked) else None,
-            )
+        invoice = PendingInvoice(
+            subscription,
+            terms[0],
+            sum(start <= today and start < end for start, end in terms),
+            waits_for_month=None if is_closed else month,
+            issue_at=_stop_waiting_at(terms[0][0], rules),
+            blocked_by=str(problem) if isinstance(problem, InvoiceBlocked) else None,
         )
+        final = finals.get(subscription.id)
+        pending.append(invoice if final is None else _as_final(invoice, final, rules))
     return pending
+
+
+def _stop_waiting_at(day: date, rules: InvoicingRules) -> Instant:
+    return Instant(day_start(day, rules.zone) + rules.issue_after_hours * HOUR)
+
+
+def _as_final(invoice: PendingInvoice, final: FinalInvoice, rules: InvoicingRules) -> PendingInvoice:
+    not_before, month = day_start(final.not_before, rules.zone), invoice.waits_for_month
+    return structs.replace(
+        invoice,
+        issue_at=not_before if month is None else max(not_before, _stop_waiting_at(next_month(month), rules)),
+        blocked_by=final.blocked_by or invoice.blocked_by,
+        final=final,
+        not_before=not_before,
+    )
 
 
 def _place(subscription: Subscription, term: Term) -> str:
@@ -131,9 +156,17 @@ def list_uninvoiced_terms(
 ) -> Iterator[tuple[Subscription, list[Term]]]:
     """Each subscription (of `account`, if given) that has terms which begin by `through` and are not
     invoiced, with these terms, oldest first."""
+    return ((one, terms) for one, terms in _list_terms(connection, through, account) if terms)
+
+
+def _list_terms(
+    connection: Connection, through: date, account: str | None
+) -> Iterator[tuple[Subscription, list[Term]]]:
+    """Like `list_uninvoiced_terms`, and with no terms each subscription that ends by `through` and is
+    invoiced to its end."""
     ids = None if account is None else list_subscription_ids(connection, account=account)
     c, starts = invoices.c, invoice_starts.c
-    last_invoiced = select(c.subscription, func.max(c.term_start)).group_by(c.subscription)
+    last_invoiced = select(c.subscription, func.max(c.term_start)).where(~IS_FINAL).group_by(c.subscription)
     invoice_from = select(starts.subscription, starts.invoice_from).order_by(starts.sequence)
     last = dict(connection.execute(last_invoiced).all())
     first = dict(connection.execute(invoice_from).all())
@@ -143,14 +176,14 @@ def list_uninvoiced_terms(
     for id, subscription in read_subscriptions(connection, ids).items():
         terms = _uninvoiced_terms(subscription, last.get(id), first.get(id), cancelled[id])
         begun = list(takewhile(lambda term: term[0] <= through, terms))
-        if begun:
+        if begun or (subscription.ends_on is not None and subscription.ends_on <= through):
             yield subscription, begun
 
 
 def next_term(connection: Connection, subscription: Subscription) -> Term | None:
     """The oldest term that is not invoiced; None where the subscription ends before it."""
     is_its = invoices.c.subscription == subscription.id
-    last = connection.execute(select(func.max(invoices.c.term_start)).where(is_its)).scalar_one()
+    last = connection.execute(select(func.max(invoices.c.term_start)).where(is_its, ~IS_FINAL)).scalar_one()
     cancelled = [one.term_start for one in connection.execute(_cancelled_terms.where(is_its))]
     first = read_invoice_from(connection, subscription.id)
     return next(_uninvoiced_terms(subscription, last, first, cancelled), None)
@@ -188,5 +221,10 @@ def is_last_month_closed(connection: Connection, subscription: Subscription) -> 
     """Whether every month of a subscription that has an end is closed and its credits are booked."""
     if subscription.ends_on is None:
         return False
-    month = _last_month_before(subscription, next_month(month_of(subscription.ends_on)))
+    month = _month_to_wait_for(subscription, (subscription.ends_on, subscription.ends_on))
     return month is None or (subscription.id, month) in find_booked_months(connection, [month])
+
+
+def _month_to_wait_for(subscription: Subscription, term: Term) -> date | None:
+    """The last month whose credits belong on the invoice of `term`; for a final invoice the last of all."""
+    return _last_month_before(subscription, term[0] if term[0] < term[1] else next_month(month_of(term[0])))

@@ -6,7 +6,7 @@ from collections import defaultdict
 from datetime import date
 from typing import Any
 
-from sqlalchemy import Connection, Select, and_, or_, select
+from sqlalchemy import Connection, Select, or_, select
 
 from services.billing.customers import has_name
 from services.billing.invoice_document import InvoiceDocument, decode_document
@@ -47,26 +47,36 @@ class Invoice(InvoiceDraft, frozen=True, kw_only=True):
         return self.due_on is not None
 
 
-_replacements = invoices.alias("replacements")
-_is_replacement = and_(
-    _replacements.c.subscription == invoices.c.subscription,
-    _replacements.c.term_start == invoices.c.term_start,
-    _replacements.c.edition == invoices.c.edition + 1,
+_later = invoices.alias("later")
+REPLACED_BY = (
+    select(_later.c.number)
+    .where(
+        _later.c.subscription == invoices.c.subscription,
+        _later.c.term_start == invoices.c.term_start,
+        _later.c.term_end == invoices.c.term_end,
+        _later.c.edition > invoices.c.edition,
+        voids.c.number.is_not(None),
+    )
+    .order_by(_later.c.edition)
+    .limit(1)
+    .correlate(invoices, voids)
+    .scalar_subquery()
 )
+"""The number of the invoice that replaces a voided one, where `invoices` are joined with `voids`. It need not
+be the next edition: a final invoice shares its editions with the term that would begin on its date."""
 _invoices = (
     select(
         *(invoices.c[name] for name in Invoice.__struct_fields__ if name in invoices.c),
         voids.c.voided_at,
         voids.c.reason.label("void_reason"),
         voids.c.author.label("voided_by"),
-        _replacements.c.number.label("replaced_by"),
+        REPLACED_BY.label("replaced_by"),
         credit_notes.c.number.label("credit_note"),
         invoice_emails.c.sent_at.label("emailed_at"),
         invoice_emails.c.problem.label("email_problem"),
     )
     .select_from(invoices)
     .outerjoin(voids)
-    .outerjoin(_replacements, _is_replacement)
     .outerjoin(credit_notes, credit_notes.c.invoice == invoices.c.number)
     .outerjoin(invoice_emails, invoice_emails.c.number == invoices.c.number)
 )
@@ -152,7 +162,7 @@ def list_invoices_after_end(
             c.subscription.in_(ends), c.term_start >= min(ends.values()), voids.c.number.is_(None)
         )
         for invoice in _read(connection, candidates.order_by(c.number)):
-            if invoice.term_start >= ends[invoice.subscription]:
+            if invoice.term_start >= ends[invoice.subscription] and not invoice.is_final:
                 late[invoice.subscription].append(invoice)
     return late
 

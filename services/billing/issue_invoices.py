@@ -19,20 +19,29 @@ from services.billing.credit_events import record_use
 from services.billing.credit_ledger import read_entries
 from services.billing.credit_notes import credit_voided_invoice
 from services.billing.customers import Parties, find_parties
+from services.billing.final_invoices import FinalInvoice, find_final_invoice
 from services.billing.find_credits import read_last_revisions
 from services.billing.invoice_document import choose_language, encode_document, write_invoice
-from services.billing.invoice_draft import InvoiceDraft, draft_invoice
+from services.billing.invoice_draft import InvoiceDraft, PriceChange, draft_invoice
 from services.billing.invoice_emails import queue_email
-from services.billing.invoice_schedule import HELD, PendingInvoice, list_uninvoiced_terms, next_term
-from services.billing.invoices import lock_invoices, next_invoice_number
+from services.billing.invoice_schedule import (
+    HELD,
+    PendingInvoice,
+    list_pending_invoices,
+    list_uninvoiced_terms,
+    next_term,
+)
+from services.billing.invoiced_terms import read_charged_rates, with_vat_number
+from services.billing.invoices import Invoice, lock_invoices, next_invoice_number, read_invoice
 from services.billing.parties import InvoiceBlocked, InvoicingRules
-from services.billing.price_settlement import read_price_changes
+from services.billing.price_settlement import read_fee, read_price_changes
 from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import find_held_subscriptions, read_subscription
 from services.billing.tables import invoice_lines, invoices, values_of, voids
+from services.billing.vat import VatRate
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.errors import InvalidRequest, NotFound
+from shared.errors import InvalidRequest
 from shared.money import Amount
 from shared.time import Instant
 
@@ -52,7 +61,10 @@ def issue_due_invoices(
     for one in pending:
         if one.is_due(now):
             beat()
-            numbers.append(_issue_next(engine, one.subscription.id, one.term[0], rules, clock))
+            if one.final is None:
+                numbers.append(_issue_next(engine, one.subscription.id, one.term[0], rules, clock))
+            else:
+                numbers.append(_issue_final_if_unchanged(engine, one, rules, clock))
     return [number for number in numbers if number]
 
 
@@ -66,14 +78,54 @@ def issue_through(
     """Issues all invoices of terms that begin by the local date `through`, also ahead of time and without
     waiting for a month to be closed. Returns their numbers. `is_chosen` gets the id of a subscription, and
     may exclude it. An invoice that cannot be issued yet (see `PendingInvoice.blocked_by`) holds up only those
-    of its own subscription."""
+    of its own subscription. Final invoices are issued if the time to waive them is over by `through`."""
     with read_transaction(engine) as connection:
         subscriptions = [one.id for one, _ in list_uninvoiced_terms(connection, through)]
     numbers: list[str] = []
     for subscription in filter(is_chosen, subscriptions):
         while number := _issue_next(engine, subscription, through, rules, clock):
             numbers.append(number)
-    return numbers
+    with read_transaction(engine) as connection:
+        pending = list_pending_invoices(connection, rules, clock(), through, only_final=True)
+    finals = [
+        _issue_final_if_unchanged(engine, one, rules, clock)
+        for one in pending
+        if one.final and one.final.not_before <= through
+        if not one.needs_approval and is_chosen(one.subscription.id)
+    ]
+    return numbers + [number for number in finals if number]
+
+
+def issue_final_invoice(
+    engine: Engine, subscription: str, rules: InvoicingRules, clock: Clock, seen: FinalInvoice | None = None
+) -> str:
+    """Issues the final invoice of a subscription now, and returns its number. Raises NotFound, and
+    InvalidRequest where it gets none, another one than was `seen`, or something is missing."""
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription)
+        lock_invoices(connection)
+        current = read_subscription(connection, subscription)
+        final = None if next_term(connection, current) else find_final_invoice(connection, current, rules)
+        if final is None or seen not in (None, final):
+            raise InvalidRequest(
+                f"{subscription} has no final invoice to issue; see `garant invoice next {subscription}`"
+            )
+        if find_held_subscriptions(connection, subscription):
+            raise InvoiceBlocked(HELD)
+        if final.blocked_by:
+            raise InvoiceBlocked(final.blocked_by)
+        return _issue(connection, current, final.term, rules, clock)
+
+
+def _issue_final_if_unchanged(
+    engine: Engine, pending: PendingInvoice, rules: InvoicingRules, clock: Clock
+) -> str | None:
+    """Somebody may have waived or changed it since it was listed."""
+    try:
+        return issue_final_invoice(engine, pending.subscription.id, rules, clock, pending.final)
+    except InvalidRequest as problem:
+        log.warning("billing.invoice.blocked", subscription=pending.subscription.id, reason=str(problem))
+        return None
 
 
 def _issue_next(
@@ -98,9 +150,13 @@ def _issue_next(
 
 
 def preview_invoice(
-    connection: Connection, subscription: Subscription, term: Term, rules: InvoicingRules
+    connection: Connection,
+    subscription: Subscription,
+    term: Term,
+    rules: InvoicingRules,
+    replaced: Invoice | None = None,
 ) -> InvoiceDraft:
-    """The invoice of `term` as it would be issued now.
+    """The invoice of `term` as it would be issued now, in the place of `replaced` if that is given.
 
     The fee is the price on the term's first date; the next invoice settles price changes inside the term. A
     term that has begun is invoiced whole.
@@ -110,18 +166,40 @@ def preview_invoice(
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
     held = [one.open for one in balances if one.held and (one.account, one.currency) == subscription.payer]
+    changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
+    rates: Sequence[VatRate] = ()
+    charged: Sequence[VatRate] = ()
+    if isinstance(parties, Parties):
+        rates = parties.seller.rates_for(parties.customer)
+        charged = read_charged_rates(connection, subscription, rates, term)
+    else:
+        changes = [structs.replace(one, by_rate=()) for one in changes]  # no line has VAT
     draft = draft_invoice(
         subscription.id,
         term,
-        subscription.price_on(term[0]),
+        read_fee(connection, subscription, term, entries),
         started.currency,
         deductible_credits(balances, subscription),
-        read_price_changes(connection, subscription, entries),
+        changes,
         round_to_5_cents=rules.round_to_5_cents and started.currency == "CHF" and parties is not None,
-        vat_rates=parties.seller.rates_for(parties.customer) if isinstance(parties, Parties) else (),
+        vat_rates=rates,
         zone=rules.zone,
+        charged_rates=charged,
     )
     return structs.replace(draft, held=Amount(sum(held)))
+
+
+def _choose_price_changes(
+    changes: Sequence[PriceChange], term: Term, replaced: Invoice | None
+) -> list[PriceChange]:
+    """Those of the open `changes` that the invoice of `term` settles."""
+    if replaced is not None:
+        periods = {line.period for line in replaced.lines if line.kind == "price-settlement"}
+        changes = [one for one in changes if one.term_start.isoformat() in periods]
+    if term[0] == term[1]:
+        return [one for one in changes if one.is_rise or one.amount < 0]
+    # The term's own invoice is void only until this one is issued: what was settled for it stands.
+    return [one for one in changes if one.term_start != term[0]]
 
 
 def deductible_credits(balances: Sequence[CreditBalance], subscription: Subscription) -> list[CreditBalance]:
@@ -135,13 +213,19 @@ def _issue(
     term: Term,
     rules: InvoicingRules,
     clock: Clock,
-    replaces: str | None = None,
+    replaced: Invoice | None = None,
 ) -> str:
     """Issues the invoice of `term` and returns its number. Raises InvoiceBlocked."""
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
     if isinstance(parties, InvoiceBlocked):
         raise parties
-    draft = preview_invoice(connection, subscription, term, rules)
+    draft = preview_invoice(connection, subscription, term, rules, replaced)
+    if (
+        replaced
+        and draft.is_final
+        and not any(one.kind == "price-settlement" and one.amount > 0 for one in draft.lines)
+    ):
+        raise InvalidRequest(f"no price rise of {replaced.number} is left; void it without a replacement")
     started, now = subscription.started, clock()
     today = local_date(now, rules.zone)
     number = next_invoice_number(connection, today, parties.seller.invoice_prefix if parties else "")
@@ -149,8 +233,21 @@ def _issue(
     if parties is not None:
         language = choose_language(parties.customer, started.language)
         credits = read_last_revisions(connection, [one.credit for one in draft.lines if one.credit])
+        seller, replaces = (
+            with_vat_number(connection, parties.seller, draft),
+            replaced.number if replaced else None,
+        )
         written = write_invoice(
-            draft, number, today, started.account, *parties, language, credits, rules.zone, replaces
+            draft,
+            number,
+            today,
+            started.account,
+            seller,
+            parties.customer,
+            language,
+            credits,
+            rules.zone,
+            replaces,
         )
         document, due_on = encode_document(written), written.due_on
         queue_email(connection, number, parties.customer.email, now)
@@ -190,42 +287,36 @@ def void_invoice(
     already.
 
     The customer gets a credit note, if the invoice could be paid as it was. With `replace` it invoices the
-    term again instead, with the credits that are open now, unless that was done before, and returns the new
-    invoice's number. Raises NotFound, and InvalidRequest where there is nothing to replace, since the term no
-    longer begins.
+    term again instead, unless that was done before, and returns the new invoice's number. That has the price
+    settlements of the voided one, and the credits that are open now. Raises NotFound, and InvalidRequest
+    where there is nothing to replace: the term no longer begins, or a final invoice is no longer called for.
     """
     with write_transaction(engine) as connection:
-        by_number = select(invoices).where(invoices.c.number == number)
-        invoice = connection.execute(by_number).one_or_none()
-        if invoice is None:
-            raise NotFound(f"no invoice {number}; see `garant invoice list`")
-        lock_name(connection, invoice.subscription)
+        lock_name(connection, read_invoice(connection, number).subscription)
         lock_invoices(connection)
-        replacement = connection.execute(
-            select(invoices.c.number).where(
-                invoices.c.subscription == invoice.subscription,
-                invoices.c.term_start == invoice.term_start,
-                invoices.c.edition == invoice.edition + 1,
-            )
-        ).scalar_one_or_none()
+        invoice = read_invoice(connection, number)  # as it is now that nobody else can change it
         subscription = read_subscription(connection, invoice.subscription)
-        is_after_end = not subscription.runs_on(invoice.term_start)
-        if connection.execute(select(voids).where(voids.c.number == number)).one_or_none() is None:
+        is_after_end = not invoice.is_final and not subscription.runs_on(invoice.term_start)
+        if invoice.voided_at is None:
             now = clock()
             void = {"number": number, "voided_at": now, "reason": reason, "after_end": is_after_end}
             connection.execute(insert(voids).values(void))
             _reopen_credits(connection, invoice.subscription, number, now)
-            if invoice.document is not None and not replace:
-                today = local_date(now, rules.zone)
-                credit_voided_invoice(connection, subscription, invoice.document, today, now)
-        if not replace or replacement is not None:
-            return replacement if replace else None
+            if invoice.has_pdf and not replace:
+                document = connection.scalar(select(invoices.c.document).where(invoices.c.number == number))
+                credit_voided_invoice(connection, subscription, document, local_date(now, rules.zone), now)
+        if not replace or invoice.replaced_by is not None:
+            return invoice.replaced_by if replace else None
         if is_after_end:
             raise InvalidRequest(
                 f"{subscription.id} ends before the term of {number} begins; void it without a replacement"
             )
-        term = (invoice.term_start, invoice.term_end)
-        return _issue(connection, subscription, term, rules, clock, replaces=number)
+        if invoice.is_final and subscription.ends_on != invoice.term_start:
+            raise InvalidRequest(
+                f"{subscription.id} no longer ends on {invoice.term_start}; void {number} without a "
+                "replacement, and the next invoice charges what is open"
+            )
+        return _issue(connection, subscription, (invoice.term_start, invoice.term_end), rules, clock, invoice)
 
 
 def _reopen_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:

@@ -19,6 +19,7 @@ from stdnum.ch import uid
 from stdnum.exceptions import ValidationError as InvalidNumber
 
 from services.billing.vat import NO_SWISS_VAT, SWISS_VAT, VatRate
+from shared.checkout import link_docs
 from shared.email_address import InvalidAddress, normalize_address
 from shared.errors import InvalidRequest
 from shared.locale import Language
@@ -133,7 +134,7 @@ class Seller(Party):
     """The IBAN or QR-IBAN for each currency."""
     payment_days: int = Field(default=30, ge=0, le=365)
     vat_rates: tuple[RateFrom, ...] = tuple(
-        RateFrom(since=one.since, percent=one.percent) for one in SWISS_VAT
+        RateFrom.model_validate(one, from_attributes=True) for one in SWISS_VAT
     )
     invoice_prefix: Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}$")] = ""
     """What numbers begin with, before the year."""
@@ -176,7 +177,8 @@ class InvoicingRules(Struct, frozen=True):
     many hours after the beginning of its term an invoice waits for the months before to be closed.
 
     Without a `seller_file` invoices have neither addresses nor VAT, and are for another system to finish.
-    With `credits_only` another system issues all invoices, and gets the credits from here.
+    With `credits_only` another system issues all invoices, and gets the credits from here. A final invoice
+    can be waived for `final_invoice_after_days` before it is issued.
     """
 
     zone: str
@@ -184,12 +186,13 @@ class InvoicingRules(Struct, frozen=True):
     issue_after_hours: int
     seller_file: Path | None = None
     credits_only: bool = False
+    final_invoice_after_days: int = 7
 
 
 def read_seller(path: Path) -> Seller:
     """The seller's settings file. It is read again when it changes. Raises ConfigurationInvalid, with a line
     for each mistake."""
-    hint = f"; see {SELLER_SETTING} in docs/how-to/billing.md"
+    hint = link_docs(f"; see {SELLER_SETTING} in docs/how-to/billing.md")
     return _parse_seller(read_file(path, hint), str(path))
 
 

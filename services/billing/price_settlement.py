@@ -1,12 +1,12 @@
 """Settles price changes inside terms that are invoiced already.
 
 A term is invoiced at the price of its first day. Where the price changes later in the term, the next invoice
-has a line for the difference, counted by the day.
+has a line for the difference, counted by the day. Where none follows, a rise goes on a final invoice.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 from datetime import date
 from fractions import Fraction
@@ -16,9 +16,26 @@ from sqlalchemy import Connection, select
 
 from services.billing.credit_balances import PRICE, LedgerEntry
 from services.billing.invoice_draft import PriceChange
+from services.billing.invoiced_terms import InvoicedTerm, read_invoiced_terms
 from services.billing.subscription_state import Subscription, Term
 from services.billing.tables import invoice_lines, invoices, voids
 from shared.money import Amount, round_half_up
+
+CREDIT_NOTE = "credit note "
+"""How the note of a ledger entry begins that a credit note made."""
+
+
+class _Settled:
+    """What was settled of one term so far: `amount` was charged (above zero) or given back."""
+
+    def __init__(self) -> None:
+        self.amount, self.waived, self.by_rate = 0, 0, Counter[str | None]()
+
+
+def is_waiver(entry: LedgerEntry) -> bool:
+    """Whether the entry gives up something that a price settlement would charge. Only a credit note charges
+    through the ledger, where it takes off a refund."""
+    return entry.cause == PRICE and entry.amount > 0 and not (entry.note or "").startswith(CREDIT_NOTE)
 
 
 def read_price_changes(
@@ -29,36 +46,82 @@ def read_price_changes(
 
     What was charged or given back for a term whose invoice was voided is undone.
     """
+    terms = read_invoiced_terms(connection, subscription.id)
+    settlements = _read_settled(connection, subscription.id, entries)
+    changes = (
+        _open_change(subscription, start, terms.get(start), settlements[start])
+        for start in sorted({*terms, *settlements})
+    )
+    return [change for change in changes if change.amount]
+
+
+def read_fee(
+    connection: Connection, subscription: Subscription, term: Term, entries: Iterable[LedgerEntry]
+) -> Amount:
+    """What the invoice of `term` charges: the price on its first date. A replacement keeps the voided
+    invoice's fee once a difference to that fee was settled or waived, or the difference would count twice."""
+    settled = _read_settled(connection, subscription.id, entries)[term[0]]
+    if (settled.amount or settled.waived) and (
+        voided := read_invoiced_terms(connection, subscription.id).get(term[0])
+    ):
+        return voided.fee
+    return subscription.price_on(term[0])
+
+
+def _read_settled(
+    connection: Connection, subscription: str, entries: Iterable[LedgerEntry]
+) -> defaultdict[date, _Settled]:
     lines = (
-        select(invoices.c.term_start, invoices.c.term_end, invoice_lines)
+        select(invoices.c.due_on, invoice_lines)
         .join_from(invoices, invoice_lines)
         .outerjoin(voids, voids.c.number == invoices.c.number)
         .where(
-            invoices.c.subscription == subscription.id,
+            invoices.c.subscription == subscription,
             voids.c.number.is_(None),
-            invoice_lines.c.kind.in_(("fee", "price-settlement")),
+            invoice_lines.c.kind == "price-settlement",
         )
     )
-    fees, settled = defaultdict[Term, int](int), defaultdict[date, int](int)
+    terms = defaultdict[date, _Settled](_Settled)
     for row in connection.execute(lines):
-        if row.kind == "fee":
-            fees[row.term_start, row.term_end] += row.amount
-        else:
-            settled[date.fromisoformat(row.period)] += row.amount
+        settled = terms[date.fromisoformat(row.period)]
+        settled.amount += row.amount
+        if row.due_on is not None:  # else another system added the VAT
+            settled.by_rate[row.vat_percent] += row.amount
     for entry in entries:
-        if entry.cause == PRICE:
-            settled[date.fromisoformat(entry.period)] += entry.amount
-    changes = {
-        term[0]: PriceChange(
-            term[0],
-            Amount(price_difference(subscription, term, Amount(fee)) - settled.pop(term[0], 0)),
-            *_changed_days(subscription, term, fee),
-        )
-        for term, fee in fees.items()
-    }
-    for term_start, amount in settled.items():
-        changes[term_start] = PriceChange(term_start, Amount(-amount), term_start, term_start, is_void=True)
-    return [change for _, change in sorted(changes.items()) if change.amount]
+        if is_waiver(entry):
+            terms[date.fromisoformat(entry.period)].waived += entry.amount
+        elif entry.cause == PRICE:
+            terms[date.fromisoformat(entry.period)].amount += entry.amount
+    return terms
+
+
+def _open_change(
+    subscription: Subscription, start: date, invoiced: InvoicedTerm | None, settled: _Settled
+) -> PriceChange:
+    by_rate = Counter[str | None]() if invoiced is None else _difference_by_rate(subscription, invoiced)
+    if invoiced is None or invoiced.is_void:
+        amount, days, is_void = -settled.amount, (start, start), True
+        # A refund on a credit note has no lines here, but it had the rates of the difference.
+        by_rate = Counter({percent: -part for percent, part in (settled.by_rate or by_rate).items()})
+    else:
+        amount = price_difference(subscription, invoiced.term, invoiced.fee) - settled.amount
+        days, is_void = _changed_days(subscription, invoiced.term, invoiced.fee), False
+        by_rate.subtract(settled.by_rate)
+    if amount > 0:
+        # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
+        amount = max(0, amount - settled.waived)
+    return PriceChange(start, Amount(amount), *days, is_void, tuple(by_rate.items()))
+
+
+def _difference_by_rate(subscription: Subscription, invoiced: InvoicedTerm) -> Counter[str | None]:
+    """The term's `price_difference`, divided among the rates of VAT at which its days were charged."""
+    parts, before = Counter[str | None](), 0
+    ends = [*(rate.since for rate in invoiced.rates[1:]), invoiced.term[1]]
+    for rate, end in zip(invoiced.rates, ends, strict=False):
+        until_end = price_difference(subscription, invoiced.term, invoiced.fee, end)
+        parts[rate.percent] += until_end - before
+        before = until_end
+    return parts
 
 
 def _changed_days(subscription: Subscription, term: Term, fee: int) -> tuple[date, date]:
@@ -76,14 +139,14 @@ def _last_charged(subscription: Subscription, term: Term) -> date:
     return term[1] if subscription.ends_on is None else min(term[1], subscription.ends_on)
 
 
-def price_difference(subscription: Subscription, term: Term, fee: Amount) -> Amount:
+def price_difference(subscription: Subscription, term: Term, fee: Amount, until: date = date.max) -> Amount:
     """How much more the `term` costs than its invoiced `fee` (below zero where the price fell).
 
-    That is the sum of (price on the day - fee) / days of the term, over the term's days. Days after the end
-    of the subscription do not count, since a term that has begun is not refunded.
+    That is the sum of (price on the day - fee) / days of the term, over the term's days before `until`. Days
+    after the end of the subscription do not count, since a term that has begun is not refunded.
     """
     start, term_end = term
-    end = _last_charged(subscription, term)
+    end = min(until, _last_charged(subscription, term))
     changes = sorted({start, *(change.effective_on for change in subscription.changes)} | {end})
     inside = [day for day in changes if start <= day <= end]
     beyond_fee = sum(

@@ -75,9 +75,10 @@ def _unsettled_credits(
     ended = subscription.ends_on is not None and next_term(connection, subscription) is None
     if ended:
         # A refund after a lower price is like credit that is left over; one that was paid before its invoice
-        # was voided is to be taken back. A higher price is waived.
+        # was voided is to be taken back. After a higher price a final invoice comes, which deducts credits.
         changes = read_price_changes(connection, subscription, ledger)
-        balances += [_price_credit(subscription, one) for one in changes if one.amount < 0 or one.is_void]
+        balances += [_price_credit(subscription, one) for one in changes if not one.is_rise]
+        ended = not any(one.is_rise for one in changes)
     started = subscription.started
     return find_unsettled(balances, account=started.account, currency=started.currency, ended=ended)
 

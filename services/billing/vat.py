@@ -18,10 +18,10 @@ from shared.money import Amount, round_half_up
 
 
 class VatRate(Struct, frozen=True):
-    """The rate from the local date `since` on."""
+    """The rate from the local date `since` on; None while the seller is not registered for VAT."""
 
     since: date
-    percent: str
+    percent: str | None
 
 
 SWISS_VAT = (VatRate(date(2018, 1, 1), "7.7"), VatRate(date(2024, 1, 1), "8.1"))

@@ -17,8 +17,9 @@ from services.billing.credit_ledger import book_credit, read_entries
 from services.billing.credit_limits import CreditLimits
 from services.billing.held_credits import HeldCredit, list_held_credits, release_credit
 from services.billing.invoices import Invoice, read_invoice
-from services.billing.issue_invoices import issue_through, void_invoice
+from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
 from services.billing.parties import InvoicingRules
+from services.billing.price_waivers import waive_price_rises
 from services.billing.settings import BillingSettings
 from services.billing.settlements import list_unsettled, settle_credit
 from services.billing.subscriptions import record_event
@@ -101,6 +102,15 @@ class Billing:
     def void(self, number: str, *, replace: bool = False, rules: InvoicingRules = RULES) -> Invoice | None:
         replacement = void_invoice(self.engine, number, "wrong address", rules, self.clock, replace=replace)
         return None if replacement is None else self.read(read_invoice, replacement)
+
+    def issue_final(self, subscription: str = "S-1", rules: InvoicingRules = RULES) -> Invoice:
+        return self.read(read_invoice, issue_final_invoice(self.engine, subscription, rules, self.clock))
+
+    def waive(self, subscription: str = "S-1", amount: str | None = None) -> str:
+        seen = None if amount is None else parse_amount(amount)
+        return format_amount(
+            waive_price_rises(self.engine, subscription, "anna", "goodwill", self.clock, seen)
+        )
 
     def settle(self, credit: str, amount: str, key: str = "PAY-1") -> bool:
         subscription = credit.split("/")[0]

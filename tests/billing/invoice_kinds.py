@@ -17,6 +17,7 @@ from services.billing.invoice_document import (
 )
 from services.billing.invoice_draft import PriceChange, draft_invoice
 from services.billing.parties import Customer, Seller
+from services.billing.vat import VatRate
 from shared.locale import Language
 from shared.money import format_amount, parse_amount
 from shared.time import HOUR
@@ -59,6 +60,9 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
     many = [_outage(date(2026, 1, 5) + timedelta(days=11 * n), "4.65") for n in range(30)]
     in_two_years = (date(2023, 7, 1), date(2024, 7, 1))
     one_line = _invoice(seller, "de")
+    rise, end = [_price_change("61.64", 2026)], (date(2027, 1, 1), date(2027, 1, 1))
+    final = _invoice(seller, "de", [month], rise, term=end, round_to_5_cents=True)
+    swiss, abroad, untaxed = ([VatRate(date.min, percent)] for percent in ("8.1", "0", None))
     return {
         "one-line": one_line,
         "credits": _invoice(seller, "fr", [outage, month], round_to_5_cents=True),
@@ -73,6 +77,14 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
         "long-names": write_long_names(seller),
         "credit-note-of-invoice": cancel_invoice(one_line, "2026-000008", _TODAY),
         "credit-note-at-end": _credit_note(seller, "it", [outage, month]),
+        "final": final,
+        "final-with-credit-left": _invoice(seller, "fr", many, rise, term=end),
+        "final-without-vat": _invoice(unregistered, "it", [], rise, term=end),
+        "credit-note-of-final": cancel_invoice(final, "2026-000008", _TODAY),
+        "moved-abroad": _invoice(seller, "en", [month], customer=_ABROAD, charged_rates=swiss),
+        "moved-abroad-nothing-to-pay": _invoice(seller, "fr", many, customer=_ABROAD, charged_rates=swiss),
+        "moved-home": _invoice(seller, "de", [month], charged_rates=abroad),
+        "registered-since": _invoice(seller, "it", [month], charged_rates=untaxed),
     }
 
 
@@ -96,6 +108,7 @@ def _invoice(
     fee: str = "100.00",
     term: tuple[date, date] = (date(2026, 12, 1), date(2027, 1, 1)),
     round_to_5_cents: bool = False,
+    charged_rates: Sequence[VatRate] = (),
 ) -> InvoiceDocument:
     draft = draft_invoice(
         "S-1",
@@ -107,6 +120,7 @@ def _invoice(
         round_to_5_cents=round_to_5_cents,
         vat_rates=seller.rates_for(customer),
         zone="Europe/Zurich",
+        charged_rates=charged_rates,
     )
     return write_invoice(
         draft, "2026-000007", _TODAY, "A-1", seller, customer, language, _events(credits), "Europe/Zurich"

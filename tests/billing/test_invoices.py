@@ -128,7 +128,7 @@ def test_a_price_settlement_on_a_voided_invoice_is_open_again(billing: Billing) 
     assert lines(*billing.issue("2027-01-01"))[1] == ("price-settlement", "-351.78")
 
 
-def test_without_a_next_invoice_a_lower_price_is_paid_out_by_hand_and_a_higher_one_is_waived(
+def test_without_a_next_invoice_a_lower_price_is_paid_out_by_hand_and_a_higher_one_is_invoiced(
     billing: Billing,
 ) -> None:
     for subscription, price in (("S-1", "600.00"), ("S-2", "2400.00")):
@@ -136,7 +136,8 @@ def test_without_a_next_invoice_a_lower_price_is_paid_out_by_hand_and_a_higher_o
         billing.issue("2025-01-01")
         billing.change_price("2025-06-01", price, subscription)
         billing.cancel("2025-07-01", subscription)
-    assert billing.issue("2027-01-01") == []
+    (final,) = billing.issue("2027-01-01")
+    assert (final.subscription, lines(final)) == ("S-2", [("price-settlement", "98.63")])
     refund = "S-1/price/2025-01-01"
     assert billing.unsettled() == [
         (refund, "49.32", "subscription-ended")

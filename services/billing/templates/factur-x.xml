@@ -30,7 +30,7 @@
 <ram:SpecifiedLineTradeAgreement><ram:NetPriceProductTradePrice><ram:ChargeAmount>{{ amount(line.amount | abs) }}</ram:ChargeAmount></ram:NetPriceProductTradePrice></ram:SpecifiedLineTradeAgreement>
 <ram:SpecifiedLineTradeDelivery><ram:BilledQuantity unitCode="C62">{{ -1 if line.amount < 0 else 1 }}</ram:BilledQuantity></ram:SpecifiedLineTradeDelivery>
 <ram:SpecifiedLineTradeSettlement>
-<ram:ApplicableTradeTax><ram:TypeCode>VAT</ram:TypeCode><ram:CategoryCode>{{ category(line.vat_percent) }}</ram:CategoryCode>{% if line.vat_percent is not none %}<ram:RateApplicablePercent>{{ line.vat_percent }}</ram:RateApplicablePercent>{% endif %}</ram:ApplicableTradeTax>
+<ram:ApplicableTradeTax><ram:TypeCode>VAT</ram:TypeCode><ram:CategoryCode>{{ category(line.vat_percent) }}</ram:CategoryCode>{% if document.vat %}<ram:RateApplicablePercent>{{ line.vat_percent or 0 }}</ram:RateApplicablePercent>{% endif %}</ram:ApplicableTradeTax>
 <ram:SpecifiedTradeSettlementLineMonetarySummation><ram:LineTotalAmount>{{ amount(line.amount) }}</ram:LineTotalAmount></ram:SpecifiedTradeSettlementLineMonetarySummation>
 </ram:SpecifiedLineTradeSettlement>
 </ram:IncludedSupplyChainTradeLineItem>
@@ -52,7 +52,7 @@
 {% if category(one.percent) != "S" %}<ram:ExemptionReason>{{ "Supplied abroad" if one.percent else "Not subject to VAT" }}</ram:ExemptionReason>{% endif %}
 <ram:BasisAmount>{{ amount(one.net) }}</ram:BasisAmount>
 <ram:CategoryCode>{{ category(one.percent) }}</ram:CategoryCode>
-{% if one.percent is not none %}<ram:RateApplicablePercent>{{ one.percent }}</ram:RateApplicablePercent>{% endif %}
+{% if document.vat %}<ram:RateApplicablePercent>{{ one.percent or 0 }}</ram:RateApplicablePercent>{% endif %}
 </ram:ApplicableTradeTax>
 {% endfor %}
 {% if document.first_day %}<ram:BillingSpecifiedPeriod><ram:StartDateTime>{{ day(document.first_day) }}</ram:StartDateTime><ram:EndDateTime>{{ day(document.last_day) }}</ram:EndDateTime></ram:BillingSpecifiedPeriod>{% endif %}

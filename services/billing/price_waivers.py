@@ -1,0 +1,61 @@
+"""Waives the price rises that a final invoice would charge. Each waiver is an entry of the ledger."""
+
+from __future__ import annotations
+
+from sqlalchemy import Connection, Engine
+
+from services.billing.credit_balances import PRICE, CreditBalance, LedgerEntry
+from services.billing.credit_events import record_use
+from services.billing.credit_ledger import read_entries
+from services.billing.invoice_schedule import next_term
+from services.billing.price_settlement import is_waiver, read_price_changes
+from services.billing.subscriptions import read_subscription
+from shared.database import Clock, lock_name, write_transaction
+from shared.errors import Conflict, InvalidRequest
+from shared.money import Amount, format_amount
+
+
+def waive_price_rises(
+    engine: Engine, subscription: str, author: str, reason: str, clock: Clock, seen: Amount | None = None
+) -> Amount:
+    """Waives the rises that no next invoice settles, so that no final invoice is issued. Returns their sum in
+    hundredths without VAT; 0 where they were waived before.
+
+    Raises NotFound, Conflict where the sum is not the one that the caller has `seen`, and InvalidRequest
+    where a next invoice comes or there is nothing to waive.
+    """
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription)
+        current = read_subscription(connection, subscription)
+        if (term := next_term(connection, current)) is not None:
+            raise InvalidRequest(
+                f"{subscription} still gets an invoice for the term from {term[0]}; "
+                "only what a final invoice would charge can be waived"
+            )
+        entries = read_entries(connection, subscription)
+        rises = [one for one in read_price_changes(connection, current, entries) if one.is_rise]
+        total = Amount(sum(one.amount for one in rises))
+        if not rises:
+            if any(map(is_waiver, entries)):
+                return total
+            raise InvalidRequest(
+                f"{subscription} has no open price rise; if its final invoice is issued, void that first"
+            )
+        if seen not in (None, total):
+            raise Conflict(f"the price rise of {subscription} is {format_amount(total)}; look at it again")
+        account, currency = current.payer
+        for rise in rises:
+            period = rise.term_start.isoformat()
+            of = CreditBalance(
+                account, subscription, f"{subscription}/{PRICE}/{period}", PRICE, period, currency
+            )
+            key = f"waiver/{period}/{len(entries) + 1}"
+            signed = {"settlement_key": key, "note": f"waived: {reason}", "author": author}
+            record_use(connection, clock(), key, of, rise.amount, kind="settlement", **signed)
+        return total
+
+
+def list_waivers(connection: Connection, subscription: str) -> list[LedgerEntry]:
+    """What was waived of a subscription's price settlements, oldest first. Raises NotFound."""
+    read_subscription(connection, subscription)
+    return [entry for entry in read_entries(connection, subscription) if is_waiver(entry)]
