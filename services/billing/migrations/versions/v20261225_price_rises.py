@@ -21,7 +21,7 @@ from shared.calendar import term_start
 from shared.money import round_half_up
 
 revision = "20261225_price_rises"
-down_revision = "20261225_resends_and_systems"
+down_revision = "20261225_restored_events"
 branch_labels = None
 depends_on = None
 
