@@ -13,9 +13,10 @@ from typing import Any
 from aiokafka import ConsumerRebalanceListener, TopicPartition
 from sqlalchemy import BigInteger, Column, Connection, Engine, MetaData, String, Table, select
 
-from shared.database import read_transaction, upsert
+from shared.database import read_transaction, upsert, write_transaction
 from shared.kafka import Batch, BatchHandler, check_next_offsets, commit_offsets, subscribe_batches
 from shared.service_runner import KafkaConnection
+from shared.topic_reader import next_offsets_of
 from shared.topics import Topic
 
 
@@ -69,13 +70,22 @@ def consume_topics(
         if not failed.done():
             failed.set_exception(error)
 
+    def pass_holes(read: Mapping[TopicPartition, int]) -> None:
+        """Whoever waits for a partition's end would wait for ever behind the marker of a transaction."""
+        offsets = {partition_name(names[one.topic], one.partition): end - 1 for one, end in read.items()}
+        with write_transaction(engine) as transaction:
+            advance_offsets(transaction, table, offsets)
+
     async def handle_batch(batch: Batch, consumer: Any) -> None:
         if failed.done():
             return
         busy(True)
         try:
-            await handle(batch, consumer)
-            read = {TopicPartition(record.topic, record.partition): record.offset + 1 for record in batch}
+            if batch:
+                await handle(batch, consumer)
+            read = next_offsets_of(batch)
+            if read != {(record.topic, record.partition): record.offset + 1 for record in batch}:
+                await asyncio.to_thread(pass_holes, read)
             await commit_offsets(consumer, read)
         except Exception as error:
             fail(error)

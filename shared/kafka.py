@@ -1,35 +1,48 @@
-"""Reading topics from start to end (with kafka-python-ng, blocking), and consuming and publishing in a
-service (with FastStream and aiokafka). `shared.topic_admin` creates the topics."""
+"""Reading topics from start to end (blocking), and consuming and publishing in a service (with FastStream).
+
+All records come through `shared.topic_reader`; kafka-python-ng looks up partitions and offsets.
+`shared.topic_admin` creates the topics.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, contextmanager, nullcontext
-from itertools import chain
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, contextmanager, nullcontext
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, cast
 
 import structlog
 from aiokafka import AIOKafkaConsumer
+from aiokafka.errors import ConsumerStoppedError
 from aiokafka.errors import KafkaError as ClientError
-from aiokafka.structs import ConsumerRecord, RecordMetadata
+from aiokafka.structs import RecordMetadata
 from aiokafka.structs import TopicPartition as AsyncTopicPartition
 from kafka import KafkaConsumer, TopicPartition
 from kafka.errors import KafkaError, TopicAuthorizationFailedError
+from kafka.future import Future
+from kafka.protocol.offset import OffsetRequest
 
 from shared import cloudevents
 from shared.errors import OperatorError
 from shared.kafka_permissions import PERMISSION_ERRORS, explain_error, permission_missing
 from shared.kafka_security import (
     UNREACHABLE,
-    aiokafka_arguments,
     blocking_arguments,
     check_connection,
     faststream_security,
 )
 from shared.settings import KafkaSettings
 from shared.time import plausible_instant
+from shared.topic_reader import FOLLOWER_WAIT_MS as FOLLOWER_WAIT_MS
+from shared.topic_reader import READER_OPTIONS, KafkaRecord, TopicReader, follow_partitions
+from shared.topic_reader import Batch as Batch
+from shared.topic_reader import RecordsMissing as RecordsMissing
+from shared.topic_reader import RecordsUnreadable as RecordsUnreadable
+from shared.topic_reader import check_next_offsets as check_next_offsets
+from shared.topic_reader import open_consumer as open_consumer
 from shared.topics import DEAD_LETTERS, MAX_RECORD_BYTES, Topic
 from shared.tracing import spans
 from shared.tracing.context import add_trace_header, cause_of
@@ -45,16 +58,15 @@ MAX_EVENT_BYTES = MAX_RECORD_BYTES - 1024 * 1024
 _READER_WAIT_MS = 20
 """How long the broker waits for new records when somebody reads up to the present end. Other requests on the
 connection wait, too."""
+_GIVE_UP_AFTER_S = 120
+"""How long somebody who reads up to the present end waits for a broker that sends nothing."""
+_READ_COMMITTED = 1
 _BATCH_BYTES = 256 * 1024
 """How much a producer sends at once. A longer record is sent alone."""
 
 
 class BrokerUnreachable(OperatorError):
     """No broker answered in time."""
-
-
-class RecordsMissing(OperatorError):
-    """The broker no longer has records that are needed."""
 
 
 class Record(NamedTuple):
@@ -107,12 +119,12 @@ def _was_closed(error: BaseException) -> bool:
 def read_topic(
     settings: KafkaSettings, topic: Topic, starts: Mapping[int, int] | None = None, reader: Any = None
 ) -> Iterator[Record]:
-    """Reads the records that are on the topic now, partition by partition, each in order.
+    """Reads the committed records that are on the topic now, partition by partition, each in order.
 
     `starts` has the first offset to read for each partition, and leaves out the others; without it the whole
     topic is read. `reader` is a connection from `open_reader`. Raises RecordsMissing where the broker has
-    deleted the first record asked for although the topic is kept for ever, PermissionMissing and
-    BrokerUnreachable.
+    deleted the first record asked for although the topic is kept for ever, RecordsUnreadable,
+    PermissionMissing and BrokerUnreachable.
     """
     with nullcontext(reader) if reader is not None else open_reader(settings) as consumer:
         name = settings.topic(topic)
@@ -124,6 +136,7 @@ def read_topic(
             ]
             first_offsets = consumer.beginning_offsets(partitions)
             ends = consumer.end_offsets(partitions)
+            ranges = {}
             for one in partitions:
                 start, first = (starts or {}).get(one.partition, 0), first_offsets[one]
                 if first > start and not topic.compacted and topic.kept_ms is None:
@@ -131,65 +144,93 @@ def read_topic(
                         f"{name}/{one.partition} begins at offset {first}, but {start} is needed: records "
                         "that are kept for ever are gone. Restore the topic from its backup."
                     )
-                consumer.assign([one])
-                consumer.seek(one, max(first, start))
-                yield from _read_until(consumer, one, ends[one])
+                ranges[one.partition] = (max(first, start), ends[one])
         except TopicAuthorizationFailedError as error:
             raise permission_missing(settings, f"read {name}") from error
+    yield from map(_to_record, read_ranges(settings, topic, ranges))
 
 
 def read_partition(settings: KafkaSettings, topic: Topic, partition: int, start: int = 0) -> Iterator[Record]:
-    """Reads a partition from offset `start` to its present end. It decodes records ten times as fast as
-    `read_topic`, with the client of the services. Raises RecordsMissing, PermissionMissing and
-    BrokerUnreachable."""
+    """Reads a partition from offset `start` to its present end. Raises like `read_topic`."""
     place = AsyncTopicPartition(settings.topic(topic), partition)
-    with asyncio.Runner() as runner:
-        try:
-            consumer, end = runner.run(_open_partition(settings, topic, place, start))
-            try:
-                while runner.run(consumer.position(place)) < end:
-                    fetched = runner.run(consumer.getmany(place, timeout_ms=1_000))
-                    yield from (_to_record(one) for one in fetched.get(place, ()) if one.offset < end)
-            finally:
-                runner.run(consumer.stop())
-        except PERMISSION_ERRORS as error:
-            raise explain_error(settings, error) from error
-        except ClientError as error:
-            raise BrokerUnreachable(f"Kafka at {settings.bootstrap} does not answer: {error}") from error
 
-
-async def _open_partition(
-    settings: KafkaSettings, topic: Topic, place: AsyncTopicPartition, start: int
-) -> tuple[AIOKafkaConsumer, int]:
-    """Returns a consumer that reads a partition from offset `start` on, and the partition's end. Raises
-    RecordsMissing."""
-    consumer = AIOKafkaConsumer(
-        bootstrap_servers=settings.bootstrap,
-        **aiokafka_arguments(settings),
-        enable_auto_commit=False,
-        auto_offset_reset="none",
-        fetch_max_wait_ms=_READER_WAIT_MS,
-    )
-    consumer.assign([place])
-    await consumer.start()
-    try:
+    async def find_range(consumer: AIOKafkaConsumer) -> tuple[int, int]:
+        first = start
         if topic.kept_ms is not None:  # what is older may be gone
-            start = max(start, (await consumer.beginning_offsets([place]))[place])
-        await check_next_offsets(consumer, {place: start})
-        end = (await consumer.end_offsets([place]))[place]
-    except BaseException:
-        await consumer.stop()
-        raise
-    consumer.seek(place, start)
-    return consumer, end
+            first = max(start, (await consumer.beginning_offsets([place]))[place])
+        await check_next_offsets(consumer, {place: first})
+        return first, (await consumer.end_offsets([place]))[place]
+
+    with _blocking_reader(settings) as (reader, run):
+        found = run(find_range(reader.consumer))
+        yield from map(_to_record, _read_range(settings, reader, run, place, *found))
+
+
+def read_ranges(
+    settings: KafkaSettings, topic: Topic, ranges: Mapping[int, tuple[int, int]]
+) -> Iterator[KafkaRecord]:
+    """Reads each partition in `ranges` from its first offset up to the second one, without it. The records
+    are the client's own, with their headers as they were sent. Raises like `read_topic`."""
+    if wanted := {number: (start, end) for number, (start, end) in ranges.items() if start < end}:
+        with _blocking_reader(settings) as (reader, run):
+            for number, (start, end) in wanted.items():
+                place = AsyncTopicPartition(settings.topic(topic), number)
+                yield from _read_range(settings, reader, run, place, start, end)
+
+
+_Run: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
+
+
+@contextmanager
+def _blocking_reader(settings: KafkaSettings) -> Iterator[tuple[TopicReader, _Run]]:
+    """A reader, and a function that runs its coroutines to their end."""
+    runner, stack = asyncio.Runner(loop_factory=asyncio.new_event_loop), AsyncExitStack()
+    run = partial(_outside_event_loop, runner.run)
+    try:
+        opening = follow_partitions(settings, "garant-reader", fetch_max_wait_ms=_READER_WAIT_MS)
+        yield run(stack.enter_async_context(opening)), run
+    except PERMISSION_ERRORS as error:
+        raise explain_error(settings, error) from error
+    except ClientError as error:
+        raise BrokerUnreachable(f"Kafka at {settings.bootstrap} does not answer: {error}") from error
+    finally:
+        run(stack.aclose())
+        _outside_event_loop(runner.close)
+
+
+def _outside_event_loop(work: Callable[..., Any], *arguments: Any) -> Any:
+    """Returns what `work` returns. It runs an event loop, which a thread cannot do inside of another."""
+    if asyncio._get_running_loop() is None:
+        return work(*arguments)
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(work, *arguments).result()
+
+
+def _read_range(
+    settings: KafkaSettings, reader: TopicReader, run: _Run, place: AsyncTopicPartition, start: int, end: int
+) -> Iterator[KafkaRecord]:
+    async def assign() -> None:
+        reader.assign({place: start})
+
+    run(assign())
+    empty_fetches = 0
+    while reader.positions[place] < end:
+        batch = run(reader.fetch(timeout_ms=1_000))
+        empty_fetches = 0 if batch.next_offsets else empty_fetches + 1
+        if empty_fetches > _GIVE_UP_AFTER_S:
+            raise BrokerUnreachable(
+                f"Kafka at {settings.bootstrap} has sent nothing of {place.topic}/{place.partition} for "
+                f"{_GIVE_UP_AFTER_S} s, from offset {reader.positions[place]} on. See the broker's log."
+            )
+        yield from (record for record in batch if record.offset < end)
 
 
 def partition_offsets(
     settings: KafkaSettings, *topics: Topic, reader: Any = None
 ) -> dict[Topic, dict[int, tuple[int, int]]]:
-    """For each partition of each of `topics`: the first offset that the broker has, and the one that the next
-    record will get. A topic that does not exist has no partitions. Raises PermissionMissing and
-    BrokerUnreachable."""
+    """For each partition of each of `topics`: the first offset that the broker has, and the one up to which
+    it can be read: that of the next record, or of the first transaction that is open. A topic that does not
+    exist has no partitions. Raises PermissionMissing and BrokerUnreachable."""
     with nullcontext(reader) if reader is not None else open_reader(settings) as consumer:
         partitions = {
             TopicPartition(name, number): topic
@@ -228,10 +269,24 @@ def open_reader(settings: KafkaSettings) -> Iterator[Any]:
         )
     except KafkaError as error:
         raise BrokerUnreachable(f"No Kafka broker answered at {settings.bootstrap}: {error}") from error
+    consumer._fetcher._send_offset_request = partial(_request_committed_offsets, consumer._fetcher)
     try:
         yield consumer
     finally:
         consumer.close()
+
+
+def _request_committed_offsets(fetcher: Any, broker: int, times: Mapping[TopicPartition, int]) -> Future:
+    """Asks for offsets as a reader of committed records does. kafka-python-ng knows no transactions: the ends
+    that it asks for by itself may lie behind one that is open, and could not be reached."""
+    by_topic: dict[str, list[tuple[int, int]]] = {}
+    for partition, time_ms in times.items():
+        by_topic.setdefault(partition.topic, []).append((partition.partition, time_ms))
+    offsets = Future()
+    sent = fetcher._client.send(broker, OffsetRequest[2](-1, _READ_COMMITTED, list(by_topic.items())))
+    sent.add_callback(fetcher._handle_offset_response, offsets)
+    sent.add_errback(offsets.failure)
+    return offsets
 
 
 def _list_partitions(consumer: Any, settings: KafkaSettings, name: str) -> list[int]:
@@ -239,14 +294,6 @@ def _list_partitions(consumer: Any, settings: KafkaSettings, name: str) -> list[
     if settings.secured and not partitions:  # the broker does not show topics that we may not read
         raise permission_missing(settings, f"read {name}, or there is no such topic")
     return sorted(partitions or ())
-
-
-def _read_until(consumer: Any, partition: TopicPartition, end: int) -> Iterator[Record]:
-    while consumer.position(partition) < end:
-        for record in consumer.poll(timeout_ms=1_000).get(partition, ()):
-            if record.offset >= end:
-                return
-            yield _to_record(record)
 
 
 def _to_record(one: Any) -> Record:
@@ -280,10 +327,7 @@ def service_broker(
 _FETCH_WAIT_MS, _IDLE_FETCH_WAIT_MS = 100, 500
 """How long the broker waits for a record before it answers a fetch with none: at first, and once none comes.
 Until then, other requests of the same consumer wait, too, such as those with which a service starts."""
-FOLLOWER_WAIT_MS = 1_000
-"""The same (`fetch_max_wait_ms`) for a consumer that follows a topic and rarely asks for anything else."""
 
-Batch: TypeAlias = "tuple[ConsumerRecord[bytes, bytes], ...]"
 BatchHandler: TypeAlias = "Callable[[Batch, Any], Awaitable[None]]"
 
 
@@ -298,8 +342,9 @@ def subscribe_batches(
     """Makes `broker` call `handle(records, consumer)` with batches of raw records; returns the subscriber.
 
     `handle` commits the offsets itself, after it has stored the results. It must not raise, since the
-    framework would drop the exception. `on_refusal` gets the error once the broker no longer allows us to
-    read, where the framework would silently wait for ever.
+    framework would drop the exception. A batch may be empty: see `next_offsets_of`. Nothing is read of a
+    partition before the caller has moved the consumer there. `on_refusal` gets the error once the broker no
+    longer allows us to read, or records are gone or unreadable; no batch follows.
     """
     from faststream import AckPolicy
     from faststream.kafka.message import KafkaAckableMessage
@@ -316,14 +361,12 @@ def subscribe_batches(
         batch=True,
         ack_policy=AckPolicy.MANUAL,
         no_reply=True,
-        auto_offset_reset="earliest",
-        max_partition_fetch_bytes=MAX_RECORD_BYTES,
-        **{"fetch_max_wait_ms": _FETCH_WAIT_MS, **options},
+        **{**READER_OPTIONS, "fetch_max_wait_ms": _FETCH_WAIT_MS, **options},
     )
 
     # The framework's own parser decodes every header, which is slow, and it drops a batch where that fails.
-    async def parse(batch: Batch) -> KafkaAckableMessage:
-        return KafkaAckableMessage(raw_message=batch, body=b"", consumer=subscriber.consumer)
+    async def parse(batches: Any) -> KafkaAckableMessage:
+        return KafkaAckableMessage(raw_message=batches, body=b"", consumer=subscriber.consumer)
 
     async def keep_message(message: KafkaAckableMessage) -> KafkaAckableMessage:
         return message
@@ -331,47 +374,43 @@ def subscribe_batches(
     async def handle_message(message: KafkaAckableMessage) -> None:
         # The framework's message and its parser's cache refer to each other. With the batch in it, every
         # record would stay in memory until the garbage collector runs, which costs more than handling them.
-        batch, message.raw_message = cast("Batch", message.raw_message), ()
+        batch = cast("list[Batch]", message.raw_message).pop()
         await handle(batch, message.consumer)
 
     subscriber(handle_message, parser=parse, decoder=keep_message)
 
-    async def fetch_or_report(consumer: Any) -> Batch:
+    reader: TopicReader | None = None
+    fetched: list[Batch] = []
+
+    async def fetch_or_report(consumer: AIOKafkaConsumer) -> list[Batch]:
+        """The batch is in a list until it is handled. If the framework fails before that, which it does in
+        silence, the same batch is given to it again."""
+        nonlocal reader
+        if reader is None or reader.consumer is not consumer:
+            reader = TopicReader(consumer)
+            fetched.clear()
+        if fetched:
+            log.error("kafka.batch.not-handled", next="tries again")
+            await asyncio.sleep(1)
+            return fetched
         had_partitions = bool(consumer.assignment())
         try:  # the framework sleeps where it gets nothing, and would be late for the next record
-            records = await consumer.getmany(timeout_ms=1_000, max_records=subscriber.max_records)
-            if had_partitions and not records:
-                consumer._fetcher._fetch_max_wait_ms = _IDLE_FETCH_WAIT_MS
-            return tuple(chain.from_iterable(records.values()))
-        except PERMISSION_ERRORS as error:
+            batch = await reader.fetch(1_000, subscriber.max_records)
+        except (OperatorError, *PERMISSION_ERRORS) as error:
             on_refusal(error)
+            raise ConsumerStoppedError from error
+        except ClientError as error:  # the framework tries again, and says nothing
+            log.warning("kafka.group.error", error=repr(error), next="tries again")
             raise
+        if batch.next_offsets:
+            fetched.append(batch)
+        elif had_partitions:
+            consumer._fetcher._fetch_max_wait_ms = _IDLE_FETCH_WAIT_MS
+        return fetched
 
     cast("Any", subscriber).get_msg = fetch_or_report
+    cast("Any", subscriber).get_log_context = lambda _: {}  # it looks at a first record, and logs nothing
     return subscriber
-
-
-@asynccontextmanager
-async def open_consumer(
-    settings: KafkaSettings, *topics: str, **options: Any
-) -> AsyncIterator[AIOKafkaConsumer]:
-    """Opens a consumer that reads for this process alone: without a group, and without committing offsets.
-
-    `options` are those of AIOKafkaConsumer. Raises what the client raises.
-    """
-    consumer = AIOKafkaConsumer(
-        *topics,
-        bootstrap_servers=settings.bootstrap,
-        enable_auto_commit=False,
-        **aiokafka_arguments(settings),
-        **options,
-    )
-    try:
-        await consumer.start()
-        await asyncio.sleep(0)  # the client cannot be stopped before its tasks have begun
-        yield consumer
-    finally:
-        await consumer.stop()
 
 
 async def send_record(
@@ -393,29 +432,6 @@ async def send_record(
         correlation_id=headers["ce_id"],
         no_confirm=True,
     )
-
-
-async def check_next_offsets(consumer: Any, next_offsets: Mapping[Any, int]) -> None:
-    """Raises RecordsMissing unless each partition still has the record at its offset, or ends there.
-
-    A gap would change the results. On a topic that was created again, new records would be taken for known
-    ones until they reach the offset.
-    """
-    # In two requests for all of them: behind a fetch, the broker may take 100 ms to answer each.
-    starts, ends = await consumer.beginning_offsets(next_offsets), await consumer.end_offsets(next_offsets)
-    for partition, offset in next_offsets.items():
-        name, start, end = f"{partition.topic}/{partition.partition}", starts[partition], ends[partition]
-        if start > offset:
-            raise RecordsMissing(
-                f"{name} begins at offset {start}, but {offset} is needed next: the records between "
-                "are gone. Restore all topics from one backup; nothing was decided without them."
-            )
-        if end < offset:
-            raise RecordsMissing(
-                f"{name} ends at offset {end}, but everything before {offset} was read: this is not the "
-                "same topic as before. Set GARANT_KAFKA_BOOTSTRAP to the broker that has it, or restore all "
-                "topics from one backup."
-            )
 
 
 async def commit_offsets(consumer: Any, next_offsets: dict[Any, int]) -> None:

@@ -4,6 +4,7 @@ far it is behind Kafka."""
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from importlib.metadata import version
 from shutil import disk_usage
 from typing import Any
@@ -53,16 +54,19 @@ async def end_offsets(consumer: Any) -> dict[TopicPartition, int]:
     yet).
 
     Asks the broker, since what came with the last records is old while a batch is being handled. Where the
-    broker does not answer in time, returns what came with the last records.
+    broker does not answer in time, returns what came with the last records. That also knows of the records
+    that wait behind a transaction which stays open.
     """
     partitions = consumer.assignment() if consumer else ()
     if not partitions:
         return {}
-    try:
-        return dict(await asyncio.wait_for(consumer.end_offsets(partitions), _TIMEOUT_S))
-    except (KafkaError, TimeoutError):
-        last_known = {partition: consumer.highwater(partition) for partition in consumer.assignment()}
-        return {partition: end for partition, end in last_known.items() if end is not None}
+    ends: dict[TopicPartition, int] = {}
+    with suppress(KafkaError, TimeoutError):
+        ends = dict(await asyncio.wait_for(consumer.end_offsets(partitions), _TIMEOUT_S))
+    for partition in consumer.assignment():
+        if (last_known := consumer.highwater(partition)) is not None:
+            ends[partition] = max(last_known, ends.get(partition, 0))
+    return ends
 
 
 async def update_lag(gauge: Gauge, subscriber: Any, kafka: KafkaSettings, topics: tuple[Topic, ...]) -> None:

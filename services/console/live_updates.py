@@ -18,8 +18,8 @@ from aiokafka.errors import KafkaError
 from msgspec import Struct
 
 from shared.errors import OperatorError
-from shared.kafka import FOLLOWER_WAIT_MS, open_consumer
 from shared.settings import KafkaSettings
+from shared.topic_reader import follow_partitions, list_partitions
 from shared.topics import (
     CREDITS,
     DEADLINES,
@@ -135,17 +135,17 @@ class LiveUpdates:
 
     async def _consume(self) -> None:
         subjects = {self._kafka.topic(topic): subject for topic, subject in SUBJECTS.items()}
-        async with open_consumer(
-            self._kafka,
-            *subjects,
-            client_id="garant-console",
-            auto_offset_reset="latest",
-            fetch_max_wait_ms=FOLLOWER_WAIT_MS,
-        ) as consumer:
+        async with follow_partitions(self._kafka, "garant-console") as reader:
+            partitions = await list_partitions(reader.consumer, subjects)
+            if missing := subjects.keys() - {partition.topic for partition in partitions}:
+                raise OperatorError(
+                    f"these topics do not exist, or may not be read: {', '.join(sorted(missing))}"
+                )
+            reader.consumer.assign(partitions)
+            reader.assign(await reader.end_offsets())
             while True:
-                for partition, records in (await consumer.getmany(timeout_ms=1_000)).items():
-                    for record in records:
-                        self._announce_record(subjects[partition.topic], record)
+                for record in await reader.fetch():
+                    self._announce_record(subjects[record.topic], record)
 
     def _announce_record(self, subject: str, record: Any) -> None:
         try:

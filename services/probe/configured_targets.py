@@ -16,11 +16,11 @@ from services.probe.config import Configuration, Target
 from shared.codec import Undecodable, decode_target, encode
 from shared.errors import OperatorError
 from shared.events import Check, TargetConfigured
-from shared.kafka import FOLLOWER_WAIT_MS, open_consumer
 from shared.kafka_permissions import explain_error
 from shared.private_files import write_atomically
 from shared.probe_checks import TRIAL_PREFIX, parse_check
 from shared.settings import KafkaSettings
+from shared.topic_reader import follow_partitions, list_partitions
 from shared.topics import PROBE_TARGETS
 
 log = structlog.get_logger()
@@ -115,26 +115,19 @@ class TargetReader:
     async def _follow(self) -> None:
         name = self._kafka.topic(PROBE_TARGETS)
         partition = TopicPartition(name, 0)
-        async with open_consumer(
-            self._kafka,
-            client_id="garant-probe",
-            auto_offset_reset="earliest",
-            fetch_max_wait_ms=FOLLOWER_WAIT_MS,
-        ) as consumer:
-            if name not in await consumer.topics():
+        async with follow_partitions(self._kafka, "garant-probe") as reader:
+            if not await list_partitions(reader.consumer, [name]):
                 raise TimeoutError(f"there is no topic {name} yet")
-            consumer.assign([partition])
-            await consumer.seek_to_beginning(partition)
-            end = (await consumer.end_offsets([partition]))[partition]
+            first = await reader.consumer.beginning_offsets([partition])
+            end = (await reader.consumer.end_offsets([partition]))[partition]
+            reader.assign(first)
             self._problem, known = "", dict[str, TargetConfigured]()
             while True:
-                is_history = await consumer.position(partition) < end
-                batch = await consumer.getmany(timeout_ms=1_000)
-                for record in batch.get(partition, ()):
+                for record in await reader.fetch():
                     self._apply(
                         known, record.key or b"", record.value or b"", is_trial_due=record.offset >= end
                     )
-                is_current = not is_history or await consumer.position(partition) >= end
+                is_current = reader.positions[partition] >= end
                 if is_current and (known != self.targets or not self._is_read):
                     self._is_read = True
                     await self._replace(dict(known))

@@ -32,6 +32,7 @@ from shared.errors import OperatorError
 from shared.kafka import Batch, check_next_offsets, commit_offsets, subscribe_batches
 from shared.kafka_permissions import explain_error
 from shared.settings import KafkaSettings
+from shared.topic_reader import next_offsets_of
 from shared.topics import Topic
 
 log = structlog.get_logger()
@@ -109,7 +110,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
     """Follows which partitions of `topic` the group `name` assigns to a worker, and has their state.
 
     `open_store` opens the saved states of a partition. What has changed is saved every `save_every_s`
-    seconds.
+    seconds. `pass_holes` moves a state's position to an offset up to which all records are applied.
 
     `lock` is held while a batch is applied and while partitions change hands, so that no partition is handed
     over in the middle of a batch. `epoch` changes with the partitions: a batch fetched before is dropped.
@@ -125,6 +126,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         open_store: Callable[[int], StateStore],
         save_every_s: float,
         instance: str = "",
+        pass_holes: Callable[[P, int], None] = lambda *_: None,
         **options: Any,
     ) -> None:
         self.name = name
@@ -147,6 +149,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self._save_every_s = save_every_s
         self._saved_at = time.monotonic()
         self._instance = instance
+        self._pass_holes = pass_holes
         self._may_save = True
         """False from the start of a batch until its events are published: if that fails or is cancelled, the
         state must not be saved or kept any more."""
@@ -183,6 +186,10 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
                     self._may_save = False
                     more = await self._worker.apply(waiting)
                     self._may_save = True
+                    if not more:
+                        for read, end in next_offsets_of(batch).items():
+                            if (partition := self.partitions.get(read.partition)) is not None:
+                                self._pass_holes(partition, end - 1)
                     await self._save_if_due()
                 self.last_progress = time.monotonic()
         except MembershipLost:

@@ -10,19 +10,19 @@ from __future__ import annotations
 import asyncio
 import time
 import zlib
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import Callable, Sequence
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 import structlog
-from aiokafka import AIOKafkaConsumer, TopicPartition
-from aiokafka.structs import ConsumerRecord
+from aiokafka import TopicPartition
 from msgspec import Struct
 
 from shared.cloudevents import event_headers
-from shared.kafka import open_consumer, send_record
+from shared.kafka import send_record
 from shared.settings import KafkaSettings
+from shared.topic_reader import TopicReader, follow_partitions
 from shared.topics import Topic
 
 if TYPE_CHECKING:
@@ -36,6 +36,7 @@ MANIFEST_KEY = b"manifest"
 PIECE_BYTES = 512 * 1024
 HALVES = ("a", "b")
 SOURCE = "/garant/sla/state"
+_FETCH_WAIT_MS = 100
 _DIGEST_BYTES = sha256().digest_size
 
 
@@ -133,8 +134,8 @@ class StateStore:
 
 async def read_manifest(settings: KafkaSettings, topic: Topic, partition: int) -> Manifest | None:
     """Returns the manifest of the last saved state, or None if there never was one. Raises StateUnusable."""
-    async with open_consumer(settings, auto_offset_reset="earliest") as consumer:
-        return await _find_manifest(consumer, TopicPartition(settings.topic(topic), partition))
+    async with follow_partitions(settings, "garant-state", fetch_max_wait_ms=_FETCH_WAIT_MS) as reader:
+        return await _find_manifest(reader, TopicPartition(settings.topic(topic), partition))
 
 
 async def read_state(
@@ -143,19 +144,20 @@ async def read_state(
     """Returns the last saved state with its compressed pieces, or None if there never was one. Raises
     StateUnusable if something is missing or damaged."""
     place = TopicPartition(settings.topic(topic), partition)
-    async with open_consumer(settings, auto_offset_reset="earliest") as consumer:
-        manifest = await _find_manifest(consumer, place)
-        return None if manifest is None else (manifest, await _read_pieces(consumer, place, manifest))
+    async with follow_partitions(settings, "garant-state", fetch_max_wait_ms=_FETCH_WAIT_MS) as reader:
+        manifest = await _find_manifest(reader, place)
+        return None if manifest is None else (manifest, await _read_pieces(reader, place, manifest))
 
 
-async def _find_manifest(consumer: AIOKafkaConsumer, partition: TopicPartition) -> Manifest | None:
+async def _find_manifest(reader: TopicReader, partition: TopicPartition) -> Manifest | None:
     """Reads backwards: the last manifest is close to the end."""
+    consumer = reader.consumer
     consumer.assign([partition])
     first = (await consumer.beginning_offsets([partition]))[partition]
     end, span = (await consumer.end_offsets([partition]))[partition], 1
     while end > first:
         start = max(first, end - span)
-        records = _read_between(consumer, partition, start, end)
+        records = reader.read_range(partition, start, end)
         values = [record.value async for record in records if record.key == MANIFEST_KEY]
         if values:
             return _decode_manifest(values[-1])
@@ -175,28 +177,14 @@ def _decode_manifest(value: bytes | None) -> Manifest:
         raise StateUnusable(str(error)) from None
 
 
-async def _read_pieces(
-    consumer: AIOKafkaConsumer, partition: TopicPartition, manifest: Manifest
-) -> list[bytes]:
+async def _read_pieces(reader: TopicReader, partition: TopicPartition, manifest: Manifest) -> list[bytes]:
     offsets = [piece.offset for piece in manifest.pieces]
     values: dict[int, bytes | None] = {}
     if offsets:
-        async for record in _read_between(consumer, partition, min(offsets), max(offsets) + 1):
+        async for record in reader.read_range(partition, min(offsets), max(offsets) + 1):
             values[record.offset] = record.value
     pieces = [values.get(offset) or b"" for offset in offsets]
     for number, (piece, data) in enumerate(zip(manifest.pieces, pieces, strict=True)):
         if sha256(data).digest() != piece.sha256:
             raise StateUnusable(f"piece {number} is {'damaged' if data else 'gone'}")
     return pieces
-
-
-async def _read_between(
-    consumer: AIOKafkaConsumer, partition: TopicPartition, start: int, end: int
-) -> AsyncIterator[ConsumerRecord[bytes, bytes]]:
-    """Yields the records from offset `start` up to `end`, without it."""
-    consumer.seek(partition, start)
-    while await consumer.position(partition) < end:
-        for record in (await consumer.getmany(partition, timeout_ms=1_000)).get(partition, ()):
-            if record.offset >= end:
-                return
-            yield record

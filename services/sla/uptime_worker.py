@@ -48,7 +48,11 @@ class UptimePartition(Struct):
     changed_at: dict[str, int] = {}
     """Since when (ms) a target has the state that was published last."""
     position: int = -1
-    """Offset of the last record applied."""
+    """Offset of the last record applied, or of what transactions have left behind it."""
+
+    def pass_holes(self, offset: int) -> None:
+        """Notes that there is no record to apply up to `offset`."""
+        self.position = max(self.position, offset)
 
     def note_changes(self, events: Iterable[UptimeEvent]) -> None:
         """Notes since when targets have their state, from the events that a record has caused."""
@@ -79,6 +83,7 @@ class UptimeWorker:
             partial(StateStore, settings, UPTIME_STATE, STATE_VERSION),
             save_every_s,
             instance,
+            UptimePartition.pass_holes,
             max_records=max_records,
             title="uptime projection",
         )

@@ -185,6 +185,8 @@ def _is_repeat(consumed: ConsumedEvent, offsets: dict[str, int]) -> bool:
         f"{consumed.topic.name}/journal/{journal.partition}",
         journal.offset * _MAX_EVENTS_PER_ENTRY + journal.index,
     )
+    if consumed.partition != journal.partition:  # events are in order only within one partition of the topic
+        source += f"/in/{consumed.partition}"
     if place <= offsets.get(source, -1):
         return True
     offsets[source] = place
