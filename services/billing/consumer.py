@@ -32,9 +32,7 @@ from shared.cloudevents import Origin
 from shared.codec import Undecodable, decode_credit
 from shared.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.database import Clock, write_transaction
-from shared.events import (
-    Credit,
-)
+from shared.events import Credit
 from shared.failpoints import failpoint
 from shared.kafka import Batch, Record, send_to_dead_letters
 from shared.service_runner import KafkaConnection

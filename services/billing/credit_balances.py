@@ -32,6 +32,8 @@ CreditStatus = Literal["held", "open", "deducted"]
 """
 PRICE = "price"
 """The cause of settlements that pay out the difference after a lower price (see price_settlement.py)."""
+RESTORED = "restored/"
+"""What the keys of settlements and releases begin with where a restore does not know their own."""
 OFFSET_NOTE = "offset against other credits of the subscription"
 """The note of settlements that cover a credit below zero with another one."""
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from sqlalchemy import Connection, insert, select
 
-from services.billing.credit_balances import CreditBalance, LedgerEntry, UnsettledCredit
+from services.billing.credit_balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.codec import decode_billing_event
 from shared.database import Clock
@@ -89,5 +89,6 @@ def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy:
     if entry["kind"] != "settlement":
         return "void" if entry["kind"] == "reversal" else "invoice"
     if entry.get("document") is not None:
-        return "other-system"
+        is_lost_invoice = entry["settlement_key"].startswith(f"{RESTORED}{document}/")
+        return "void" if is_lost_invoice else "other-system"
     return "hand" if entry["settlement_key"] == document else "credit-note"

@@ -8,15 +8,25 @@ from __future__ import annotations
 
 import re
 
-from sqlalchemy import Connection, delete, insert, select
+from sqlalchemy import Connection, delete, func, insert, select
 
+from services.billing.credit_balances import RESTORED
 from services.billing.credit_events import record_use
+from services.billing.credit_ledger import read_entries
 from services.billing.invoice_schedule import list_pending_invoices, next_term
 from services.billing.parties import InvoicingRules, find_seller
 from services.billing.restore_tables import unbooked_events, unconfirmed_restores
 from services.billing.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
-from services.billing.subscriptions import find_held_subscriptions, find_subscription, read_subscription
-from services.billing.tables import counters, invoice_starts, invoices, ledger_entries, voids
+from services.billing.subscription_state import fold_events
+from services.billing.subscriptions import find_held_subscriptions, find_subscription, read_events
+from services.billing.tables import (
+    counters,
+    invoice_starts,
+    invoices,
+    ledger_entries,
+    subscription_events,
+    voids,
+)
 from shared.calendar import local_date
 from shared.database import insert_missing
 from shared.errors import InvalidRequest
@@ -58,23 +68,42 @@ def note_lost_document(
 ) -> None:
     """Keeps the number of the document in `event` from being used again, and its term from being invoiced
     again. An invoice that the database has, and that was voided since, becomes void."""
-    if by not in ("invoice", "void", "credit-note"):
+    if by not in ("invoice", "void", "credit-note") or not _NUMBER.fullmatch(event.document):
         return
     skip_invoice_numbers(connection, event.document)
-    known = connection.execute(select(invoices).where(invoices.c.number == event.document)).one_or_none()
-    if known is not None:
+    if connection.scalar(select(invoices.c.number).where(invoices.c.number == event.document)):
         if by == "void":
-            runs = read_subscription(connection, known.subscription).runs_on(known.term_start)
-            void = {
-                "voided_at": at,
-                "reason": "voided before the database was restored",
-                "after_end": not runs,
-            }
-            insert_missing(connection, voids, [{"number": known.number, **void}])
+            note_void(connection, event.document, at)
         return
     subscription = find_subscription(connection, event.subscription)
     if subscription is not None and (by != "credit-note" or next_term(connection, subscription) is not None):
         hold_subscription(connection, subscription.id, at)
+
+
+def note_void(connection: Connection, number: str, at: Instant) -> None:
+    """Notes that an invoice was voided at `at`, unless it is void."""
+    invoice = connection.execute(select(invoices).where(invoices.c.number == number)).one()
+    c = subscription_events.c
+    known = select(func.count()).where(c.subscription == invoice.subscription, c.recorded_at <= at)
+    then = fold_events(read_events(connection, invoice.subscription)[: connection.scalar(known) or 1])
+    is_after_end = invoice.term_start < invoice.term_end and not then.runs_on(invoice.term_start)
+    void = {"voided_at": at, "reason": "voided before the database was restored", "after_end": is_after_end}
+    insert_missing(connection, voids, [{"number": number, **void}])
+
+
+def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
+    """Undoes what the invoice `number` used of credits, where a restore has booked that."""
+    c = ledger_entries.c
+    restored = c.subscription == subscription, c.document == number, c.settlement_key.startswith(RESTORED)
+    sequences = set(connection.scalars(select(c.sequence).where(*restored)))
+    entries = [one for one in read_entries(connection, subscription) if one.sequence in sequences]
+    for credit, entry in {one.credit: one for one in entries}.items():
+        if used := sum(one.amount for one in entries if one.credit == credit):
+            undone = {
+                "settlement_key": f"{RESTORED}{number}/{credit}",
+                "note": f"invoice {number} was voided",
+            }
+            record_use(connection, now, number, entry, -used, kind="settlement", document=number, **undone)
 
 
 def hold_subscription(connection: Connection, subscription: str, at: Instant) -> None:
@@ -91,9 +120,15 @@ def finish_voids(connection: Connection, subscription: str, now: Instant) -> Non
     waiting = select(unbooked_events.c.credit).where(unbooked_events.c.subscription == subscription)
     is_void = c.invoice.in_(select(voids.c.number))
     left = STANDING_DEDUCTIONS.where(c.subscription == subscription, is_void, c.credit.not_in(waiting))
-    for entry in connection.execute(left).all():
-        undone = {"invoice": entry.invoice, "invoice_line": entry.invoice_line, "reverses": entry.sequence}
-        record_use(connection, now, entry.invoice, entry, -entry.amount, kind="reversal", **undone)  # type: ignore[arg-type]
+    sequences = set(connection.scalars(left.with_only_columns(c.sequence)))
+    for entry in read_entries(connection, subscription):
+        if entry.sequence in sequences and entry.invoice is not None:
+            undone = {
+                "invoice": entry.invoice,
+                "invoice_line": entry.invoice_line,
+                "reverses": entry.sequence,
+            }
+            record_use(connection, now, entry.invoice, entry, -entry.amount, kind="reversal", **undone)
 
 
 def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:

@@ -20,7 +20,7 @@ from sqlalchemy import (
     select,
 )
 
-from services.billing.credit_balances import OFFSET_NOTE, PRICE
+from services.billing.credit_balances import OFFSET_NOTE, PRICE, RESTORED
 from services.billing.restore_tables import unbooked_events
 from services.billing.tables import (
     credit_events,
@@ -35,8 +35,6 @@ from shared.events import CreditApproved, CreditSettled
 from shared.events.billing import SettledBy
 from shared.time import Instant
 
-RESTORED = "restored/"
-"""What the keys of settlements and releases begin with where Kafka does not have their own."""
 _OFFSET = "offset/"
 _DOCUMENT_LENGTH = 200
 

@@ -11,6 +11,7 @@ from sqlalchemy import Connection, Engine, select, update
 from services.billing.credit_balances import (
     OFFSET_NOTE,
     PRICE,
+    RESTORED,
     CreditBalance,
     LedgerEntry,
     UnsettledCredit,
@@ -23,7 +24,6 @@ from services.billing.invoice_draft import PriceChange
 from services.billing.invoice_schedule import next_term
 from services.billing.invoices import Invoice, list_invoices_after_end
 from services.billing.price_settlement import read_price_changes
-from services.billing.restored_events import RESTORED
 from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import find_subscription, read_subscriptions
 from services.billing.tables import credit_transfers, ledger_entries, subscriptions

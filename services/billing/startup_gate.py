@@ -20,7 +20,9 @@ from shared.settings import KafkaSettings
 
 _WAIT_S = 30.0
 """How long a request waits for the comparison."""
-_MOVES_MONEY = re.compile(r"/invoices(/.*)?|/subscriptions/.*/(settlements|releases|waivers|final-invoice)")
+_MOVES_MONEY = re.compile(
+    r"/invoices(/.*)?|/lost-.*|/subscriptions/.*/(settlements|releases|waivers|final-invoice)"
+)
 _ISSUES_DOCUMENT = re.compile(r"/invoices(/.*/void)?|/subscriptions/.*/final-invoice")
 _NOT_COMPARED = (
     "billing has not compared its database with Kafka since it started, so it cannot know what was paid "
