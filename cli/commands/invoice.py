@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from cli.commands.options import LANGUAGES, account_option, json_option
+from cli.commands.options import LANGUAGES, account_option, author_option, json_option
 from cli.commands.output import print_json, print_rows
 from shared.api_client import BILLING, quote_path
 from shared.locale import Language
@@ -115,8 +115,15 @@ def list_drafts(as_json: bool) -> None:
 @click.option(
     "--subscription", help="Only invoices of this subscription, even if more than two terms are due."
 )
-def issue_invoices(through: str | None, subscription: str | None) -> None:
+@click.option("--final", is_flag=True, help="Issue the final invoice of --subscription now.")
+def issue_invoices(through: str | None, subscription: str | None, final: bool = False) -> None:
     """Issue the invoices of all terms that begin by a date."""
+    if final:
+        if subscription is None or through is not None:
+            raise click.UsageError("--final needs --subscription, and takes no --through")
+        invoice = BILLING.post(f"/subscriptions/{quote_path(subscription)}/final-invoice", {})
+        click.echo(f"issued: {invoice['number']}")
+        return
     last = through or date.today().isoformat()  # noqa: DTZ011 - the person's today
     answer = BILLING.post("/invoices", {"through": last, "subscription": subscription})
     click.echo(f"issued: {', '.join(answer['issued'])}" if answer["issued"] else "nothing to issue")
@@ -136,6 +143,24 @@ def void_invoice(number: str, reason: str, replace: bool) -> None:
     answer = BILLING.post(f"/invoices/{quote_path(number)}/void", {"reason": reason, "replace": replace})
     replacement = answer["replaced_by"]
     click.echo(f"voided: {number}" + (f", replaced by {replacement}" if replacement else ""))
+    if replacement is None and (voided := BILLING.get(f"/invoices/{quote_path(number)}"))["is_final"]:
+        click.echo(f"Its price rise is open again; see `garant invoice next {voided['subscription']}`.")
+
+
+@app.command("waive")
+@click.argument("subscription")
+@click.option("--reason", required=True, help="Why the customer need not pay it.")
+@author_option
+@click.option("--amount", help="Waive it only if it is exactly this much, without VAT and credits.")
+def waive_price_rise(subscription: str, reason: str, author: str, amount: str | None) -> None:
+    """Waive the price rise that a final invoice would charge."""
+    path = f"/subscriptions/{quote_path(subscription)}/waivers"
+    waived = BILLING.post(path, {"author": author, "reason": reason, "amount": amount})["waived"]
+    if waived != "0.00":
+        click.echo(f"waived: {waived}; {subscription} gets no final invoice")
+        return
+    click.echo("Nothing is left to waive. Before:")
+    print_rows(BILLING.get(path), ("credit", "amount", "currency", "booked_at", "author", "note"))
 
 
 def print_invoices(invoices: list[dict[str, Any]], as_json: bool = False) -> None:
@@ -154,7 +179,12 @@ def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:
     if invoice.get("voided_at"):
         click.secho(f"void since {invoice['voided_at']}: {invoice['void_reason']}", fg="red")
     term = f"{invoice['term_start']} to {invoice['term_end']} (exclusive)"
-    click.echo(f"{invoice['subscription']}, term {term}")
+    about = (
+        f"final invoice at its end on {invoice['term_end']}" if invoice.get("is_final") else f"term {term}"
+    )
+    click.echo(f"{invoice['subscription']}, {about}")
+    if invoice.get("is_final") and not number:
+        click.echo(f"`garant invoice waive {invoice['subscription']} --reason ...` waives it")
     if invoice.get("due_on"):
         click.echo(f"due on {invoice['due_on']}")
     if invoice.get("email_problem"):
@@ -173,6 +203,10 @@ def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:
 def _waits_for(draft: dict[str, Any]) -> str:
     if draft["blocked_by"]:
         return str(draft["blocked_by"])
+    if draft.get("is_final"):
+        if draft["needs_approval"]:
+            return "approval: final invoice, voided before (`issue --final`, or `waive`)"
+        return "final invoice: `garant invoice waive` stops it"
     if draft["needs_approval"]:
         return f"approval: {draft['uninvoiced_terms']} terms at once"
     return f"the end of {draft['waits_for_month']}" if draft["waits_for_month"] else ""

@@ -55,6 +55,23 @@ def test_an_invoice_deducts_a_credit_and_can_be_voided(engine: Engine) -> None:
     assert [one["number"] for one in garant_json("invoice list --void")] == ["2026-000001"]
 
 
+def test_a_final_invoice_is_shown_issued_voided_and_waived(engine: Engine) -> None:
+    garant("subscription start S-1", *SOLD, "1200.00")
+    garant("invoice issue --through 2025-01-01")
+    garant("subscription change S-1 2025-06-01 --price 1800.00")
+    garant("subscription cancel S-1 2025-07-01")
+    assert "final invoice" in garant("invoice drafts")
+    assert "garant invoice waive S-1" in garant("invoice next S-1")
+    assert "needs --subscription" in run("invoice issue --final").output
+    assert "issued: 2026-000002" in garant("invoice issue --subscription S-1 --final")
+    assert "open again" in garant("invoice void 2026-000002 --reason goodwill")
+    assert "voided before" in garant("invoice drafts")
+    assert "is 49.32" in refusal("invoice waive S-1 --reason goodwill --amount 50.00")
+    assert "waived: 49.32" in garant("invoice waive S-1 --reason goodwill --by anna")
+    assert "anna" in garant("invoice waive S-1 --reason goodwill --by bruno")
+    assert "no next invoice" in garant("invoice next S-1")
+
+
 def test_lists_are_whole_however_many_pages_they_have(
     engine: Engine, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -15,6 +15,7 @@ from services.billing.tables import invoice_starts
 from shared.database import write_transaction
 from tests.billing.helper import RULES, Billing, billing_database, credit
 from tests.billing.test_connectors import SECRET, transfer
+from tests.billing.test_final_invoices import raise_and_cancel
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems
 from tests.databases import SetClock
@@ -61,4 +62,38 @@ def test_a_restored_subscription_says_why_it_gets_no_invoice(
             page = open_page(browser, start_console(), "/invoices/next/S-1")
             expect(page.get_by_text("garant subscription invoice-from S-1")).to_be_visible()
             expect(page.get_by_text("no billing address")).to_have_count(0)
+            page.close()
+
+
+def test_a_final_invoice_is_issued_voided_and_waived(
+    browser: Browser, start_console: StartConsole, tmp_path: Path
+) -> None:
+    with billing_database("sqlite", tmp_path) as engine:
+        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
+        raise_and_cancel(billing)
+        billing.book(credit("33.27"))
+        with serve_api(build_api(engine, RULES, TOKEN, billing.clock, list, list), "billing"):
+            page = open_page(browser, start_console(), "/invoices/next")
+            expect(page.locator("#draft-S-1")).to_contain_text("Final invoice")
+            page.goto("/invoices/next/S-1")
+            expect(page.get_by_text("not before 22 January 2026")).to_be_visible()
+            assert find_accessibility_problems(page) == []
+            billing.issue_final()
+            page.get_by_label("Reason").fill("too late")
+            page.get_by_role("button", name="Waive CHF 351.78").click()
+            expect(page.get_by_text("void that first")).to_be_visible()
+            billing.void("2026-000002")
+            page.goto("/invoices/next/S-1")
+            page.get_by_role("button", name="Issue it now").click()
+            page.wait_for_url("**/invoices/2026-000003*")
+            page.get_by_label("Reason").fill("the customer objects")
+            page.get_by_label("Issue a new one at once").uncheck()
+            page.get_by_role("button", name="Void this invoice").click()
+            expect(page.get_by_text("price rise is open again")).to_be_visible()
+            page.get_by_role("link", name="Next invoice of S-1").click()
+            expect(page.get_by_text("It was voided before")).to_be_visible()
+            page.get_by_label("Reason").fill("<b>goodwill</b>")
+            page.get_by_role("button", name="Waive CHF 351.78").click()
+            expect(page.get_by_text("No further invoice")).to_be_visible()
+            expect(page.get_by_text("waived by Bruno")).to_contain_text("<b>goodwill</b>")
             page.close()

@@ -11,9 +11,12 @@ from fastapi.responses import Response
 
 from services.console.people import Role
 from services.console.screen import Match, Screen
+from services.console.screens.credits.screen import read_reason
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import quote_path
 from shared.calendar import local_date
+from shared.money import format_amount, parse_amount
+from shared.time import parse_instant
 
 SCREEN = Screen("invoices", position=4, shortcut="i")
 _DAY = timedelta(days=1)
@@ -70,7 +73,47 @@ def show_draft(request: StaffRequest, subscription: str) -> Response:
     in_a_year = local_date(request.now, request.zone) + timedelta(days=366)
     drafts = request.billing.get("/drafts", account=account, through=in_a_year, limit=1_000)
     draft = next((one for one in drafts if one["subscription"] == subscription), None)
-    return _render(request, "draft.html", draft=draft, account=account, subscription=subscription)
+    rises = (one["amount"] for one in (draft["lines"] if draft else ()) if one["kind"] == "price-settlement")
+    return _render(
+        request,
+        "draft.html",
+        draft=draft,
+        account=account,
+        subscription=subscription,
+        rise=format_amount(sum(parse_amount(one) for one in rises if not one.startswith("-"))),
+        waivers=request.billing.get(f"/subscriptions/{quote_path(subscription)}/waivers"),
+    )
+
+
+@SCREEN.post("/next/{subscription}/final", Role.BILLING)
+def issue_final(request: StaffRequest, subscription: str) -> Response:
+    """Issues the final invoice now."""
+    with request.form.sending():
+        number = request.billing.post(f"/subscriptions/{quote_path(subscription)}/final-invoice", {})[
+            "number"
+        ]
+        request.announce("invoices", subscription)
+        return request.redirect(f"/invoices/{number}", request.locale.text("issued_now"))
+    return show_draft(request, subscription)
+
+
+@SCREEN.post("/next/{subscription}/waive", Role.BILLING)
+def waive(request: StaffRequest, subscription: str) -> Response:
+    """Waives the price rise that the final invoice would charge, if it is still what the person saw."""
+    form = request.form
+    body = {
+        "author": request.person.id,
+        "reason": read_reason(form, "reason"),
+        "amount": form.values.get("seen"),
+    }
+    if not form.errors:
+        with form.sending():
+            request.billing.post(f"/subscriptions/{quote_path(subscription)}/waivers", body)
+            request.announce("invoices", subscription)
+            return request.redirect(
+                f"/invoices/next/{quote_path(subscription)}", request.locale.text("waived")
+            )
+    return show_draft(request, subscription)
 
 
 @SCREEN.post("/next/{subscription}", Role.BILLING)
@@ -139,7 +182,7 @@ def void(request: StaffRequest, number: str) -> Response:
         with form.sending():
             replacement = request.billing.post(f"{_path(number)}/void", body)["replaced_by"]
             request.announce("invoices", number)
-            text = "replaced" if replacement else "voided"
+            text = "replaced" if replacement else "voided_final" if before["is_final"] else "voided"
             return request.redirect(
                 f"/invoices/{replacement or quote_path(number)}", request.locale.text(text)
             )
@@ -166,7 +209,10 @@ def _render(request: RequestContext, template: str, **values: Any) -> Response:
         first, end = date.fromisoformat(invoice["term_start"]), date.fromisoformat(invoice["term_end"])
         return f"{locale.short_day(first)} – {locale.short_day(end - _DAY)}"
 
-    return request.render(template, month=month, period=period, **values)
+    def day_of(time: str) -> str:
+        return locale.day(local_date(parse_instant(time), request.zone))
+
+    return request.render(template, month=month, period=period, day_of=day_of, **values)
 
 
 def _path(number: str) -> str:
