@@ -44,7 +44,8 @@ class Access(Struct, frozen=True):
     """What one service, or person, does in Kafka. `groups` are names for `KafkaSettings.group`.
 
     The permission to read or write a topic or a group includes the one to describe it. An idempotent producer
-    needs no more than to write (Kafka 3.0 and later)."""
+    needs no more than to write (Kafka 3.0 and later). It may also read the topics that it `watches`, but
+    outside its groups, and it starts and does its other work without them."""
 
     service: str
     what: str
@@ -52,6 +53,7 @@ class Access(Struct, frozen=True):
     writes: tuple[Topic, ...] = ()
     groups: tuple[str, ...] = ()
     creates: tuple[Topic, ...] = ()
+    watches: tuple[Topic, ...] = ()
 
     @property
     def topics(self) -> tuple[Topic, ...]:
@@ -97,6 +99,7 @@ ACCESSES = (
         reads=(SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS, DEADLINES, QUOTA, NOTICES),
         writes=(TICKET_EVENTS, DEAD_LETTERS),
         groups=("support",),
+        watches=(JOURNAL, REJECTED, DEAD_LETTERS),
     ),
     Access(
         "status",
@@ -150,7 +153,7 @@ def grants(settings: KafkaSettings, service: str) -> tuple[Grant, ...]:
 def _grants(settings: KafkaSettings, access: Access) -> Iterator[Grant]:
     name = user(settings, access.service)
     wanted: tuple[tuple[Operation, tuple[Topic, ...]], ...] = (
-        ("Read", access.reads),
+        ("Read", access.reads + access.watches),
         ("Write", access.writes),
         ("Create", access.creates),
         ("Describe", access.creates),

@@ -223,7 +223,7 @@ def _operations() -> Iterator[tuple[str, dict[str, Any]]]:
     """What each service, and each operator, sends and receives."""
     for access in ACCESSES:
         if access.service != "auditor":  # who may read everything, by hand
-            for topic in access.reads:
+            for topic in access.reads + access.watches:
                 yield f"{access.service}.receive.{topic.name}", _operation(access, "receive", topic)
             for topic in access.writes:
                 yield f"{access.service}.send.{topic.name}", _operation(access, "send", topic)
@@ -237,7 +237,7 @@ def _operation(access: Access, action: Literal["send", "receive"], topic: Topic)
         "summary": f"{access.service} ({access.what}) {verb} {topic.name}",
         "tags": [{"name": access.service}],
     }
-    if action == "receive" and access.groups:
+    if action == "receive" and access.groups and topic in access.reads:
         groups = [default_settings().group(group) for group in access.groups]
         binding = {"groupId": {"type": "string", "enum": groups}, "bindingVersion": "0.5.0"}
         operation["bindings"] = {"kafka": binding}

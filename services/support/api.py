@@ -14,6 +14,7 @@ from services.support.contacts.api import contact_routes
 from services.support.email.api import outbox_routes
 from services.support.inbox.api import message_routes, quarantine_routes
 from services.support.notifications.api import notification_routes
+from services.support.rejections.api import rejection_routes
 from services.support.settings import TOKEN, SupportSettings
 from services.support.staff import staff_routes
 from services.support.tickets.api import attachment_routes, ticket_routes, worklist_routes
@@ -38,6 +39,10 @@ _TAGS = [
     {"name": "outbox", "description": "Emails that we send."},
     {"name": "notifications", "description": "Emails that are sent without a request."},
     {"name": "people", "description": "Contacts, and erasing them; the names of our own staff."},
+    {
+        "name": "rejections",
+        "description": "Events of any topic that had no effect, until staff resolve them.",
+    },
     {"name": "zammad", "description": "Zammad's webhooks."},
     {"name": "health"},
 ]
@@ -63,6 +68,7 @@ def build_api(
         notification_routes(engine, settings, clock),  # before /contacts/{contact}
         contact_routes(engine, clock),
         staff_routes(engine),
+        rejection_routes(engine, clock),
         reply_template_routes(engine),
     ):
         api.include_router(routes, dependencies=needs_token)

@@ -11,7 +11,15 @@ from sqlalchemy import ColumnElement, Connection, Engine, func, select
 from services.support import metrics
 from services.support.email.outbox import DeliveryState
 from services.support.notifications.pending_notifications import PENDING
-from services.support.tables import EVENT_OUTBOX, messages, notifications, outgoing_emails, tickets
+from services.support.rejections.rejection import RejectionKind
+from services.support.tables import (
+    EVENT_OUTBOX,
+    messages,
+    notifications,
+    outgoing_emails,
+    rejections,
+    tickets,
+)
 from services.support.tickets.remaining_quota import list_remaining_quotas
 from shared.database import read_transaction
 from shared.time import Instant, seconds_since
@@ -23,6 +31,8 @@ def update_gauges(engine: Engine, now: Instant) -> None:
         _count_emails(connection, now)
         _count_tickets(connection)
         _count_quotas(connection, now)
+        is_open = rejections.c.resolved_at.is_(None)
+        _count_rows(connection, metrics.REJECTIONS, rejections.c.kind, get_args(RejectionKind), is_open)
         number, oldest = EVENT_OUTBOX.count_unsent(connection)
         metrics.UNPUBLISHED.set(number)
         metrics.OLDEST_UNPUBLISHED.set(seconds_since(oldest, now))

@@ -84,6 +84,15 @@ QUOTAS = _gauge(
     "used",
 )
 
+# It has no value until the database was read: a 0 at each start would end the alert.
+REJECTIONS = _gauge(
+    "rejections", "Events without effect that nobody has resolved, by kind: rejected, unreadable.", "kind"
+)
+REJECTIONS_UNREAD = _gauge(
+    "rejections_unread_seconds",
+    "How long reading rejected events and dead letters has failed; 0 if it works.",
+)
+
 NEXT_DEADLINE.set(float("nan"))
 for _metric, _values in (
     (EMAILS_RECEIVED, get_args(MessageState)),

@@ -393,3 +393,36 @@ notifications = Table(
 )
 """What customers or staff have to be told of, with the event (JSON) that caused it. Its emails are written
 not before `next_attempt_at`; `reason` says why it still waits, or why it was cancelled."""
+
+rejections = Table(
+    "rejections",
+    metadata,
+    Column("rejection", _Number, primary_key=True),
+    Column("digest", String(64), nullable=False, unique=True),
+    Column("kind", String(20), nullable=False),
+    Column("rejected_at", BigInteger, nullable=False),
+    Column("reason", Text, nullable=False),
+    Column("type", String(200)),
+    Column("account", String(200)),
+    Column("subscription", String(200)),
+    Column("ticket", String(200)),
+    Column("target", String(200)),
+    Column("version", String(200)),
+    Column("topic", String(249)),
+    Column("partition", Integer),
+    Column("offset", BigInteger),
+    Column("resolved_at", BigInteger),
+    Column("resolved_by", String(200)),
+    CheckConstraint("kind IN ('rejected', 'unreadable')", name="known_rejection_kind"),
+    Index("rejections_open", "resolved_at", "rejection"),
+)
+"""Events that had no effect, each once. `topic`, `partition` and `offset` say where the event itself is."""
+
+rejection_offsets = Table(
+    "rejection_offsets",
+    metadata,
+    Column("topic", String(249), primary_key=True),
+    Column("offset", BigInteger, nullable=False),
+    Column("digest", String(64), nullable=False),
+)
+"""The last record that was read of `sla.rejected` and of `dead.letters`."""

@@ -86,9 +86,9 @@ def test_money_and_instants_are_strings(generated: dict[str, Any]) -> None:
     assert not events & {"ProbeResult", "TargetDeclared", "CreditGranted"}
 
 
-def test_every_topic_but_those_for_people_is_sent_and_received(generated: dict[str, Any]) -> None:
+def test_every_topic_is_sent_and_received(generated: dict[str, Any]) -> None:
     by_action: dict[str, set[str]] = {"send": set(), "receive": set()}
     for operation in generated["operations"].values():
         by_action[operation["action"]].add(operation["channel"]["$ref"].rpartition("/")[2])
     assert by_action["send"] == {topic.name for topic in TOPICS}
-    assert by_action["send"] - by_action["receive"] == {"sla.rejected", "dead.letters"}
+    assert by_action["receive"] == by_action["send"]

@@ -31,17 +31,19 @@ def imported_topics(service: str) -> set[str]:
 
 @pytest.mark.parametrize("service", ["billing", "support", "status"])
 def test_a_service_may_use_exactly_the_topics_that_its_code_names(service: str) -> None:
-    allowed = {topic.name for topic in ACCESS[service].topics}
-    assert imported_topics(service) == allowed - {DEAD_LETTERS.name}
+    allowed = {topic.name for topic in ACCESS[service].topics + ACCESS[service].watches}
+    assert imported_topics(service) | {DEAD_LETTERS.name} == allowed | {DEAD_LETTERS.name}
 
 
 def test_only_the_sla_service_writes_the_journal_and_the_projections_states() -> None:
-    """Auditors read them for the archive, the console for the proof of a credit, and the status service for
-    the verdict on terms."""
-    readers = {topic: [a.service for a in ACCESSES if topic in a.reads] for topic in TOPICS}
+    """Auditors read them for the archive, the console for the proof of a credit, the status service for
+    the verdict on terms, and support for what was rejected."""
+    readers = {topic: [a.service for a in ACCESSES if topic in a.reads + a.watches] for topic in TOPICS}
     for topic in (JOURNAL, UPTIME_STATE, SLA_STATE):
         assert [access.service for access in ACCESSES if topic in access.writes] == ["sla"]
-        replaying = {JOURNAL: ["console", "status"], SLA_STATE: ["console"], UPTIME_STATE: []}[topic]
+        replaying = {JOURNAL: ["console", "status", "support"], SLA_STATE: ["console"], UPTIME_STATE: []}[
+            topic
+        ]
         assert sorted(readers[topic]) == sorted(["sla", "auditor", *replaying])
 
 
@@ -89,7 +91,7 @@ def test_the_documentation_has_each_user_as_the_table_does(access: Access) -> No
     (row,) = re.findall(rf"^\| `garant-{access.service}` \|(.*)\|$", PAGE.read_text(), re.M)
     what, reads, writes, groups = (cell.strip() for cell in row.split("|"))
     assert what == access.what
-    assert re.findall(r"`([\w.]+)`", reads) == [topic.name for topic in access.reads]
+    assert re.findall(r"`([\w.]+)`", reads) == [topic.name for topic in access.reads + access.watches]
     assert re.findall(r"`([\w.]+)`", writes) == [topic.name for topic in access.writes]
     assert re.findall(r"`([\w.-]+)`", groups) == [f"garant-{group}" for group in access.groups]
 

@@ -32,14 +32,29 @@ from cli.platform.permissions import all_grants, apply_grants
 from services.probe.check_result import SlotResults
 from services.probe.publisher import Publisher, encode_record
 from shared.codec import encode
-from shared.events import CheckOutcome, MaintenanceAnnounced, ProbeResult, TargetDeclared, TermsPublished
+from shared.events import (
+    CheckOutcome,
+    MaintenanceAnnounced,
+    MaintenanceCancelled,
+    ProbeResult,
+    TargetDeclared,
+    TermsPublished,
+)
 from shared.kafka import BrokerUnreachable, read_topic, send_record, service_broker, wait_for_broker
-from shared.kafka_permissions import ACCESSES, Access, user
+from shared.kafka_permissions import ACCESS, ACCESSES, Access, user
 from shared.kafka_security import BrokerRefused, blocking_arguments, watch_connection
 from shared.settings import KafkaSettings
 from shared.time import HOUR, Instant
 from shared.topic_admin import ensure_topics
-from shared.topics import CREDITS, DEAD_LETTERS, JOURNAL, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TOPICS
+from shared.topics import (
+    CREDITS,
+    DEAD_LETTERS,
+    JOURNAL,
+    SUBSCRIPTION_EVENTS,
+    TERMS_EVENTS,
+    TOPICS,
+    UPTIME_CHANGES,
+)
 from tests.billing.helper import credit
 from tests.faults.two_outages import OUTAGE, events
 from tests.platform.allowed_operations import GROUPS, readable, refused, usable_groups, writable
@@ -73,7 +88,9 @@ def test_a_user_may_do_what_the_table_says_and_nothing_else(
 ) -> None:
     settings = secure.settings(access.service, idle)
     name = settings.topic
-    assert asyncio.run(readable(settings)) == {name(topic): topic in access.reads for topic in TOPICS}
+    assert asyncio.run(readable(settings)) == {
+        name(topic): topic in access.reads + access.watches for topic in TOPICS
+    }
     assert asyncio.run(writable(settings)) == {name(topic): topic in access.writes for topic in TOPICS}
     assert asyncio.run(usable_groups(settings)) == {group: group in access.groups for group in GROUPS}
     admin = KafkaAdminClient(**blocking_arguments(settings))
@@ -307,6 +324,31 @@ def test_a_service_that_loses_its_permissions_ends_and_continues_once_it_has_the
     )
     assert len(published) == 1
     assert list(read_topic(auditor, DEAD_LETTERS)) == []
+
+
+def test_support_works_with_the_permissions_of_before_an_upgrade_and_lists_rejections_with_the_new_ones(
+    secure: SecureKafka, installation: Installation
+) -> None:
+    settings = secure.super_user(installation.prefix)
+    installation.processes["support"].terminate()
+    installation.processes["support"].wait(60)
+    admin = KafkaAdminClient(bootstrap_servers=secure.plain)
+    for topic in ACCESS["support"].watches:
+        named = ResourcePatternFilter(
+            ResourceType.TOPIC, settings.topic(topic), ACLResourcePatternType.LITERAL
+        )
+        principal = f"User:{user(settings, 'support')}"
+        admin.delete_acls([ACLFilter(principal, None, ACLOperation.READ, ACLPermissionType.ANY, named)])
+    admin.close()
+    cancelled = encode(MaintenanceCancelled("shop", "M-404", OUTAGE))
+    asyncio.run(
+        publish(secure.settings("operator", installation.prefix), settings.topic(UPTIME_CHANGES), cancelled)
+    )
+    installation.start("support")
+    eventually(lambda: "garant platform permissions --apply" in installation.log("support").read_text())
+    eventually(lambda: installation.is_ready("support"))
+    secure.grant_permissions(installation.prefix)
+    eventually(lambda: "M-404" in str(installation.request("support", "GET", "/rejections")))
 
 
 async def test_a_service_that_is_refused_for_a_while_logs_when_it_began_and_ended(

@@ -1,0 +1,52 @@
+"""The API's routes about events that were rejected or could not be read."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated
+
+from fastapi import APIRouter, Query
+from pydantic import Field
+from sqlalchemy import Engine
+
+from services.support.api_fields import RequestBody
+from services.support.rejections.rejection_store import (
+    Rejection,
+    RejectionState,
+    list_rejections,
+    resolve_rejections,
+)
+from shared.database import Clock, read_transaction, write_transaction
+from shared.http import AnyId
+from shared.paging import PAGED, CutPage, PageByNumber
+
+
+class RejectionPage(PageByNumber):
+    state: RejectionState = "open"
+    topic: AnyId | None = Field(None, description="Only events of this topic, such as ticket.events")
+
+
+class RejectionNumbers(RequestBody):
+    rejections: list[Annotated[int, Field(ge=1, lt=2**63, strict=True)]] = Field(max_length=1_000)
+
+
+def rejection_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(tags=["rejections"])
+
+    @routes.get("/rejections", responses=PAGED)
+    def show_rejections(page: Annotated[RejectionPage, Query()], cut: CutPage) -> Sequence[Rejection]:
+        """Events that the SLA service has rejected and records that a service could not read, each once, the
+        oldest first."""
+        with read_transaction(engine) as connection:
+            rows = list_rejections(connection, page.state, page.topic, page.after, page.limit + 1)
+        return cut(rows, page, lambda row: row.rejection)
+
+    @routes.post("/rejections/resolve")
+    def resolve(body: RejectionNumbers) -> list[Rejection]:
+        """Note that these were dealt with: they leave the console's Today and no longer alert. The events
+        stay without effect. Repeating it changes nothing."""
+        with write_transaction(engine) as connection:
+            return resolve_rejections(connection, body.rejections, clock())
+
+    return routes
