@@ -56,6 +56,7 @@ def read_counters() -> dict[str, object]:
     counted = {
         "garant_support_quarantined": "emails",
         "garant_support_outgoing_emails": "emails",
+        "garant_support_rejections": "rejections",
         "garant_billing_held": "credits",
         "garant_billing_quarantined": "credits",
         "garant_status_announcements_total": "status-page",

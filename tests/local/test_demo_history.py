@@ -21,7 +21,7 @@ from shared.kafka import read_topic
 from shared.money import parse_amount
 from shared.settings import KafkaSettings
 from shared.time import HOUR, parse_instant
-from shared.topics import TOPICS
+from shared.topics import DEAD_LETTERS, REJECTED, TOPICS
 from tests.garant_up import Garant, garant_in, running_with_history
 
 MOST_RECORDS = 3_000
@@ -70,6 +70,7 @@ def _check_history(garant: Garant) -> None:
     (incident,) = STATUS.get("/incidents")
     assert incident["resolved_at"] is not None
     garant("verify")
+    assert [record for one in (REJECTED, DEAD_LETTERS) for record in read_topic(find_kafka(), one)] == []
     assert "customers or tickets" in garant("demo", "history", status=1)
 
 

@@ -47,6 +47,7 @@ _LIMITS = (
     Limit("garant_support_events_unpublished_oldest_seconds", 120, "unpublished", "GarantEventsNotPublished"),
     Limit("garant_support_outgoing_emails_oldest_seconds", 900, "emails", "GarantEmailsWaiting"),
     Limit("garant_sla_oldest_undecided_slot_seconds", 2_700, "undecided", "GarantSlotUndecided"),
+    Limit("garant_support_rejections_unread_seconds", 600, "rejections", "GarantRejectionsUnread"),
 )
 
 

@@ -9,6 +9,7 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec import Struct
 
+from services.console.rejections import ROLES, read_rejections
 from services.console.screen import Screen
 from services.console.screens.status_page.screen import pick
 from services.console.service_health import SERVICES, ServiceHealth, read_health
@@ -21,6 +22,7 @@ SCREEN = Screen("today", position=0, shortcut="d")
 
 _SHOWN_MOST = 30
 """How many tasks of a kind are listed; the others are behind a link."""
+_REJECTIONS_MOST = 10
 
 
 class Task(Struct, frozen=True):
@@ -46,6 +48,7 @@ def show(request: StaffRequest) -> Response:
             "held": partial(request.billing.get, "/held", limit=_SHOWN_MOST),
             "targets": partial(request.status.get, "/targets", state="down"),
             "incidents": partial(request.status.get, "/incidents", open=True),
+            "rejections": partial(read_rejections, request, _REJECTIONS_MOST + 1),
             "health": lambda: [read_health(service) for service in SERVICES],
         }
     )
@@ -53,7 +56,9 @@ def show(request: StaffRequest) -> Response:
     tickets = worklist["waiting"]
     written = [ticket for ticket in worklist["answered"] if not ticket["waiting_for_customer"]]
     undelivered, held = found["undelivered"] or (), found["held"] or ()
-    request.customers.read_names(one["account"] for one in (*tickets, *written, *undelivered, *held))
+    rejections = found["rejections"] or ()
+    rows = (*tickets, *written, *undelivered, *held, *(one for one in rejections if one["account"]))
+    request.customers.read_names(one["account"] for one in rows)
     late = [ticket for ticket in tickets if ticket["sla_status"] == "overdue"]
     coming = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
     groups = {
@@ -77,7 +82,22 @@ def show(request: StaffRequest) -> Response:
         ],
     }
     today = request.locale.weekday_and_day(local_date(request.now, request.zone))
-    return request.render("today.html", groups=groups, most=_SHOWN_MOST, today=today)
+    return request.render(
+        "today.html",
+        groups=groups,
+        most=_SHOWN_MOST,
+        today=today,
+        rejections=rejections,
+        rejections_most=_REJECTIONS_MOST,
+    )
+
+
+@SCREEN.post("/rejections/{rejection}/resolve", *ROLES)
+def resolve_rejection(request: StaffRequest, rejection: int) -> Response:
+    """Takes a rejection off everybody's Today."""
+    request.support.post("/rejections/resolve", {"rejections": [rejection]})
+    request.announce("rejections")
+    return request.redirect("/today", request.locale.text("resolved"))
 
 
 def _ticket(request: StaffRequest, ticket: dict[str, Any], tone: str) -> Task:
