@@ -285,6 +285,43 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{alertname="GarantDeadLetters",namespace="bad"}', value: 4}]
 
+  - name: GarantDeadLetters, until they are resolved and no longer
+    interval: 1m
+    input_series:
+      - {series: 'garant_sla_dead_letters_total{namespace="bad",topic="probe.results"}', values: '0x5 1x200'}
+      - {series: 'garant_support_rejections{namespace="bad",kind="unreadable"}', values: '0x5 1x200'}
+      - {series: 'garant_sla_dead_letters_total{namespace="good",topic="probe.results"}', values: '0x5 1x200'}
+      - {series: 'garant_support_rejections{namespace="good",kind="unreadable"}', values: '0x5 1x2 0x200'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="GarantDeadLetters",namespace="bad"}', value: 1}]}
+      - {expr: *firing, eval_time: 180m, exp_samples: [{labels: '{alertname="GarantDeadLetters",namespace="bad"}', value: 1}]}
+
+  - name: GarantEventsRejected, from the first sample on, through a restart, until they are resolved
+    interval: 1m
+    input_series:
+      - {series: 'garant_support_rejections{namespace="bad",kind="rejected",instance="old"}', values: '1x9 stale'}
+      - {series: 'garant_support_rejections{namespace="bad",kind="rejected",instance="new"}', values: '_x25 1x4 0x10'}
+      # Resolved after one restart, and then another: the number of the first instance does not come back.
+      - {series: 'garant_support_rejections{namespace="good",kind="rejected",instance="old"}', values: '_ 1 stale'}
+      - {series: 'garant_support_rejections{namespace="good",kind="rejected",instance="new"}', values: '_x3 0x5 stale'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 0m, exp_samples: &rejected [{labels: '{alertname="GarantEventsRejected",namespace="bad"}', value: 1}]}
+      - {expr: *firing, eval_time: 11m, exp_samples: *rejected}
+      - {expr: *firing, eval_time: 24m, exp_samples: *rejected}
+      - {expr: *firing, eval_time: 29m, exp_samples: *rejected}
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
+
+  - name: GarantRejectionsUnread
+    interval: 1m
+    input_series:
+      - {series: 'garant_support_rejections_unread_seconds{namespace="bad"}', values: '0+60x20'}
+      - {series: 'garant_support_rejections_unread_seconds{namespace="good",instance="a"}', values: '0+60x20'}
+      - {series: 'garant_support_rejections_unread_seconds{namespace="good",instance="b"}', values: '0x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="GarantRejectionsUnread",namespace="bad"}', value: 1}]}
+
   - name: GarantConsumerBehind
     interval: 1m
     input_series:

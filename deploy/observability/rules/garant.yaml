@@ -28,6 +28,11 @@ groups:
         expr: >-
           label_replace(max by (namespace) (garant_billing_quarantined), "component", "billing", "", "")
           or label_replace(max by (namespace) (garant_support_quarantined), "component", "support", "", "")
+      # While no instance of support answers, this keeps its own last value for an hour: a restart does not end the alert.
+      - record: garant:rejections:max
+        expr: >-
+          max by (namespace, kind) (garant_support_rejections)
+          or max by (namespace, kind) (garant:rejections:max) and on (namespace) max_over_time(garant_support_rejections[1h])
       - record: garant:dead_letters:increase1h
         expr: >-
           label_replace(sum by (namespace) (increase(garant_sla_dead_letters_total[1h])), "component", "sla", "", "")
@@ -199,13 +204,31 @@ groups:
           summary: "In quarantine of {{ $labels.component }}: {{ $value }}."
           description: Emails of unknown senders, or credits that contradict the ledger, need a decision.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantQuarantine.md
-      - alert: GarantDeadLetters
-        expr: garant:dead_letters:increase1h > 0
+      - alert: GarantEventsRejected
+        expr: max by (namespace) (garant:rejections:max{kind="rejected"}) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.component }} could not read a record."
-          description: It is on dead.letters with the reason. Something writes records to our topics that are not valid events.
+          summary: "Rejected events that nobody has resolved: {{ $value }}."
+          description: A subscription, ticket, correction or terms had no effect, though its sender may think so. `garant rejection list` says which and why.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantEventsRejected.md
+      - alert: GarantDeadLetters
+        # The counters are for the status service, which writes no dead letters, and for when support has no number.
+        expr: >-
+          max by (namespace) (garant:rejections:max{kind="unreadable"}) > 0
+          or garant:dead_letters:increase1h{component="status"} > 0
+          or (garant:dead_letters:increase1h > 0 unless on (namespace) garant:rejections:max)
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ if $labels.component }}{{ $labels.component }} could not read a record{{ else }}Unreadable records that nobody has resolved: {{ $value }}{{ end }}."
+          description: Something writes records to our topics that are not valid events. `garant rejection list` says which and why.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantDeadLetters.md
+      - alert: GarantRejectionsUnread
+        expr: min by (namespace) (garant_support_rejections_unread_seconds) > 600
+        labels: {severity: ticket}
+        annotations:
+          summary: Support has not read rejected events for {{ $value | humanizeDuration }}.
+          description: New ones neither alert nor stand on Today. Usually a permission in Kafka is missing.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantRejectionsUnread.md
 
   - name: garant-services
     rules:
