@@ -60,6 +60,7 @@ def read_counters() -> dict[str, object]:
         "garant_billing_held": "credits",
         "garant_billing_quarantined": "credits",
         "garant_status_announcements_total": "status-page",
+        "garant_status_terms": "terms",
     }
     counters: dict[str, list[float]] = {}
     for metric in (*read_metrics(SUPPORT), *read_metrics(BILLING), *read_metrics(STATUS)):
