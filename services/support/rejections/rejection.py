@@ -43,8 +43,9 @@ def describe_rejection(
     if type_of(event) is not None:
         event = compact(event)  # as the journal has it
         fields = msgspec.json.decode(event)
+    position = at if source is None else (source.topic, source.partition, source.offset)
     # With the bytes, because a Kafka that was restored gives the same offset to another event.
-    digest = sha256(msgspec.json.encode(source or at) + event).hexdigest()
+    digest = sha256(msgspec.json.encode(position) + event).hexdigest()
     ids = {
         name: _storable(value, _ID_LENGTH) if isinstance(value := fields.get(name), str) and value else None
         for name in _IDS
