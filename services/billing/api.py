@@ -27,6 +27,7 @@ from services.billing.invoices import Invoice, list_invoices, read_invoice
 from services.billing.issue_invoices import issue_final_invoice, issue_through, preview_invoice, void_invoice
 from services.billing.parties import InvoicingRules
 from services.billing.price_waivers import list_waivers, waive_price_rises
+from services.billing.restore_api import restore_routes
 from services.billing.settings import TOKEN
 from services.billing.subscriptions import (
     check_account,
@@ -70,6 +71,7 @@ def build_api(
         credit_routes(engine, clock),
         customer_routes(engine, clock),
         review_routes(engine, clock),
+        restore_routes(engine, rules, clock),
     ):
         api.include_router(routes, dependencies=needs_token)
     return api

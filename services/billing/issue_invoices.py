@@ -35,6 +35,7 @@ from services.billing.invoiced_terms import read_charged_rates, with_vat_number
 from services.billing.invoices import Invoice, lock_invoices, next_invoice_number, read_invoice
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.price_settlement import read_fee, read_price_changes
+from services.billing.restore_invoices import reopen_restored_credits
 from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import find_held_subscriptions, read_subscription
 from services.billing.tables import invoice_lines, invoices, values_of, voids
@@ -325,3 +326,4 @@ def _reopen_credits(connection: Connection, subscription: str, number: str, now:
         if entry.kind == "deduction" and entry.invoice == number:
             undone = {"invoice": number, "invoice_line": entry.invoice_line, "reverses": entry.sequence}
             record_use(connection, now, number, entry, -entry.amount, kind="reversal", **undone)
+    reopen_restored_credits(connection, subscription, number, now)
