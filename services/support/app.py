@@ -26,6 +26,7 @@ from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.notifications.write_notifications import write_notifications
+from services.support.rejections.consumer import follow_rejections
 from services.support.restore_database import restore_at_start
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE
@@ -93,6 +94,7 @@ async def _run(
             beat("outbox"),
         ),
         "notifications": write_notifications(engine, settings, clock, beat("notifications")),
+        "rejections": follow_rejections(connection, engine, clock),
         "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges")),
     }
     if settings.imap_host:
