@@ -29,15 +29,25 @@ _location_argument = click.argument("location")
 
 @archive.command()
 @_location_argument
-def write(location: str) -> None:
-    """Add what came since the last run.
+@click.option("--quick", is_flag=True, help="Look for damage only in the last file of each partition.")
+@click.option(
+    "--accept-loss",
+    is_flag=True,
+    help="Give up the records of damaged files that Kafka no longer has, and keep the others.",
+)
+def write(location: str, quick: bool = False, accept_loss: bool = False) -> None:
+    """Repair damaged files, and add what came since the last run.
 
     Services may run meanwhile. Dump the databases first, with pg_dump. Each installation needs a LOCATION of
     its own.
     """
+    if quick and accept_loss:
+        raise click.UsageError("--accept-loss needs to read every file: leave out --quick.")
     settings = connect_kafka()
     now_ms = time.time_ns() // 1_000_000
-    written, count = write_archive(settings, Storage(location), version("garant"), now_ms, _report)
+    written, count = write_archive(
+        settings, Storage(location), version("garant"), now_ms, _report, accept_loss=accept_loss, quick=quick
+    )
     total = sum(file.records for partition in written.partitions for file in partition.files)
     click.echo(f"{count} new records, {total} in total")
     click.echo(f"Restore it only with databases that were dumped before {written.began_at}.")

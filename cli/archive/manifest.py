@@ -10,6 +10,7 @@ the same records. Files that the manifest does not list are ignored.
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, date, datetime
 
 import msgspec
@@ -21,10 +22,17 @@ from shared.time import plausible_instant
 
 FORMAT = 1
 MANIFEST = "manifest.json"
+RECORD_FILE = re.compile(
+    r"(?P<topic>.+)/partition=(?P<partition>\d+)/(?P<day>\d{4}-\d\d-\d\d)_(?P<first>\d+)-(?P<end>\d+)\.parquet"
+)
 
 
 class ArchiveMissing(OperatorError):
     """There is no archive at this location."""
+
+
+class ManifestDamaged(ArchiveDamaged):
+    """The manifest cannot be read."""
 
 
 class ArchivedFile(Struct, frozen=True):
@@ -122,9 +130,10 @@ def find_manifest(storage: Storage) -> Manifest | None:
                 f"format {FORMAT}: use garant {found.garant}."
             )
         return msgspec.json.decode(data, type=Manifest)
-    except msgspec.DecodeError as error:
-        raise ArchiveDamaged(
-            f"{storage.location}/{MANIFEST} is damaged ({error}): use another copy of the archive."
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise ManifestDamaged(
+            f"{storage.location}/{MANIFEST} is damaged ({error}): use another copy of the archive, or let "
+            "`garant archive write` repair it while Kafka has the records."
         ) from None
 
 

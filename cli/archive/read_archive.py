@@ -4,6 +4,7 @@ undamaged."""
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import reduce
 from typing import NamedTuple
 
 from cli.archive.manifest import ArchivedFile, ArchivedPartition, Manifest, read_manifest, utc_day
@@ -39,21 +40,23 @@ def _read_data(storage: Storage, file: ArchivedFile) -> bytes:
         written = (one for partition in read_manifest(storage).partitions for one in partition.files)
         same_start = file.path.rpartition("-")[0]
         newer = next((one for one in written if one.path.rpartition("-")[0] == same_start), file)
-        if newer.path == file.path:
+        if newer.sha256 == file.sha256:
             raise
         return _read_data(storage, newer)
 
 
 class ArchivedJournal:
-    """The journal in the archive at `location`, a folder or `s3://BUCKET/PREFIX`."""
+    """The journal in the archive at `location`, a folder or `s3://BUCKET/PREFIX`; with a `manifest`, as far
+    as it was archived then."""
 
-    def __init__(self, location: str) -> None:
+    def __init__(self, location: str, manifest: Manifest | None = None) -> None:
         self.location = location
+        self._manifest = manifest
 
     def partition_sizes(self) -> dict[int, int]:
         """Returns how many records each partition has. Raises JournalMissing, ArchiveMissing, ArchiveDamaged
         and StorageFailed."""
-        partitions = _journal_partitions(Storage(self.location))
+        partitions = self._partitions(Storage(self.location))
         if not partitions:
             raise JournalMissing(f"The archive in {self.location} has no {JOURNAL.name}: use another copy.")
         return {number: partition.end for number, partition in sorted(partitions.items())}
@@ -62,13 +65,18 @@ class ArchivedJournal:
         """Yields the records of `partition` in order, from offset `start` on. Raises ArchiveDamaged and
         StorageFailed."""
         storage = Storage(self.location)
-        for record in read_partition(storage, _journal_partitions(storage)[partition], start):
-            headers = {name: (value or b"").decode("utf-8", "replace") for name, value in record.headers}
-            yield Record(partition, record.offset, record.timestamp, record.key, record.value, headers)
+        for record in read_partition(storage, self._partitions(storage)[partition], start):
+            yield to_record(partition, record)
+
+    def _partitions(self, storage: Storage) -> dict[int, ArchivedPartition]:
+        manifest = self._manifest or read_manifest(storage)
+        return {each.partition: each for each in manifest.partitions if each.topic == JOURNAL.name}
 
 
-def _journal_partitions(storage: Storage) -> dict[int, ArchivedPartition]:
-    return {each.partition: each for each in read_manifest(storage).partitions if each.topic == JOURNAL.name}
+def to_record(partition: int, record: ArchivedRecord) -> Record:
+    """Returns an archived record as it is read from Kafka."""
+    headers = {name: (value or b"").decode("utf-8", "replace") for name, value in record.headers}
+    return Record(partition, record.offset, record.timestamp, record.key, record.value, headers)
 
 
 class RecordsSince(NamedTuple):
@@ -96,17 +104,18 @@ def check_files(storage: Storage, manifest: Manifest) -> None:
         for path, checksum in snapshot.pieces:
             storage.read_checked(path, checksum)
     for partition in manifest.partitions:
-        _check_complete(partition)
+        _check_complete(storage, partition)
         for file in partition.files:
             _read_data(storage, file)
 
 
-def _check_complete(partition: ArchivedPartition) -> None:
+def _check_complete(storage: Storage, partition: ArchivedPartition) -> None:
     """Raises ArchiveDamaged if the manifest lacks a file. Only probe results may have gaps: Kafka deletes
     them, also while no archive is written."""
     next_offset = partition.first
-    for file in partition.files:
-        if file.first != next_offset and partition.topic != PROBE_RESULTS.name:
+    for previous, file in zip((None, *partition.files), partition.files, strict=False):
+        is_gap = file.first != next_offset and partition.topic != PROBE_RESULTS.name
+        if is_gap and previous is not None and not _leads_to(storage, previous, file.before):
             raise ArchiveDamaged(
                 f"{partition.name}: no file has the records from offset {next_offset} to {file.first}, "
                 f"before {file.day}. Use another copy of the archive."
@@ -114,6 +123,12 @@ def _check_complete(partition: ArchivedPartition) -> None:
         next_offset = file.end
     if next_offset > partition.end:
         raise ArchiveDamaged(f"{partition.name} has records after its end. Use another copy of the archive.")
+
+
+def _leads_to(storage: Storage, file: ArchivedFile, digest: str) -> bool:
+    """Whether no record lies between `file` and the one that begins with `digest`. Release 0.1.0 left the
+    offsets of transactions' markers out of both."""
+    return reduce(extend_digest, _read_file(storage, file), file.before) == digest
 
 
 def check_records(storage: Storage, partition: ArchivedPartition) -> None:

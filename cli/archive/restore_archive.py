@@ -2,8 +2,8 @@
 
 The journal, the databases and the snapshots refer to records by their offsets, so each record must get its
 old one. Where Kafka had deleted the first records of a partition, fillers are written to their offsets and
-deleted again. Topics whose records get their time from the broker accept the old times while this
-runs, and keep the records.
+deleted again. The holes that transactions have left are made again. Topics whose records get their time from
+the broker accept the old times while this runs, and keep the records.
 In the end everything is read again and compared.
 """
 
@@ -12,29 +12,31 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from typing import Any, NamedTuple
+from contextlib import AsyncExitStack, contextmanager
+from typing import Any
 
 from aiokafka import AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, RecordsToDelete
 from aiokafka.errors import KafkaError
 from kafka.errors import ClusterAuthorizationFailedError, TopicAuthorizationFailedError
+from msgspec.structs import replace
 
 from cli.archive import snapshots
+from cli.archive.fill_holes import HoleFiller
+from cli.archive.kafka_records import KafkaPartition
 from cli.archive.manifest import ArchivedPartition, Manifest
 from cli.archive.read_archive import check_files, read_partition
 from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
 from cli.archive.storage import Storage
-from cli.archive.write_archive import HISTORY, Report, read_range
+from cli.archive.write_archive import HISTORY, Report
 from shared.errors import OperatorError
-from shared.kafka import open_reader, partition_offsets
+from shared.kafka import partition_offsets
 from shared.kafka_permissions import permission_missing
 from shared.kafka_security import aiokafka_arguments
 from shared.settings import KafkaSettings
 from shared.topic_admin import change_topic_settings, describe_topic_settings, ensure_topics
 from shared.topics import MAX_RECORD_BYTES, TOPICS, Topic
 
-_MAX_UNACKNOWLEDGED = 5_000
 _MAX_FILLERS_PER_BATCH = 100_000
 _TIMESTAMP_TYPE = "message.timestamp.type"
 _FROM_PRODUCER = "CreateTime"
@@ -50,14 +52,6 @@ class NotRestored(OperatorError):
     """The broker does not have what the archive has; no service may be started on it."""
 
 
-class _Restored(NamedTuple):
-    """What was written to a partition: the running digest of its records from `first` on, and the offsets of
-    fillers."""
-
-    digest: str
-    fillers: set[int]
-
-
 def restore_archive(settings: KafkaSettings, storage: Storage, manifest: Manifest, report: Report) -> int:
     """Creates the topics and writes the records to them that Kafka had. Returns their number.
 
@@ -66,7 +60,7 @@ def restore_archive(settings: KafkaSettings, storage: Storage, manifest: Manifes
     """
     _check_layout(settings, manifest)
     report("checking every file")
-    check_files(storage, manifest)
+    check_files(storage, _needed_files(manifest))
     ensure_topics(settings)
     _check_empty(settings)
     by_name = {topic.name: topic for topic in HISTORY}
@@ -75,11 +69,22 @@ def restore_archive(settings: KafkaSettings, storage: Storage, manifest: Manifes
         asyncio.run(snapshots.restore_snapshots(settings, storage, manifest))
         restored = asyncio.run(_write_records(settings, storage, manifest, by_name, report))
         report("reading everything again")
-        with open_reader(settings) as consumer:
-            return sum(
-                _check_same(settings, consumer, by_name[each.topic], each, restored[each.name])
-                for each in manifest.partitions
-            )
+        offsets = partition_offsets(settings, *HISTORY)
+        count = 0
+        for each in manifest.partitions:
+            topic = by_name[each.topic]
+            found = KafkaPartition(settings, topic, each.partition, *offsets[topic][each.partition])
+            count += _check_same(found, each, restored[each.name])
+        return count
+
+
+def _needed_files(manifest: Manifest) -> Manifest:
+    """Leaves out the files whose records Kafka had deleted: damage there must not prevent a restore."""
+    partitions = (
+        replace(each, files=tuple(file for file in each.files if file.end > each.kept_from))
+        for each in manifest.partitions
+    )
+    return replace(manifest, partitions=tuple(partitions))
 
 
 def _check_layout(settings: KafkaSettings, manifest: Manifest) -> None:
@@ -136,8 +141,9 @@ def _wait_for_settings(settings: KafkaSettings, names: Sequence[str]) -> None:
 
 async def _write_records(
     settings: KafkaSettings, storage: Storage, manifest: Manifest, by_name: dict[str, Topic], report: Report
-) -> dict[str, _Restored]:
-    """Writes every record that Kafka had to its old offset."""
+) -> dict[str, str]:
+    """Writes every record that Kafka had to its old offset. Returns the running digest of what was written to
+    each partition."""
     producer = AIOKafkaProducer(
         bootstrap_servers=settings.bootstrap,
         **aiokafka_arguments(settings),
@@ -145,16 +151,18 @@ async def _write_records(
         enable_idempotence=True,
         max_request_size=MAX_RECORD_BYTES,
         max_batch_size=256 * 1024,
-        linger_ms=5,
+        compression_type="zstd",  # a record may have fitted into the topic only because it was compressed
     )
     await producer.start()
-    restored = dict[str, _Restored]()
+    restored = dict[str, str]()
+    stack = AsyncExitStack()
+    holes = HoleFiller(settings, stack)
     try:
         for archived in manifest.partitions:
             partition = TopicPartition(settings.topic(by_name[archived.topic]), archived.partition)
             if archived.kept_from > 0:
                 await skip_offsets(settings, producer, partition, archived.kept_from, report)
-            restored[archived.name] = await _write_partition(producer, partition, storage, archived)
+            restored[archived.name] = await _write_partition(producer, holes, partition, storage, archived)
             report(f"{partition.topic}/{partition.partition}: {archived.kept_from:,} to {archived.end:,}")
         return restored
     except KafkaError as error:
@@ -163,6 +171,7 @@ async def _write_records(
         ) from error
     finally:
         await producer.stop()
+        await stack.aclose()
 
 
 _START_AGAIN = "Do not start any service: delete the topics and restore again."
@@ -196,45 +205,37 @@ async def skip_offsets(
 
 
 async def _write_partition(
-    producer: Any, partition: TopicPartition, storage: Storage, archived: ArchivedPartition
-) -> _Restored:
-    digest, fillers, next_offset = EMPTY_DIGEST, set[int](), archived.kept_from
-    waiting: list[tuple[int, Any]] = []
+    producer: Any, holes: HoleFiller, partition: TopicPartition, storage: Storage, archived: ArchivedPartition
+) -> str:
+    """Writes batches, because the producer takes no single record without key and value."""
+    digest, batch, next_offset = EMPTY_DIGEST, producer.create_batch(), archived.kept_from
 
-    async def fill_to(end: int, timestamp: int) -> int:
-        """Writes fillers for the ends of Kafka transactions, which take an offset each."""
-        for offset in range(next_offset, end):
-            fillers.add(offset)
-            filler = ArchivedRecord(offset, timestamp, None, b"", ())
-            waiting.append((offset, await _send(producer, partition, filler)))
-        return end
+    async def send() -> None:
+        nonlocal batch
+        if count := batch.record_count():
+            sent = await producer.send_batch(batch, partition.topic, partition=partition.partition)
+            _check_offset(partition, next_offset - count, await sent)
+            batch = producer.create_batch()
 
     for record in read_partition(storage, archived, archived.kept_from):
-        next_offset = await fill_to(record.offset, record.timestamp) + 1
-        waiting.append((record.offset, await _send(producer, partition, record)))
-        digest = extend_digest(digest, record)
-        if len(waiting) >= _MAX_UNACKNOWLEDGED:
-            await _wait_for_offsets(partition, waiting)
-    await fill_to(archived.end, time.time_ns() // 1_000_000)
-    await _wait_for_offsets(partition, waiting)
-    return _Restored(digest, fillers)
+        if record.offset > next_offset:
+            await send()
+            await holes.fill(partition, next_offset, record.offset, record.timestamp)
+        while not _append(batch, record):
+            await send()
+        digest, next_offset = extend_digest(digest, record), record.offset + 1
+    await send()
+    await holes.fill(partition, next_offset, archived.end, time.time_ns() // 1_000_000)
+    return digest
 
 
-async def _send(producer: Any, partition: TopicPartition, record: ArchivedRecord) -> Any:
-    return await producer.send(
-        partition.topic,
-        value=record.value,
-        key=record.key,
-        partition=partition.partition,
-        timestamp_ms=record.timestamp,
-        headers=list(record.headers),
+def _append(batch: Any, record: ArchivedRecord) -> bool:
+    """Returns whether the batch had room. An empty one has room for any record."""
+    headers = list(record.headers)
+    return (
+        batch.append(timestamp=record.timestamp, key=record.key, value=record.value, headers=headers)
+        is not None
     )
-
-
-async def _wait_for_offsets(partition: TopicPartition, waiting: list[tuple[int, Any]]) -> None:
-    for (offset, _), found in zip(waiting, await asyncio.gather(*[each for _, each in waiting]), strict=True):
-        _check_offset(partition, offset, found)
-    waiting.clear()
 
 
 def _check_offset(partition: TopicPartition, offset: int, found: Any) -> None:
@@ -246,18 +247,15 @@ def _check_offset(partition: TopicPartition, offset: int, found: Any) -> None:
         )
 
 
-def _check_same(
-    settings: KafkaSettings, consumer: Any, topic: Topic, archived: ArchivedPartition, restored: _Restored
-) -> int:
-    """Reads a partition again and compares it with what was written. Returns the number of its records."""
-    digest, count, position = EMPTY_DIGEST, 0, archived.kept_from
-    for record in read_range(settings, consumer, topic, archived.partition, archived.kept_from, archived.end):
-        position = record.offset + 1
-        if record.offset not in restored.fillers:
-            digest, count = extend_digest(digest, record), count + 1
-    if (digest, position) != (restored.digest, archived.end):
+def _check_same(found: KafkaPartition, archived: ArchivedPartition, written: str) -> int:
+    """Reads a partition again, and compares it with the digest of what was `written`. Returns the number of
+    its records."""
+    digest, count = EMPTY_DIGEST, 0
+    for record in found.read(archived.kept_from, archived.end):
+        digest, count = extend_digest(digest, record), count + 1
+    if (digest, found.end) != (written, archived.end):
         raise NotRestored(
-            f"{archived.name} differs from the archive (digest {digest}, not {restored.digest}). "
-            f"{_START_AGAIN}"
+            f"{archived.name} differs from the archive (digest {digest} at offset {found.end}, not {written} "
+            f"at {archived.end}). {_START_AGAIN}"
         )
     return count

@@ -8,36 +8,32 @@ publish missing effects again, byte for byte.
 from __future__ import annotations
 
 import asyncio
-import re
-from collections.abc import Callable, Iterator
-from datetime import date, timedelta
-from hashlib import sha256
-from typing import Any, NamedTuple
-
-from kafka import TopicPartition
-from kafka.errors import TopicAuthorizationFailedError
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import Any
 
 from cli.archive import snapshots
+from cli.archive.kafka_records import KafkaPartition
 from cli.archive.manifest import (
     FORMAT,
+    MANIFEST,
+    RECORD_FILE,
     ArchivedFile,
     ArchivedPartition,
     Manifest,
+    ManifestDamaged,
     find_manifest,
-    utc_day,
     write_manifest,
 )
-from cli.archive.record_files import (
-    EMPTY_DIGEST,
-    ArchivedRecord,
-    RecordWriter,
-    extend_digest,
-    read_records,
-)
-from cli.archive.storage import Storage
+from cli.archive.partition_writer import MAX_FILE_BYTES as MAX_FILE_BYTES
+from cli.archive.partition_writer import MAX_REWRITTEN_BYTES as MAX_REWRITTEN_BYTES
+from cli.archive.partition_writer import PartitionWriter as PartitionWriter
+from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
+from cli.archive.repair_archive import FileRepair, adopt_files, list_record_files, read_unchecked
+from cli.archive.storage import ArchiveDamaged, Storage
 from shared.errors import OperatorError
 from shared.kafka import RecordsMissing, open_reader, partition_offsets
-from shared.kafka_permissions import permission_missing
 from shared.settings import KafkaSettings
 from shared.time import format_instant
 from shared.topics import (
@@ -51,15 +47,10 @@ from shared.topics import (
     Topic,
 )
 
-MAX_FILE_BYTES = 64 * 1024 * 1024
-"""A day with more than this has several files."""
-MAX_REWRITTEN_BYTES = 4 * 1024 * 1024
-"""A run that comes later on the same day writes a smaller file anew, with its records. So hourly runs do not
-leave a file for each hour."""
 HISTORY = tuple(topic for topic in TOPICS if not topic.compacted)
 """The topics that are archived record by record. Of the others, which have snapshots, only the newest is."""
 _SOURCES = (UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS)
-_RECORD_FILE = re.compile(r"(.+)/partition=(\d+)/\d{4}-\d\d-\d\d_(\d+)-(\d+)\.parquet")
+_NAMED_FILES = 5
 
 Report = Callable[[str], None]
 
@@ -72,48 +63,83 @@ class ArchiveNotWritten(OperatorError):
     """The archive cannot be continued; the message says why."""
 
 
-class _Range(NamedTuple):
-    topic: Topic
-    partition: int
-    first: int
-    end: int
+class BeyondRepair(ArchiveDamaged):
+    """The new records are archived, but older files are damaged, and Kafka cannot replace them."""
 
 
 def write_archive(
-    settings: KafkaSettings, storage: Storage, garant: str, now_ms: int, report: Report
+    settings: KafkaSettings,
+    storage: Storage,
+    garant: str,
+    now_ms: int,
+    report: Report,
+    *,
+    accept_loss: bool = False,
+    quick: bool = False,
 ) -> tuple[Manifest, int]:
-    """Archives what came since the last run. Returns the manifest and the number of new records.
+    """Repairs damaged files, and archives what came since the last run. Returns the manifest and the number
+    of new records.
 
-    `garant` is the version that writes. Raises DifferentLog, ArchiveNotWritten, RecordsMissing,
-    ArchiveDamaged, StorageFailed, PermissionMissing and BrokerUnreachable; then the archive is as it was.
+    `garant` is the version that writes; `accept_loss` and `quick` are those of `FileRepair`. Raises
+    DifferentLog, ArchiveNotWritten, RecordsMissing, RecordsUnreadable, ArchiveDamaged, StorageFailed,
+    PermissionMissing and BrokerUnreachable; then the archive is as it was. Raises BeyondRepair after it has
+    written the archive.
     """
-    earlier = find_manifest(storage)
+    earlier = _find_usable_manifest(storage)
     before = {(each.topic, each.partition): each for each in earlier.partitions} if earlier else {}
+    unlisted = {} if earlier else list_record_files(storage)
+    if unlisted:
+        report(f"{storage.location}/{MANIFEST} is missing or damaged: the archive is written again")
     saved = asyncio.run(snapshots.copy_snapshots(settings, storage, now_ms, report))
-    partitions, count = [], 0
     with open_reader(settings) as consumer:
         ranges = list(_ranges(settings, consumer))
-        for at in ranges:
-            known = before.get((at.topic.name, at.partition))
-            partition = _archive_partition(settings, consumer, storage, at, known, report)
-            partitions.append(partition)
-            count += _count_records(partition) - (0 if known is None else _count_records(known))
+    for at in ranges:  # before any file is replaced
+        if (known := before.get((at.topic.name, at.partition))) is not None:
+            _check_same(storage, at, known)
+        elif files := unlisted.get((at.topic.name, at.partition)):
+            _check_last_file(storage, at, files[-1])
+    partitions, count, repair = [], 0, FileRepair(storage, report, accept_loss, quick)
+    for at in ranges:
+        key = at.topic.name, at.partition
+        if key in before:
+            known = repair.repair(at, before[key])
+        else:
+            known = adopt_files(storage, at, unlisted.get(key, ()), report)
+        partitions.append(_archive_partition(storage, at, known, report))
+        count += _count_records(partitions[-1]) - (0 if known is None else _count_records(known))
     counts = {topic.name: sum(at.topic is topic for at in ranges) for topic in HISTORY}
     manifest = Manifest(FORMAT, garant, format_instant(now_ms), counts, tuple(partitions), saved)
-    if find_manifest(storage) != earlier:
+    if _find_usable_manifest(storage) != earlier:
         raise ArchiveNotWritten(
             f"Another run has written to {storage.location} meanwhile: let only one run at a time."
         )
     write_manifest(storage, manifest)
     _delete_replaced_files(storage, manifest, earlier)
+    if repair.beyond_repair:
+        raise _beyond_repair(storage, repair.beyond_repair, count)
     return manifest, count
+
+
+def _find_usable_manifest(storage: Storage) -> Manifest | None:
+    with suppress(ManifestDamaged):
+        return find_manifest(storage)
+    return None
+
+
+def _beyond_repair(storage: Storage, files: Sequence[str], count: int) -> BeyondRepair:
+    more = f"; and {len(files) - _NAMED_FILES:,} more" if len(files) > _NAMED_FILES else ""
+    return BeyondRepair(
+        f"{count} new records are archived, but {storage.location} cannot be repaired: "
+        f"{'; '.join(files[:_NAMED_FILES])}{more}. Copy them back from another copy of the archive. If there "
+        "is none, run `garant archive write --accept-loss` once: it keeps what Kafka still has of them."
+    )
 
 
 def _count_records(partition: ArchivedPartition) -> int:
     return sum(file.records for file in partition.files)
 
 
-def _ranges(settings: KafkaSettings, consumer: Any) -> Iterator[_Range]:
+def _ranges(settings: KafkaSettings, consumer: Any) -> Iterator[KafkaPartition]:
     """Yields the offsets of all partitions, effects before their causes."""
     effects = [topic for topic in HISTORY if topic not in (JOURNAL, *_SOURCES, PROBE_RESULTS)]
     for tier in (effects, [JOURNAL], _SOURCES, [PROBE_RESULTS]):
@@ -125,26 +151,19 @@ def _ranges(settings: KafkaSettings, consumer: Any) -> Iterator[_Range]:
                     "GARANT_KAFKA_ACCOUNT_PARTITIONS and GARANT_KAFKA_PREFIX as the services have them."
                 )
             for partition, (first, end) in sorted(found.items()):
-                yield _Range(topic, partition, first, end)
+                yield KafkaPartition(settings, topic, partition, first, end)
 
 
 def _archive_partition(
-    settings: KafkaSettings,
-    consumer: Any,
-    storage: Storage,
-    at: _Range,
-    known: ArchivedPartition | None,
-    report: Report,
+    storage: Storage, at: KafkaPartition, known: ArchivedPartition | None, report: Report
 ) -> ArchivedPartition:
-    name = f"{settings.topic(at.topic)}/{at.partition}"
+    name = at.name
     if known is None:
         known = ArchivedPartition(at.topic.name, at.partition, at.first, at.first, EMPTY_DIGEST, None, ())
         if at.first > 0 and at.topic.kept_ms is None:
             raise RecordsMissing(
                 f"{name} begins at offset {at.first}: records that are kept for ever are missing."
             )
-    else:
-        _check_same(settings, consumer, at, known, name)
     if at.first > known.end:
         if at.topic.kept_ms is None:
             raise RecordsMissing(
@@ -153,96 +172,13 @@ def _archive_partition(
             )
         report(f"{name}: offsets {known.end:,} to {at.first:,} were deleted before they could be archived")
     start = max(known.end, at.first)
-    writer = PartitionWriter(storage, at.topic, known, start)
-    for record in read_range(settings, consumer, at.topic, at.partition, start, at.end):
-        if record.offset != writer.end and at.topic is JOURNAL:
-            raise ArchiveNotWritten(
-                f"{name} has no offset {writer.end}: something wrote to it in a Kafka transaction."
-            )
+    # Holes after the last file belong to the next one: a gap between two files means deleted records.
+    files_end = known.files[-1].end if known.files else 0
+    writer = PartitionWriter(storage, at.topic, known, files_end if at.first <= files_end else start)
+    for record in at.read(start, at.end):
         if writer.add(record):
             report(f"{name}: {record.offset:,} of {at.end:,}")
     return writer.finish(at.first, at.end)
-
-
-class _OpenFile(NamedTuple):
-    """A file that is being written."""
-
-    day: date
-    first: int
-    before: str
-    writer: RecordWriter
-
-
-class PartitionWriter:
-    """Writes the records that come after those of `known` to a file for each day."""
-
-    def __init__(self, storage: Storage, topic: Topic, known: ArchivedPartition, start: int) -> None:
-        self.end = start
-        self._storage, self._topic, self._known = storage, topic, known
-        self._files = list(known.files)
-        self._digest, self._last = known.digest, known.last
-        self._open: _OpenFile | None = None
-
-    def add(self, record: ArchivedRecord) -> bool:
-        """Adds the next record. Returns whether this began a file."""
-        day = utc_day(record.timestamp)
-        begins = (
-            self._open is None
-            or not _belongs_to(day, self._open.day)
-            or self._open.writer.size >= MAX_FILE_BYTES
-        )
-        if begins:
-            self._close_file()
-            self._open = self._reopen_file(day) or _OpenFile(day, self.end, self._digest, self._new_writer())
-        assert self._open is not None  # noqa: S101 - opened above
-        self._open.writer.add(record)
-        self._digest, self._last = extend_digest(self._digest, record), extend_digest(EMPTY_DIGEST, record)
-        self.end = record.offset + 1
-        return begins
-
-    def finish(self, kept_from: int, end: int) -> ArchivedPartition:
-        """Writes what is left. Returns the partition up to offset `end`, which may be that of a Kafka
-        transaction's end."""
-        self.end = end
-        self._close_file()
-        known = self._known
-        return ArchivedPartition(
-            known.topic, known.partition, kept_from, end, self._digest, self._last, tuple(self._files)
-        )
-
-    def _reopen_file(self, day: date) -> _OpenFile | None:
-        """Takes the last file back if it is of the same day and small, to write it anew with more records."""
-        file = self._files[-1] if self._files else None
-        if file is None or not _belongs_to(day, file.day) or file.size > MAX_REWRITTEN_BYTES:
-            return None
-        self._files.pop()
-        writer = self._new_writer()
-        for record in read_records(self._storage.read_checked(file.path, file.sha256)):
-            writer.add(record)
-        return _OpenFile(file.day, file.first, file.before, writer)
-
-    def _new_writer(self) -> RecordWriter:
-        return RecordWriter(results=self._topic is PROBE_RESULTS)
-
-    def _close_file(self) -> None:
-        if self._open is None:
-            return
-        day, first, before, writer = self._open
-        self._open = None
-        data = writer.finish()
-        path = f"{self._known.topic}/partition={self._known.partition}/{day}_{first}-{self.end}.parquet"
-        self._storage.write(path, data)
-        self._files.append(
-            ArchivedFile(
-                path, day, first, self.end, writer.records, len(data), before, sha256(data).hexdigest()
-            )
-        )
-
-
-def _belongs_to(day: date, file_day: date) -> bool:
-    """Whether a record of `day` belongs to the file of `file_day`. Clients may set times that go back a
-    little."""
-    return timedelta(0) <= file_day - day <= timedelta(1)
 
 
 def _delete_replaced_files(storage: Storage, manifest: Manifest, earlier: Manifest | None) -> None:
@@ -255,42 +191,50 @@ def _delete_replaced_files(storage: Storage, manifest: Manifest, earlier: Manife
     for path in storage.list_files():
         if path in listed:
             continue
-        if match := _RECORD_FILE.fullmatch(path):
-            first, end = ranges.get((match[1], int(match[2])), (0, -1))
-            if first <= int(match[3]) and int(match[4]) <= end:
+        if match := RECORD_FILE.fullmatch(path):
+            first, end = ranges.get((match["topic"], int(match["partition"])), (0, -1))
+            if first <= int(match["first"]) and int(match["end"]) <= end:
                 storage.delete(path)
         elif path.startswith(snapshots.FOLDER):
             storage.delete(path)
 
 
-def _check_same(
-    settings: KafkaSettings, consumer: Any, at: _Range, known: ArchivedPartition, name: str
-) -> None:
+def _check_same(storage: Storage, at: KafkaPartition, known: ArchivedPartition) -> None:
     """Raises DifferentLog if the broker has another record at the offset of the last archived one."""
-    same = at.end >= known.end
-    if same and known.last is not None and at.first < known.end:
-        where = (at.topic, at.partition, known.end - 1, known.end)
-        found = [extend_digest(EMPTY_DIGEST, one) for one in read_range(settings, consumer, *where)]
-        same = found in ([], [known.last])
-    if not same:
-        raise DifferentLog(
-            f"{name} does not have the records that the archive has up to offset {known.end}: the broker was "
-            "restored to another state, or it is another broker. Use a new location."
-        )
+    if at.end < known.end:
+        raise _different_log(at, known.end)
+    if known.last is None:
+        return
+    found = [extend_digest(EMPTY_DIGEST, one) for one in at.read(known.end - 1, known.end)]
+    if found and found != [known.last]:
+        raise _different_log(at, known.end)
+    if not found and known.files:  # the partition ended in a transaction's marker
+        with suppress(ArchiveDamaged):  # a repair compares the records, too
+            storage.read_checked(known.files[-1].path, known.files[-1].sha256)
+            _check_last_file(storage, at, known.files[-1])
+
+
+def _check_last_file(storage: Storage, at: KafkaPartition, file: ArchivedFile) -> None:
+    """Raises DifferentLog unless `file` has the last record that the broker has among its offsets."""
+    if at.end < file.end:
+        raise _different_log(at, file.end)
+    for last in deque(at.read(file.first, file.end), maxlen=1):
+        with suppress(ArchiveDamaged):
+            if last != next(read_unchecked(storage, file, last.offset), None):
+                raise _different_log(at, file.end)
+
+
+def _different_log(at: KafkaPartition, end: int) -> DifferentLog:
+    return DifferentLog(
+        f"{at.name} does not have the records that the archive has up to offset {end}: the broker was "
+        "restored to another state, or it is another broker. Use a new location."
+    )
 
 
 def read_range(
     settings: KafkaSettings, consumer: Any, topic: Topic, partition: int, start: int, end: int
 ) -> Iterator[ArchivedRecord]:
-    """Yields the records from offset `start` up to, but not including, `end`. Raises PermissionMissing."""
-    topic_partition = TopicPartition(settings.topic(topic), partition)
-    consumer.assign([topic_partition])
-    consumer.seek(topic_partition, start)
-    try:
-        while consumer.position(topic_partition) < end:
-            for one in consumer.poll(timeout_ms=1_000).get(topic_partition, ()):
-                if one.offset >= end:
-                    return
-                yield ArchivedRecord(one.offset, one.timestamp, one.key, one.value, tuple(one.headers))
-    except TopicAuthorizationFailedError as error:
-        raise permission_missing(settings, f"read {topic_partition.topic}") from error
+    """Yields the committed records from offset `start` up to, but not including, `end`. It has a connection
+    of its own, and needs no `consumer`. Raises like `read_topic`."""
+    del consumer
+    return KafkaPartition(settings, topic, partition, start, end).read(start, end)

@@ -1,0 +1,74 @@
+"""Leaves offsets of a partition without a record, as the transactions of other producers had left them.
+
+The broker numbers records itself, so a hole takes a transaction again: fillers that are aborted, and the
+marker at its end. No reader of committed records sees either.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+import uuid
+from contextlib import AsyncExitStack
+
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
+from aiokafka.errors import KafkaTimeoutError
+
+from shared.kafka import open_consumer
+from shared.kafka_security import aiokafka_arguments
+from shared.settings import KafkaSettings
+
+_MARKER_TIMEOUT_S = 60.0
+_LONGEST_TRANSACTION = 1_000_000
+"""So many offsets are filled long before a transaction times out."""
+
+
+class HoleFiller:
+    """Connects at the first hole, until `stack` is closed: most archives have none, and then neither broker
+    nor user need to allow transactions."""
+
+    def __init__(self, settings: KafkaSettings, stack: AsyncExitStack) -> None:
+        self._settings, self._stack = settings, stack
+        self._clients: tuple[AIOKafkaProducer, AIOKafkaConsumer] | None = None
+
+    async def fill(self, partition: TopicPartition, start: int, end: int, timestamp: int) -> None:
+        """Returns once `partition`, which ends at offset `start`, ends at `end`. Raises what the client
+        raises."""
+        for first in range(start, end, _LONGEST_TRANSACTION):
+            await self._abort(partition, first, min(first + _LONGEST_TRANSACTION, end), timestamp)
+
+    async def _abort(self, partition: TopicPartition, start: int, end: int, timestamp: int) -> None:
+        producer, consumer = self._clients = self._clients or await self._connect()
+        await producer.begin_transaction()
+        # A hole of one offset is a marker alone. The client leaves it out where nothing was sent.
+        producer._txn_manager.maybe_add_partition_to_txn(partition)
+        fillers = end - start - 1
+        while fillers:
+            batch = producer.create_batch()
+            while fillers and batch.append(timestamp=timestamp, key=None, value=b"") is not None:
+                fillers -= 1
+            await (await producer.send_batch(batch, partition.topic, partition=partition.partition))
+        await producer.abort_transaction()
+        # The broker answers before it has written the marker, whose offset the next record would take.
+        deadline = time.monotonic() + _MARKER_TIMEOUT_S
+        while (await consumer.end_offsets([partition]))[partition] < end:
+            if time.monotonic() > deadline:
+                raise KafkaTimeoutError(f"no transaction ended at offset {end - 1} of {partition.topic}")
+            await asyncio.sleep(0.002)
+
+    async def _connect(self) -> tuple[AIOKafkaProducer, AIOKafkaConsumer]:
+        producer = AIOKafkaProducer(
+            bootstrap_servers=self._settings.bootstrap,
+            **aiokafka_arguments(self._settings),
+            transactional_id=f"{self._settings.group('restore')}-{uuid.uuid4().hex}",
+            max_batch_size=256 * 1024,
+        )
+        self._stack.push_async_callback(producer.stop)
+        # The client waits for ever where the broker cannot create its topic for transactions.
+        try:
+            await asyncio.wait_for(producer.start(), _MARKER_TIMEOUT_S)
+        except TimeoutError:
+            raise KafkaTimeoutError(
+                "it begins no transaction; see transaction.state.log.replication.factor in its settings"
+            ) from None
+        return producer, await self._stack.enter_async_context(open_consumer(self._settings))
