@@ -12,6 +12,7 @@ from services.billing.held_credits import list_held_credits
 from services.billing.quarantine import list_quarantined
 from services.billing.settlements import list_unsettled
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, ledger_entries
+from services.billing.undelivered_invoices import list_undelivered
 from shared.database import read_transaction
 from shared.time import Instant, seconds_since
 
@@ -35,6 +36,7 @@ def update_ledger_gauges(connection: Connection, now: Instant) -> None:
         sum(len(one.credits) + len(one.invoices_after_end) for one in list_unsettled(connection))
     )
     metrics.TRANSFER_PROBLEMS.set(count_problems(connection))
+    metrics.INVOICES_UNDELIVERED.set(len(list_undelivered(connection)))
     _update_granted_gauges(connection)
 
 

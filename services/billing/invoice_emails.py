@@ -2,11 +2,13 @@
 
 An email is queued in the transaction that issues the document. Then the support service, which sends all of
 our emails, is asked until it has it. It knows each by its number, so that nobody gets one twice.
+`undelivered_invoices.py` has those that did not arrive.
 """
 
 from __future__ import annotations
 
 import asyncio
+import time
 from base64 import b64encode
 from collections.abc import Callable
 
@@ -17,6 +19,7 @@ from services.billing.invoice_document import InvoiceDocument, invoice_locale, m
 from services.billing.invoice_pdf import render_pdf
 from services.billing.invoices import read_document
 from services.billing.tables import credit_notes, invoice_emails, invoices
+from services.billing.undelivered_invoices import follow_deliveries
 from shared.api_client import quote_path
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.errors import InvalidRequest
@@ -29,20 +32,24 @@ log = structlog.get_logger()
 
 _CHECK_EVERY_S = 2.0
 _RETRY_S = 15.0
+_FOLLOW_EVERY_S = 30.0
 
 
 async def send_invoice_emails(
     engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
 ) -> None:
-    """Hands over emails until it is cancelled or the database fails. While support is away, they wait. On
-    PostgreSQL one instance at a time does it."""
-    problem = ""
+    """Hands over emails, and asks what became of them, until it is cancelled or the database fails. While
+    support is away, they wait. On PostgreSQL one instance at a time does it."""
+    problem, follow_at = "", 0.0
     async with leadership(engine, SENDING, _CHECK_EVERY_S, beat):
         while True:
             beat()
             try:
                 if await send_next(engine, support, clock):
                     continue
+                if time.monotonic() >= follow_at:
+                    await follow_deliveries(engine, support, clock)
+                    follow_at = time.monotonic() + _FOLLOW_EVERY_S
                 problem = ""
             except SupportAway as error:
                 if str(error) != problem:
@@ -61,7 +68,8 @@ async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> boo
         await support.request("DELETE", f"/accounts/{quote_path(email.account)}/invoice-emails")
         await asyncio.to_thread(_store_result, engine, email.number, {"problem": "forgotten"}, is_erased=True)
         return True
-    status, answer = await support.request("POST", "/invoice-emails", email.model_dump(mode="json"))
+    body = email.model_dump(mode="json", exclude_none=True)  # an older support refuses fields that are new
+    status, answer = await support.request("POST", "/invoice-emails", body)
     changes: dict[str, object] = {"sent_at": clock(), "recipient": None}
     if status in REFUSED:
         fields = ", ".join(str(one["loc"][-1]) for one in answer["detail"]) if status == 422 else "too large"
@@ -75,7 +83,7 @@ def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
     """The oldest email that waits; only its document if the customer was forgotten, maybe after support got
     the email. Those whose document cannot be a PDF are passed over for good."""
     c = invoice_emails.c
-    waiting = select(c.number, c.recipient).where(c.sent_at.is_(None), c.problem.is_(None)).order_by(c.number)
+    waiting = select(invoice_emails).where(c.sent_at.is_(None), c.problem.is_(None)).order_by(c.number)
     while True:
         with read_transaction(engine) as connection:
             row = connection.execute(waiting.limit(1)).one_or_none()
@@ -85,7 +93,7 @@ def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
         if row.recipient is None:
             return document
         try:
-            return write_email(document, row.recipient)
+            return write_email(document, row.recipient, row.resent_at)
         except InvalidRequest as error:
             log.error("billing.invoice-email.impossible", number=row.number, reason=str(error))
             _store_result(engine, row.number, {"problem": "no-pdf"})
@@ -99,7 +107,7 @@ def _store_result(engine: Engine, number: str, changes: dict[str, object], is_er
         connection.execute(change if is_erased else change.where(c.recipient.is_not(None)))
 
 
-def write_email(document: InvoiceDocument, recipient: str) -> InvoiceEmail:
+def write_email(document: InvoiceDocument, recipient: str, resent_at: Instant | None = None) -> InvoiceEmail:
     """What support needs to write the email. Raises InvalidRequest where there can be no PDF."""
     locale, currency = invoice_locale(document.language), document.currency
     is_payable = document.kind == "invoice" and document.total > 0
@@ -114,6 +122,7 @@ def write_email(document: InvoiceDocument, recipient: str) -> InvoiceEmail:
         due_on=locale.day(document.due_on) if is_payable else "",
         credited=money(locale, credited, currency) if document.kind == "invoice" and credited > 0 else "",
         pdf=b64encode(render_pdf(document)),
+        resent_at=resent_at,
     )
 
 

@@ -58,6 +58,10 @@ INVOICES_BLOCKED = _gauge(
     "garant_billing_invoices_blocked",
     "Invoices that cannot be issued because something is missing, such as a customer's address.",
 )
+INVOICES_UNDELIVERED = _gauge(
+    "garant_billing_invoices_undelivered",
+    "Invoices and credit notes whose email bounced or was refused, and that nobody has dealt with.",
+)
 
 TRANSFER_PROBLEMS = _gauge(
     "garant_billing_transfer_problems",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Query
@@ -10,19 +11,26 @@ from sqlalchemy import Engine
 
 from services.support.api_fields import ID
 from services.support.contacts.erase_contact import erase_emails
-from services.support.notifications.invoice_emails import invoice_recipient, queue_invoice_email
+from services.support.notifications.invoice_emails import invoice_recipient, list_deliveries, queue_invoice_email
 from services.support.notifications.pending_notifications import PendingNotification, list_pending
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
 from shared.database import Clock, read_transaction, write_transaction
 from shared.failpoints import failpoint
-from shared.invoice_email import InvoiceEmail, InvoiceEmailState
+from shared.invoice_email import NUMBER, InvoiceEmail, InvoiceEmailDelivery, InvoiceEmailState
+from shared.paging import PAGED, CutPage, PageById
 from shared.status_notifications import NotificationState, StatusNotifications
 
 
 class ErasedEmails(BaseModel):
     contact: str
     emails: int = Field(description="How many emails' recipient and text were erased")
+
+
+class DeliveryQuery(PageById):
+    """The emails with invoices and credit notes to list."""
+
+    number: str | None = Field(default=None, pattern=NUMBER, description="All emails with this document")
 
 
 def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
@@ -43,6 +51,14 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
         """Email an invoice or credit note to a customer. Each goes out once, however often it is sent."""
         with write_transaction(engine) as connection:
             return queue_invoice_email(connection, settings, body, clock)
+
+    @routes.get("/invoice-emails", responses=PAGED)
+    def deliveries(page: Annotated[DeliveryQuery, Query()], cut: CutPage) -> Sequence[InvoiceEmailDelivery]:
+        """Emails with invoices and credit notes that were refused, bounced or cancelled, by their id. With
+        `number`, the emails with that document in any state."""
+        with read_transaction(engine) as connection:
+            found = list_deliveries(connection, page.number, page.after, page.limit + 1)
+        return cut(found, page, lambda one: one.id)
 
     @routes.delete("/accounts/{account}/invoice-emails")
     def erase_invoices(account: Annotated[str, Path(pattern=ID)]) -> ErasedEmails:

@@ -1,20 +1,24 @@
 """Emails with invoices and credit notes, which billing asks for by `POST /invoice-emails`.
 
-Billing asks again until it has an answer; each document goes out once.
+Billing asks again until it has an answer; each document goes out once, and once more each time that
+somebody has it sent again.
 """
 
 from __future__ import annotations
 
-from sqlalchemy import Connection
+from sqlalchemy import ColumnElement, Connection, or_, select, update
 
 from services.support.contacts.contacts import Recipient
 from services.support.email.compose_email import AttachedFile
-from services.support.email.outbox import get_email, queue_email
+from services.support.email.outbox import UNDELIVERED, get_email, queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
 from services.support.settings import SupportSettings
+from services.support.tables import outgoing_emails
 from shared.database import Clock
-from shared.invoice_email import InvoiceEmail, InvoiceEmailState
+from shared.invoice_email import InvoiceEmail, InvoiceEmailDelivery, InvoiceEmailState
+
+_KINDS = ("invoice", "credit-note")
 
 
 def queue_invoice_email(
@@ -22,7 +26,8 @@ def queue_invoice_email(
 ) -> InvoiceEmailState:
     """Queue the email in the caller's transaction and return its state. One that is in the outbox already
     stays as it is."""
-    id = f"{invoice.kind}/{invoice.number}"
+    key = invoice.number if invoice.resent_at is None else f"{invoice.number}/{invoice.resent_at}"
+    id = f"{invoice.kind}/{key}"
     rendered = render_email(
         invoice.kind,
         invoice.language,
@@ -37,15 +42,49 @@ def queue_invoice_email(
     email = write_email(
         settings,
         invoice.kind,
-        invoice.number,
+        key,
         Recipient(invoice.to, "", invoice.language, contact),
         rendered,
         clock(),
         sender_name=settings.vendor,
         attachments=(AttachedFile(f"{invoice.number}.pdf", invoice.pdf),),
     )
-    queue_email(connection, id, invoice.kind, email, account=invoice.account, contact=contact)
+    is_new = queue_email(connection, id, invoice.kind, email, account=invoice.account, contact=contact)
+    if is_new and invoice.resent_at is not None:
+        _cancel_earlier(connection, invoice.number, id)
     return InvoiceEmailState(id=id, state=get_email(connection, id).state)
+
+
+def _cancel_earlier(connection: Connection, number: str, latest: str) -> None:
+    """Takes earlier emails with the document off the work list, and stops trying their address."""
+    c = outgoing_emails.c
+    connection.execute(
+        update(outgoing_emails)
+        .where(_has_document(number), c.id != latest, c.state.in_(("waiting", *UNDELIVERED)))
+        .values(state="cancelled", next_attempt_at=None)
+    )
+
+
+def list_deliveries(
+    connection: Connection, number: str | None, after: str, limit: int
+) -> list[InvoiceEmailDelivery]:
+    """The first `limit` emails after the id `after`: all with the document `number`, or without one those
+    with any document that did not arrive."""
+    c = outgoing_emails.c
+    failed = c.purpose.in_(_KINDS) & c.state.in_((*UNDELIVERED, "cancelled"))
+    query = select(c.id, c.state).where(failed if number is None else _has_document(number), c.id > after)
+    deliveries = []
+    for id, state in connection.execute(query.order_by(c.id).limit(limit)):
+        _, document, *again = id.split("/")
+        resent_at = int(again[0]) if again else None
+        deliveries.append(InvoiceEmailDelivery(id=id, state=state, number=document, resent_at=resent_at))
+    return deliveries
+
+
+def _has_document(number: str) -> ColumnElement[bool]:
+    id = outgoing_emails.c.id
+    firsts = [f"{kind}/{number}" for kind in _KINDS]
+    return or_(id.in_(firsts), *(id.startswith(f"{first}/") for first in firsts))
 
 
 def invoice_recipient(account: str) -> str:
