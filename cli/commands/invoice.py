@@ -163,9 +163,40 @@ def waive_price_rise(subscription: str, reason: str, author: str, amount: str | 
     print_rows(BILLING.get(path), ("credit", "amount", "currency", "booked_at", "author", "note"))
 
 
+@app.command("undelivered")
+@json_option
+def list_undelivered(as_json: bool) -> None:
+    """List invoices and credit notes whose email did not arrive.
+
+    `garant outbox list --account ACCOUNT` has what the mail server said.
+    """
+    columns = ("number", "kind", "account", "issued_on", "total", "currency", "problem")
+    print_rows(BILLING.get_all("/undelivered-invoices"), columns, as_json)
+
+
+@app.command("resend")
+@click.argument("number")
+def resend_invoice(number: str) -> None:
+    """Email an invoice or credit note again.
+
+    It goes to the address that the customer has now.
+    """
+    answer = BILLING.post(f"/invoices/{quote_path(number)}/resend")
+    click.echo(f"{number} will be sent to {answer['to']}")
+
+
 def print_invoices(invoices: list[dict[str, Any]], as_json: bool = False) -> None:
     """Prints invoices, a line each."""
-    columns = ("number", "subscription", "term_start", "total", "currency", "carried_over", "state")
+    columns = (
+        "number",
+        "subscription",
+        "term_start",
+        "total",
+        "currency",
+        "carried_over",
+        "state",
+        "email_problem",
+    )
     print_rows(invoices, columns, as_json, state=lambda row: "void" if row["voided_at"] else "issued")
 
 

@@ -22,6 +22,7 @@ from services.billing.credits_api import credit_routes, ledger_routes, review_ro
 from services.billing.customer_api import customer_routes
 from services.billing.final_invoices import find_final_invoice
 from services.billing.invoice_draft import InvoiceDraft
+from services.billing.invoice_email_api import invoice_email_routes
 from services.billing.invoice_schedule import list_pending_invoices, next_term
 from services.billing.invoices import Invoice, list_invoices, read_invoice
 from services.billing.issue_invoices import issue_final_invoice, issue_through, preview_invoice, void_invoice
@@ -67,6 +68,7 @@ def build_api(
         _subscription_routes(engine, rules, clock),
         _invoice_routes(engine, rules, clock),
         _final_invoice_routes(engine, rules, clock),
+        invoice_email_routes(engine, clock),
         ledger_routes(engine, clock),
         credit_routes(engine, clock),
         customer_routes(engine, clock),

@@ -201,10 +201,13 @@ class InvoiceResponse(DraftResponse):
     voided_by: str | None
     replaced_by: str | None = Field(description="The number of the invoice that replaces this one")
     credit_note: str | None = Field(description="What the customer got because it was voided")
-    emailed_at: Time | None = Field(description="When support got the email with it, to send it")
+    emailed_at: Time | None = Field(
+        description="When support got the email with it, to send it; null again if that did not arrive"
+    )
     email_problem: str | None = Field(
         description="Why there is no email: no-address, no-pdf (a character cannot be printed), "
-        "forgotten (the customer was), or `refused: ...`"
+        "forgotten (the customer was), `refused: ...` (by support), bounced, undeliverable (the mail server "
+        "refused it for good), or cancelled (staff gave it up)"
     )
 
 

@@ -46,7 +46,9 @@ async def follow_deliveries(engine: Engine, support: SupportClient, clock: Clock
         # That an email is not listed proves nothing: support may have been restored.
         if (number, resent_at) not in listed:
             deliveries += await _ask(support, number=number)
-    changed = [one for one in deliveries if reported.get((one.number, one.resent_at)) != _PROBLEMS.get(one.state)]
+    changed = [
+        one for one in deliveries if reported.get((one.number, one.resent_at)) != _PROBLEMS.get(one.state)
+    ]
     if changed:
         await asyncio.to_thread(_store_deliveries, engine, changed, clock())
 
@@ -90,7 +92,9 @@ def list_undelivered(connection: Connection, after: str = "", limit: int | None 
     refused. Each stays until it is sent again, or staff give its email up."""
     documents = union_all(
         *(
-            select(literal(kind).label("kind"), *table.c["number", "account", "issued_on", "total", "currency"])
+            select(
+                literal(kind).label("kind"), *table.c["number", "account", "issued_on", "total", "currency"]
+            )
             for kind, table in (("invoice", invoices), ("credit-note", credit_notes))
         )
     ).subquery()

@@ -147,6 +147,28 @@ def show_credit_notes(request: StaffRequest, before: str = "") -> Response:
     return request.render("credit_notes.html", notes=notes, more=more, is_first_page=not before)
 
 
+@SCREEN.get("/undelivered")
+def show_undelivered(request: StaffRequest, after: str = "") -> Response:
+    """The invoices and credit notes whose email did not arrive, the oldest first."""
+    documents = request.billing.get("/undelivered-invoices", after=after, limit=_SHOWN_MOST + 1)
+    more = ""
+    if len(documents) > _SHOWN_MOST:
+        documents = documents[:_SHOWN_MOST]
+        more = urlencode({"after": documents[-1]["number"]})
+    request.customers.read_names(one["account"] for one in documents)
+    return request.render("undelivered.html", documents=documents, more=more, is_first_page=not after)
+
+
+@SCREEN.post("/undelivered/{number}", Role.BILLING)
+def resend(request: StaffRequest, number: str) -> Response:
+    """Emails an invoice or credit note again, to the address that the customer has now."""
+    with request.form.sending():
+        to = request.billing.post(f"{_path(number)}/resend")["to"]
+        request.announce("invoices", number)
+        return request.redirect("/invoices/undelivered", request.locale.text("resent", number=number, to=to))
+    return show_undelivered(request)
+
+
 @SCREEN.get("/{number}")
 def show_invoice(request: StaffRequest, number: str) -> Response:
     """An invoice as it was issued."""

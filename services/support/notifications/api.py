@@ -11,7 +11,11 @@ from sqlalchemy import Engine
 
 from services.support.api_fields import ID
 from services.support.contacts.erase_contact import erase_emails
-from services.support.notifications.invoice_emails import invoice_recipient, list_deliveries, queue_invoice_email
+from services.support.notifications.invoice_emails import (
+    invoice_recipient,
+    list_deliveries,
+    queue_invoice_email,
+)
 from services.support.notifications.pending_notifications import PendingNotification, list_pending
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings

@@ -1,0 +1,41 @@
+"""An invoice whose email bounced, on the invoices screen and at the command line."""
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+
+from playwright.sync_api import expect
+
+from services.billing.api import build_api
+from tests.billing.helper import Billing, billing_database
+from tests.billing.test_invoice_documents import put
+from tests.billing.test_undelivered_invoices import NUMBER, posting
+from tests.commands.helper import TOKEN, garant, garant_json, serve_api
+from tests.console.conftest import find_accessibility_problems
+from tests.console.test_invoices import open_page
+from tests.databases import SetClock
+
+
+def test_a_bounced_invoice_is_marked_and_sent_again(browser, start_console, tmp_path, tmp_path_factory):
+    with billing_database("sqlite", tmp_path) as engine:
+        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
+        with posting(billing, tmp_path_factory.mktemp("support")) as post, ThreadPoolExecutor() as thread:
+            thread.submit(asyncio.run, post.bounce()).result()  # the browser has this thread's event loop
+        with serve_api(build_api(engine, post.rules, TOKEN, billing.clock, list, list), "billing"):
+            page = open_page(browser, start_console(), f"/invoices/{NUMBER}")
+            expect(page.get_by_text("No, the email bounced")).to_be_visible()
+            page.goto("/invoices")
+            expect(page.get_by_role("listitem").get_by_text("Not delivered")).to_be_visible()
+            assert "bounced" in garant("invoice list")
+            assert [one["number"] for one in garant_json("invoice undelivered")] == [NUMBER]
+            page.get_by_role("link", name="Not delivered").click()
+            expect(page.get_by_role("button", name="Send again")).to_be_visible()
+            assert find_accessibility_problems(page) == []
+            put(billing)
+            page.get_by_role("button", name="Send again").click()
+            expect(page.get_by_text("A-1 has no email address")).to_be_visible()
+            put(billing, email="billing@muster.example")
+            page.get_by_role("button", name="Send again").click()
+            expect(page.get_by_text(f"{NUMBER} is on its way to billing@muster.example.")).to_be_visible()
+            expect(page.get_by_text("No email came back")).to_be_visible()
+            assert garant("invoice resend", NUMBER) == f"{NUMBER} will be sent to billing@muster.example\n"
+            page.close()
