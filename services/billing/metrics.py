@@ -52,7 +52,8 @@ UNSETTLED = _gauge(
 )
 SUBSCRIPTIONS_TO_APPROVE = _gauge(
     "garant_billing_subscriptions_to_approve",
-    "Subscriptions with more than two terms to invoice at once, which somebody must approve.",
+    "Subscriptions with more than two terms to invoice at once, which somebody must approve, or with a final "
+    "invoice that was voided.",
 )
 INVOICES_BLOCKED = _gauge(
     "garant_billing_invoices_blocked",

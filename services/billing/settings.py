@@ -25,6 +25,9 @@ class BillingSettings(ServiceSettings):
     """Whether totals in CHF are rounded to 0.05, on a line of their own: there are no smaller coins."""
     issue_after_hours: int = Field(default=24, ge=0, le=24 * 28)
     """How long an invoice waits, from the beginning of its term, for the months before to be closed."""
+    final_invoice_after_days: int = Field(default=7, ge=0, le=365)
+    """How long a final invoice waits, after the end of its subscription or the last change, so that somebody
+    can waive it."""
     seller_file: Path | None = None
     """The file with the seller's name, address and accounts. Without it invoices have no VAT and cannot be
     paid as they are."""
@@ -54,6 +57,7 @@ class BillingSettings(ServiceSettings):
             self.issue_after_hours,
             self.seller_file,
             credits_only=self.invoiced_by != "garant",
+            final_invoice_after_days=self.final_invoice_after_days,
         )
 
     @property
