@@ -304,7 +304,8 @@ def void_invoice(
             connection.execute(insert(voids).values(void))
             _reopen_credits(connection, invoice.subscription, number, now)
             if invoice.has_pdf and not replace:
-                document = connection.scalar(select(invoices.c.document).where(invoices.c.number == number))
+                stored = select(invoices.c.document).where(invoices.c.number == number)
+                document = connection.execute(stored).scalar_one()
                 credit_voided_invoice(connection, subscription, document, local_date(now, rules.zone), now)
         if not replace or invoice.replaced_by is not None:
             return invoice.replaced_by if replace else None
