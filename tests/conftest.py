@@ -1,4 +1,5 @@
-"""A real Kafka for every test that asks for one: the one that GARANT_KAFKA_BOOTSTRAP names, or a local one.
+"""A real Kafka for every test that asks for one: the one that GARANT_KAFKA_BOOTSTRAP names, else one in a
+container where Docker has the image, else a local one.
 
 No test is skipped for want of a broker: where none can be had, the tests that need it fail with the reason.
 """
@@ -33,6 +34,7 @@ from shared.kafka_security import blocking_arguments
 from shared.settings import KafkaSettings
 from shared.topic_admin import ensure_topics
 from tests.broker import running_broker
+from tests.containers import ImageMissing
 from tests.mail.relay import Relay
 from tests.mail.servers import MailServer, mail_server
 from tests.waiting import WITHIN_S
@@ -56,6 +58,16 @@ StartKafka = Callable[..., LocalKafka]
 StartMail = Callable[..., MailServer]
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "mail: uses a mail server")
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """`-m mail` chooses the tests that use a mail server, to run them again with the other kind."""
+    if {"mail", "start_mail"} & set(getattr(item, "fixturenames", ())):
+        item.add_marker("mail")
+
+
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
     """In CI, print each failure at once: a run that its time limit ends has no summary."""
     if report.failed and "CI" in os.environ and "PYTEST_XDIST_WORKER" not in os.environ:
@@ -76,8 +88,9 @@ def kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         os.environ.setdefault("GARANT_KAFKA_SESSION_S", "4")
     with ExitStack() as stack:
         try:
-            address = stack.enter_context(running_broker(tmp_path_factory.mktemp("kafka"), _console))
-        except (BrokerFailed, BrokerUnreachable) as error:
+            broker = running_broker(tmp_path_factory.mktemp("kafka"), _console, use_docker=True)
+            address = stack.enter_context(broker)
+        except (BrokerFailed, BrokerUnreachable, ImageMissing) as error:
             pytest.fail(f"no Kafka for the tests: {error}", pytrace=False)
         yield address
 
@@ -125,16 +138,18 @@ def start_kafka(tmp_path: Path) -> Iterator[StartKafka]:
 
 @pytest.fixture
 def clean_environment(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
-    """No GARANT_ variable of the shell that runs the tests is seen by the test."""
-    for name in [name for name in os.environ if name.startswith("GARANT_") and name != "GARANT_CACHE"]:
-        monkeypatch.delenv(name)
+    """No GARANT_ variable of the shell that runs the tests is seen by the test, but for those that choose
+    the tests' servers and cache."""
+    for name in list(os.environ):
+        if name.startswith("GARANT_") and not name.startswith(("GARANT_CACHE", "GARANT_TEST_")):
+            monkeypatch.delenv(name)
     return monkeypatch
 
 
 @pytest.fixture(scope="session")
 def mail(tmp_path_factory: pytest.TempPathFactory) -> Iterator[MailServer]:
     """A mail server that lives as long as the test run: Postfix and Dovecot where they can run, else
-    GreenMail; `GARANT_TEST_MAIL`=greenmail chooses that. Take addresses of your own: `new_user`."""
+    GreenMail; `GARANT_TEST_MAIL` chooses one. Take addresses of your own: `new_user`."""
     server = mail_server(tmp_path_factory.mktemp("mail"))
     try:
         server.start()

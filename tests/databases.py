@@ -8,7 +8,7 @@ import shutil
 import tempfile
 import uuid
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import cache
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from sqlalchemy import Engine, create_engine, make_url, text
 
 from shared.database import DatabaseConfig, migrate, open_engine
 from shared.time import Instant, parse_instant
+from tests.containers import POSTGRES_IMAGE, choose_image, postgres_container
 from tests.postgres_server import PostgresServer
 
 KINDS = ("sqlite", "postgresql")
@@ -33,12 +34,15 @@ class SetClock:
 
 @cache
 def postgres() -> str:
-    """A real PostgreSQL: the one that GARANT_TEST_POSTGRES names, else one that runs until the tests end."""
+    """A real PostgreSQL: the one that GARANT_TEST_POSTGRES names, else one that runs until the tests end: in
+    a container where Docker has the image, else on this machine."""
     if named := os.environ.get("GARANT_TEST_POSTGRES"):
         return named
-    server = PostgresServer()
-    atexit.register(server.close)
-    return server.url
+    running = ExitStack()
+    atexit.register(running.close)
+    if image := choose_image("GARANT_TEST_POSTGRES_IMAGE", POSTGRES_IMAGE):
+        return running.enter_context(postgres_container(image))
+    return running.enter_context(closing(PostgresServer())).url
 
 
 @contextmanager

@@ -7,36 +7,38 @@ import os
 import subprocess
 import sys
 import tomllib
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
+from docker.types import Mount
+from testcontainers.core.docker_client import DockerClient
 
 from services.sla.projections.rules_version import RULES_VERSION
+from tests.containers import ImageMissing, choose_image, run_to_end
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = (sys.executable, str(ROOT / "deploy/images/build.py"))
 TAG = os.environ.get("GARANT_TEST_TAG", "dev")
 GARANT, TRIAL = f"localhost/garant:{TAG}", f"localhost/garant-trial:{TAG}"
-LOCKED_DOWN = ("--read-only", "--cap-drop", "ALL", "--security-opt", "no-new-privileges", "--tmpfs", "/tmp")  # noqa: S108
+LOCKED_DOWN = {
+    "read_only": True,
+    "cap_drop": ["ALL"],
+    "security_opt": ["no-new-privileges"],
+    "mounts": [Mount("/tmp", None, "tmpfs")],  # noqa: S108
+    "network": "none",
+}
 SERVICES = ("sla", "billing", "support", "status", "probe")
 
 
-def docker(*words: str) -> str:
-    done = subprocess.run(["docker", *words], capture_output=True, text=True)
-    assert done.returncode == 0, f"docker {' '.join(words)}: {done.stderr}"
-    return done.stdout
-
-
 def run(image: str, *words: str, entrypoint: str | None = None) -> str:
-    entry = ("--entrypoint", entrypoint) if entrypoint else ()
-    return docker("run", "--rm", *LOCKED_DOWN, "--network", "none", *entry, image, *words)
+    return run_to_end(image, *words, entrypoint=entrypoint, **LOCKED_DOWN)
 
 
 def inspected(image: str) -> dict[str, Any]:
-    (found,) = json.loads(docker("image", "inspect", image))
-    assert isinstance(found, dict)
-    return found
+    with closing(DockerClient().client) as docker:
+        return docker.images.get(image).attrs
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -62,6 +64,27 @@ def test_the_user_is_not_root_and_can_change_no_file(image: str) -> None:
     )
     said = run(image, "-c", tried, entrypoint="python").split()
     assert said == ["10001", "10001", "False", "False", "False"]
+
+
+def test_containers_of_these_tests_have_no_network_no_capabilities_and_only_tmp_to_write_to() -> None:
+    asked = (
+        "import os\n"
+        "status = dict(line.split(':', 1) for line in open('/proc/self/status'))\n"
+        "print(int(status['CapBnd'], 16), status['NoNewPrivs'], 'eth0' in os.listdir('/sys/class/net'))\n"
+        "print(bool(os.statvfs('/').f_flag & os.ST_RDONLY), os.access('/tmp', os.W_OK))\n"
+    )
+    assert run(GARANT, "-c", asked, entrypoint="python").split() == ["0", "1", "False", "True", "True"]
+
+
+def test_an_image_is_used_if_docker_has_it_and_never_pulled(monkeypatch) -> None:
+    missing = "localhost/garant:never-built"
+    monkeypatch.delenv("GARANT_TEST_KAFKA_IMAGE", raising=False)
+    assert choose_image("GARANT_TEST_KAFKA_IMAGE", TRIAL) == TRIAL
+    assert choose_image("GARANT_TEST_KAFKA_IMAGE", missing) is None
+    monkeypatch.setenv("GARANT_TEST_KAFKA_IMAGE", "none")
+    assert choose_image("GARANT_TEST_KAFKA_IMAGE", TRIAL) is None
+    with pytest.raises(ImageMissing):
+        run(missing)
 
 
 def test_labels_name_version_revision_and_rules() -> None:
