@@ -1,4 +1,4 @@
-# Everything here needs Python 3.11 or later, make and git; no Docker, no Java, no database server.
+# Unless a target says more, it needs Python 3.11 or later, make and git; no Docker, no Java, no database server.
 # PYTHON=python3.12 make ... chooses another interpreter for a new .venv.
 
 .DEFAULT_GOAL := help
@@ -7,17 +7,22 @@ PYTHON ?= python3
 UV := 0.13.9
 BIN := .venv/bin
 STAMP := .venv/.installed
-# Those on a platform need other programs, those on a cluster Kubernetes: targets of their own, below.
+# Those on a platform need other programs, those on a cluster Kubernetes, and installing takes minutes: targets of
+# their own, below.
 PLATFORM := tests/chart tests/observability tests/connectors
 CLUSTER := tests/images tests/cluster
 CLUSTER_TESTS ?= $(CLUSTER)
-TESTS ?= $(filter-out $(PLATFORM) $(CLUSTER) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/)))
+INSTALLED := tests/installed
+TESTS ?= $(filter-out $(PLATFORM) $(CLUSTER) $(INSTALLED) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
+# What asks most of Kafka and PostgreSQL themselves.
+CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
+  tests/sla/test_service.py tests/billing/test_service.py
 # Most tests wait for processes: two workers at a time halve the time, on two cores too.
 WORKERS ?= 2
 
 .PHONY: help
 help: ## Say what can be made
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: install
 install: $(STAMP) ## Set up .venv as the lock file says (nothing to do when it is up to date)
@@ -39,11 +44,28 @@ up: $(STAMP) ## Run everything here, until Ctrl-C
 	@$(BIN)/garant up
 
 .PHONY: test
-test: $(STAMP) ## Run every test, or TESTS=tests/sla; WORKERS=1 one after another
+test: $(STAMP) ## Test the services and commands (needs Chromium), or TESTS=tests/sla; WORKERS=1 one after another
 	$(BIN)/pytest -n $(WORKERS) --dist loadfile $(TESTS)
 
+.PHONY: test-postfix
+test-postfix: $(STAMP) ## Run the tests that use a mail server with Postfix and Dovecot (needs both, and root)
+	GARANT_TEST_MAIL=postfix $(BIN)/pytest -n $(WORKERS) --dist loadfile -m mail $(TESTS)
+
+.PHONY: test-containers
+test-containers: $(STAMP) ## Build images of Kafka and PostgreSQL, and test with those (needs Docker)
+	$(BIN)/python deploy/images/build.py --only garant-trial
+	docker build --target kafka --tag localhost/garant-test-kafka:dev tests/images/servers
+	docker build --target postgres --tag localhost/garant-test-postgres:dev tests/images/servers
+	env -u GARANT_KAFKA_BOOTSTRAP -u GARANT_TEST_POSTGRES GARANT_TEST_KAFKA_IMAGE=localhost/garant-test-kafka:dev \
+	  GARANT_TEST_POSTGRES_IMAGE=localhost/garant-test-postgres:dev \
+	  $(BIN)/pytest -n $(WORKERS) --dist loadfile $(CONTAINER_TESTS)
+
+.PHONY: test-installed
+test-installed: $(STAMP) ## Install the wheel and the git URL into clean environments, and run them (needs the package index)
+	$(BIN)/pytest $(INSTALLED)
+
 .PHONY: test-platform
-test-platform: $(STAMP) ## Test chart, alerts, dashboards and connectors (needs helm, promtool and stripe-mock)
+test-platform: $(STAMP) ## Test chart, alerts, dashboards and connectors (needs helm, promtool, stripe-mock and pgbouncer)
 	$(BIN)/pytest $(PLATFORM)
 
 .PHONY: test-cluster
@@ -59,7 +81,8 @@ check: $(STAMP) ## Check format, lint, types, import rules, texts, documents, an
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/mypy
-	$(BIN)/pytest tests/test_import_rules.py tests/console/test_texts.py tests/docs
+	$(BIN)/pytest tests/test_import_rules.py tests/test_dependencies.py tests/upgrade/test_surface.py \
+	  tests/upgrade/test_migrations.py tests/console/test_texts.py tests/docs
 	$(BIN)/pytest tests/sla/projections --cov=services/sla/projections --cov-report=term-missing:skip-covered --cov-fail-under=100
 	$(BIN)/garant platform asyncapi --check
 

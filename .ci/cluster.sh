@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# The cluster that .ci/run tests on: KUBECONFIG's, or one made by ../shared/cluster. Sourced; the working folder is
-# the repository.
+# The Docker and the cluster that .ci/run tests on: KUBECONFIG's, or one made by ../shared/cluster. Sourced; the working
+# folder is the repository.
 
 # The cluster's programs are built from source the first time, which takes as long as half of the tests: beside
 # them, at the lowest priority, so that nothing there waits for it.
@@ -20,11 +20,11 @@ docker_daemon() {
   if docker info > /dev/null 2>&1; then
     return 0
   fi
-  export DEBIAN_FRONTEND=noninteractive
-  apt-get update -q && apt-get install -q -y --no-install-recommends docker.io || return 1
+  debian_packages docker.io || return 1
   mkdir -p "$HOME/.cache"
   setsid dockerd > "$HOME/.cache/dockerd.log" 2>&1 < /dev/null &
   dockerd=$!
+  trap 'stop_docker' EXIT
   for _ in $(seq 60); do
     if docker info > /dev/null 2>&1; then
       return 0
@@ -33,6 +33,31 @@ docker_daemon() {
   done
   tail -n 20 "$HOME/.cache/dockerd.log" >&2
   return 1
+}
+
+stop_docker() {
+  if [ -n "$dockerd" ]; then
+    kill "$dockerd" 2> /dev/null || true
+  fi
+}
+
+# A Docker that builds without a registry, on a base image from Debian's packages.
+docker_without_registry() {
+  docker_daemon || return 1
+  # Debian's own client: the daemon's BuildKit is its age.
+  export PATH="/usr/bin:$PATH"
+  export PYTHON_IMAGE=localhost/python:3.11-slim-bookworm
+  docker image inspect "$PYTHON_IMAGE" > /dev/null 2>&1 || $cluster/base-image
+}
+
+in_containers() {
+  if [ -z "${KUBECONFIG:-}" ] && [ -x $cluster/base-image ]; then
+    docker_without_registry || return 1
+  elif ! docker info > /dev/null 2>&1; then
+    echo "no Docker and no $cluster here: the tests with Kafka and PostgreSQL in containers were NOT run"
+    return 0
+  fi
+  make test-containers
 }
 
 helm_for_charts() {
@@ -77,9 +102,7 @@ why_not_up() {
 
 tidy_up() {
   $cluster/down > /dev/null 2>&1 || true
-  if [ -n "$dockerd" ]; then
-    kill "$dockerd" 2> /dev/null || true
-  fi
+  stop_docker
 }
 
 on_a_cluster() {
@@ -88,20 +111,18 @@ on_a_cluster() {
       echo "no KUBECONFIG and no $cluster here: the tests on a cluster were NOT run"
       return 0
     fi
-    docker_daemon || return 1
-    # Debian's own client: the daemon's BuildKit is its age.
-    export PATH="/usr/bin:$PATH"
+    docker_without_registry || return 1
     trap 'tidy_up' EXIT
-    $cluster/base-image && cluster_up || return 1
-    export PYTHON_IMAGE=localhost/python:3.11-slim-bookworm CLUSTER_LOAD=$cluster/load-image
+    cluster_up || return 1
+    export CLUSTER_LOAD=$cluster/load-image
     PATH="/usr/bin:$(cluster_bin):$PATH"
     export PATH
   fi
   # Everything on a cluster takes half an hour (docs/operations/prove-it.md); here only the images, the chart, its
-  # stories and killed services.
+  # stories, killed services and the public page.
   if [ -z "${CLUSTER_TESTS:-}" ]; then
     export CLUSTER_FAULTS=kills
-    CLUSTER_TESTS="tests/images $(printf 'tests/cluster/test_%s.py ' install stories faults)"
+    CLUSTER_TESTS="tests/images $(printf 'tests/cluster/test_%s.py ' install stories faults public_page)"
     export CLUSTER_TESTS
   fi
   make test-cluster

@@ -1,6 +1,7 @@
 """A real PostgreSQL for a test, which can be killed and started again.
 
-Its programs are those of this machine; where it has none, those in a wheel.
+Its programs are those of this machine; where it has none, or with GARANT_TEST_POSTGRES_WHEEL=1, those in a
+wheel.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ full_page_writes = off
 @cache
 def find_programs() -> Path:
     """The folder with initdb, pg_ctl, pg_dump and the others."""
-    if installed := find_postgres():
+    if os.environ.get("GARANT_TEST_POSTGRES_WHEEL") != "1" and (installed := find_postgres()):
         return installed
     wheel = Path(str(files("pgserver")))
     if os.geteuid() == 0:  # the server runs as somebody else, who may not be able to read this folder

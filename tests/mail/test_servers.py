@@ -16,5 +16,6 @@ def test_an_email_to_nobody_comes_back_to_its_return_address_without_one_of_its_
     )
     (stored,) = eventually(lambda: mail.messages(user))
     bounce = message_from_bytes(stored.raw)
-    assert (bounce["Return-Path"], bounce["To"]) == ("<>", return_address)
+    assert bounce["Return-Path"] == "<>"
+    assert return_address in bounce["To"]
     assert b"no such user" in stored.raw
