@@ -9,6 +9,7 @@ from typing import NoReturn
 import click
 
 from cli.lazy_group import LazyGroup
+from shared.checkout import link_docs
 from shared.errors import OperatorError
 
 app = LazyGroup(
@@ -47,6 +48,7 @@ app = LazyGroup(
             "explain": ("cli.audit.explain:explain", "Explain and prove a credit."),
             "replay": ("cli.audit.replay:replay", "Replay a history and print the resulting events."),
             "verify": ("cli.audit.verify:verify", "Compare topics and ledger with a replay."),
+            "journal": ("cli.audit.journal:app", "Add skipped events to the journal."),
             "what-if": ("cli.audit.what_if:what_if", "Show what other terms would have changed."),
         },
         "Platform": {
@@ -79,5 +81,5 @@ def run() -> None:
 
 
 def _exit_with(message: str) -> NoReturn:
-    print(f"error: {message}", file=sys.stderr)  # noqa: T201
+    print(f"error: {link_docs(message)}", file=sys.stderr)  # noqa: T201
     raise SystemExit(1)

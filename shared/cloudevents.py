@@ -13,6 +13,7 @@ from hashlib import sha256
 from typing import NamedTuple
 
 from shared.time import format_instant
+from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 
 ORIGIN = "origin"
 """The header that says which record this one was caused by: an `Origin` as text."""
@@ -67,7 +68,23 @@ def origin_of(headers: Iterable[tuple[str, bytes | None]]) -> Origin | None:
 def source_topic_of(headers: Iterable[tuple[str, bytes]]) -> str:
     """The topic that a journal entry's event came from, by the entry's headers. Raises ValueError and
     KeyError for the headers of other records."""
-    return parse_origin(dict(headers)["ce_id"].decode()).stream
+    return source_of(headers).stream
+
+
+def source_of(headers: Iterable[tuple[str, bytes]]) -> Origin:
+    """The record that a journal entry's event came from, by the entry's headers. Raises like
+    `source_topic_of`."""
+    return parse_origin(dict(headers)["ce_id"].decode())
+
+
+def origin_scope(topic: str, partition: int, origin: Origin, journal_partition: int = 0) -> str:
+    """What `remember_origin` is given as the topic, for a record in this `partition` of an input topic.
+
+    Kafka keeps records in order only within a partition, so origins of different ones must not be compared.
+    The partition that our own producers choose has the plain name, under which snapshots know it.
+    """
+    usual = {UPTIME_CHANGES.name: origin.partition, TERMS_EVENTS.name: 0}.get(topic, journal_partition)
+    return topic if partition == usual else f"{topic}@{partition}"
 
 
 def remember_origin(highest: dict[str, tuple[int, int]], topic: str, origin: Origin) -> bool:

@@ -8,62 +8,45 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import AsyncExitStack
 from typing import Any
 
 import structlog
+from aiokafka import AIOKafkaConsumer
 from aiokafka import TopicPartition as Partition
+from aiokafka.errors import KafkaError
 from faststream.kafka import KafkaBroker, TopicPartition
-from msgspec import Struct
 
 from services.sla import metrics, tracing
+from services.sla.journal_entries import CLOCK_ADVANCED, NewEntry, encode_record, read_entry
+from services.sla.journal_entries import SOURCE as SOURCE
+from services.sla.journal_routing import ACCOUNT_TOPICS as ACCOUNT_TOPICS
+from services.sla.journal_routing import GLOBAL_TOPICS as GLOBAL_TOPICS
+from services.sla.journal_routing import INPUT_TOPICS, JournalRoutes, account_of, read_routes
 from services.sla.partition_ownership import MembershipLost, stop_process
-from shared.cloudevents import ORIGIN, Origin, event_headers, origin_of, remember_origin
-from shared.codec import encode, encode_entry, type_of
-from shared.events import ClockAdvanced, Source
+from services.sla.record_merge import Offsets, RecordMerge
+from shared.cloudevents import origin_scope, remember_origin
+from shared.events import ClockAdvanced
 from shared.failpoints import failpoint
-from shared.kafka import MAX_EVENT_BYTES, Batch, check_next_offsets, send_to_dead_letters, subscribe_batches
-from shared.kafka_permissions import explain_error
+from shared.kafka import Batch, check_next_offsets, open_consumer, send_to_dead_letters, subscribe_batches
+from shared.kafka_permissions import PERMISSION_ERRORS, explain_error
 from shared.metrics import end_offsets
 from shared.ordered_producer import OutgoingRecord, append_to_partitions
 from shared.settings import KafkaSettings
-from shared.topics import (
-    JOURNAL,
-    SUBSCRIPTION_EVENTS,
-    TERMS_EVENTS,
-    TICKET_EVENTS,
-    TOPICS,
-    UPTIME_CHANGES,
-    Topic,
-)
-from shared.tracing import spans
-from shared.tracing.context import Cause, add_trace_header, cause_of, new_trace
+from shared.topic_reader import KafkaRecord, next_offsets_of
+from shared.topics import JOURNAL
 
 log = structlog.get_logger()
 
 WORKER = "journal"
-SOURCE = "/garant/sla/journal"
-ACCOUNT_TOPICS = (SUBSCRIPTION_EVENTS, TICKET_EVENTS)
-"""Journal partition N has the events of partition N of these."""
-GLOBAL_TOPICS = (UPTIME_CHANGES, TERMS_EVENTS)
-"""Every journal partition has all events of these."""
-_TOPIC_BY_TYPE = {record.__name__: topic for topic in TOPICS for record in topic.records}
+_MOST_AT_ONCE = 2_000
+_ASK_AGAIN_S = 0.5
 
 
 def now_ms() -> int:
     """The wall clock (ms). Only the journal writer reads it: projections take the time from the journal."""
     return time.time_ns() // 1_000_000
-
-
-class _NewEvent(Struct, frozen=True):
-    """An encoded event for the journal, with the record that it comes from, if any."""
-
-    data: bytes
-    type_name: str
-    source: Source | None = None
-    origin: Origin | None = None
-    cause: Cause | None = None
-    appended_at: int = 0
 
 
 class WrittenPartition:
@@ -108,7 +91,27 @@ class JournalWriter:
         self._lock = asyncio.Lock()
         self._suspended = False
         self._subscriber: Any = None
-        self._topics = {settings.topic(topic): topic for topic in (*ACCOUNT_TOPICS, *GLOBAL_TOPICS)}
+        self._topics = {settings.topic(topic): topic for topic in INPUT_TOPICS}
+        self._inputs = [
+            Partition(name, number)
+            for name, topic in self._topics.items()
+            for number in range(settings.partitions(topic))
+        ]
+        self._routes = JournalRoutes(settings.partitions(JOURNAL))
+        self._merge: RecordMerge | None = None
+        self._ends: AIOKafkaConsumer | None = None
+        """Only asks where partitions end. On the subscriber's connection that would wait behind a fetch."""
+        self._connections = AsyncExitStack()
+        self._preparing = asyncio.Lock()
+
+    async def prepare(self) -> None:
+        """Reads the routes and connects, unless that is done. It may take long, and no instance with other
+        rules may be writing the journal any more."""
+        async with self._preparing:
+            if self._ends is None:
+                self._routes = await asyncio.to_thread(read_routes, self._settings)
+                opening = open_consumer(self._settings, client_id="garant-sla")
+                self._ends = await self._connections.enter_async_context(opening)
 
     async def suspend(self) -> None:
         """Returns once what is being written is acknowledged. Nothing more is written until `write_to`."""
@@ -140,9 +143,11 @@ class JournalWriter:
         self._resume()
         if self._subscriber is not None:
             await self._subscriber.stop()
+        self._subscriber = None
+        await self._connections.aclose()
 
     async def lag(self) -> dict[int, dict[str, int]]:
-        """How many records of each topic are not in each partition yet."""
+        """How many records of each topic each partition has still to record, or to pass over."""
         lag = {
             number: dict.fromkeys((each.name for each in self._topics.values()), 0)
             for number in self._partitions
@@ -150,8 +155,9 @@ class JournalWriter:
         ends = {} if self._subscriber is None else await end_offsets(self._subscriber.consumer)
         for source, end in ends.items():
             topic = self._topics[source.topic]
-            for each in self._partitions_with(topic, source.partition):
-                missing = end - 1 - each.recorded_offset(topic.name, source.partition)
+            passed = 0 if self._merge is None else self._merge.position(source)
+            for each in self._partitions.values():
+                missing = end - max(passed, 1 + each.recorded_offset(topic.name, source.partition))
                 lag[each.number][topic.name] += max(0, missing)
         return lag
 
@@ -160,7 +166,7 @@ class JournalWriter:
         async with self._lock:
             if partition.lost or self._clock() < due:
                 return
-            await self._write({partition: [_NewEvent(encode(ClockAdvanced()), ClockAdvanced.__name__)]})
+            await self._write({partition: [NewEntry(CLOCK_ADVANCED, ClockAdvanced.__name__)]})
             failpoint("sla.journal.clock-advanced")
         metrics.ENTRIES.labels("clock").inc()
 
@@ -169,29 +175,39 @@ class JournalWriter:
             self._suspended = False
             self._lock.release()
 
-    def _partitions_with(self, topic: Topic, number: int) -> list[WrittenPartition]:
-        """The partitions that have the events of a topic's partition."""
-        if topic in GLOBAL_TOPICS:
-            return list(self._partitions.values())
-        return [self._partitions[number]] if number in self._partitions else []
+    def _partitions_lacking(self, record: KafkaRecord) -> list[WrittenPartition]:
+        """The partitions of this instance in which a record belongs and is not yet."""
+        topic = self._topics[record.topic]
+        account = account_of(record.value) if topic in ACCOUNT_TOPICS else None
+        return [
+            each
+            for number in self._routes.partitions_for(topic, record.partition, account)
+            if (each := self._partitions.get(number)) is not None
+            and each.recorded_offset(topic.name, record.partition) < record.offset
+        ]
 
     async def _start_reading(self) -> None:
-        """Reads each topic from the first event that one of the partitions lacks."""
+        """Reads each topic from the first event that one of the partitions may lack."""
+        await self.prepare()
         offsets = {
-            Partition(name, number): 1 + min(each.recorded_offset(topic.name, number) for each in having)
-            for name, topic in self._topics.items()
-            for number in range(self._settings.partitions(topic))
-            if (having := self._partitions_with(topic, number))
+            source: 1
+            + min(
+                (each.recorded_offset(topic.name, source.partition) for each in self._partitions.values()),
+                default=-1,
+            )
+            for source in self._inputs
+            for topic in (self._topics[source.topic],)
         }
+        merge = self._merge = RecordMerge(list(self._topics), offsets)
         subscriber = self._subscriber = subscribe_batches(
             self._broker,
             self._settings,
             [],
-            lambda batch, _: self._handle_batch(batch, subscriber),
+            lambda batch, _: self._handle_batch(batch, subscriber, merge),
             lambda error: stop_process(WORKER, explain_error(self._settings, error)),
             partitions=[TopicPartition(each.topic, each.partition) for each in offsets],
             persistent=False,
-            max_records=2_000,
+            max_records=_MOST_AT_ONCE,
             title="journal writer",
         )
         async with self._lock:  # no batch is handled before every partition is at its offset
@@ -203,11 +219,15 @@ class JournalWriter:
                 subscriber.consumer.seek(partition, offset)
             subscriber.consumer.resume(*offsets)
 
-    async def _handle_batch(self, batch: Batch, subscriber: Any) -> None:
+    async def _handle_batch(self, batch: Batch, subscriber: Any, merge: RecordMerge) -> None:
         try:
-            async with self._lock:
-                if subscriber is self._subscriber:
-                    await self._record(batch)
+            wanted = [record for record in batch if self._partitions_lacking(record)]
+            merge.add(wanted, next_offsets_of(batch), await self._read_ends(subscriber) if wanted else {})
+            while True:
+                async with self._lock:
+                    if subscriber is not self._subscriber or not (records := merge.take(_MOST_AT_ONCE)):
+                        return
+                    await self._record(records)
         except MembershipLost:
             for partition in self._partitions.values():
                 partition.lost = True  # without this batch, nothing after it may be written
@@ -215,23 +235,33 @@ class JournalWriter:
         except Exception as error:
             stop_process(WORKER, error)
 
-    async def _record(self, batch: Batch) -> None:
+    async def _read_ends(self, subscriber: Any) -> Offsets:
+        """The ends of all input partitions. Asks until the broker answers, or `subscriber` is replaced."""
+        while self._ends is not None and subscriber is self._subscriber:
+            try:
+                return dict(await self._ends.end_offsets(self._inputs))
+            except PERMISSION_ERRORS as error:
+                raise explain_error(self._settings, error) from error
+            except KafkaError as error:
+                log.warning("journal.writer.waiting", error=repr(error))
+                await asyncio.sleep(_ASK_AGAIN_S)
+        return {}
+
+    async def _record(self, batch: Sequence[KafkaRecord]) -> None:
         """Writes the new events of a batch to the journal, and reports what is no event as dead letters."""
         failpoint("sla.journal.read")
-        new: dict[WrittenPartition, list[_NewEvent]] = {}
+        new: dict[WrittenPartition, list[NewEntry]] = {}
         for record in batch:
             topic = self._topics[record.topic]
-            lacking = [
-                each
-                for each in self._partitions_with(topic, record.partition)
-                if each.recorded_offset(topic.name, record.partition) < record.offset
-            ]
+            lacking = self._partitions_lacking(record)
             if not lacking:
                 continue
-            event, problem = _read_event(record, topic)
+            event, problem = read_entry(record, topic)
             for each in lacking:
                 each.sources[f"{topic.name}/{record.partition}"] = record.offset
-                if event.origin is not None and not remember_origin(each.origins, topic.name, event.origin):
+                if (origin := event.origin) is not None and not remember_origin(
+                    each.origins, origin_scope(topic.name, record.partition, origin, each.number), origin
+                ):
                     metrics.DUPLICATES.inc()
                     continue
                 new.setdefault(each, []).append(event)
@@ -246,10 +276,10 @@ class JournalWriter:
         if new:
             await self._write(new)
 
-    async def _write(self, new: dict[WrittenPartition, list[_NewEvent]]) -> None:
+    async def _write(self, new: dict[WrittenPartition, list[NewEntry]]) -> None:
         published: list[tracing.PublishedSpan] = []
         entries = {
-            partition.number: [_entry_of(event, partition, self._clock(), published) for event in events]
+            partition.number: [self._encode(event, partition, published) for event in events]
             for partition, events in new.items()
         }
         await self._check_membership()
@@ -259,55 +289,8 @@ class JournalWriter:
         failpoint("sla.journal.written")
         tracing.record_published(published)
 
-
-def _entry_of(
-    event: _NewEvent, partition: WrittenPartition, now: int, published: list[tracing.PublishedSpan]
-) -> OutgoingRecord:
-    """The journal entry of an event that is recorded `now` (ms). Adds its span to `published`."""
-    partition.recorded_at = max(now, partition.recorded_at)
-    data = encode_entry(partition.recorded_at, event.data, event.source)
-    source = event.source
-    # `ce_id` names the record that the entry comes from; `origin` stays as its producer has set it.
-    source_record = None if source is None else Origin(source.topic, source.partition, source.offset)
-    headers = event_headers(
-        data, type_name=event.type_name, source=SOURCE, time_ms=partition.recorded_at, origin=source_record
-    )
-    if event.origin is not None:
-        headers[ORIGIN] = str(event.origin)
-    cause = event.cause or Cause(new_trace(f"{JOURNAL.name}/{partition.number}", data), has_span=False)
-    trace = add_trace_header(headers, cause.trace, partition.number)
-    if spans.tracing_enabled():
-        since = event.appended_at or partition.recorded_at
-        name = f"entry {event.type_name}"
-        published.append(tracing.PublishedSpan(name, JOURNAL, trace, cause.parent, since))
-    return OutgoingRecord(data, headers)
-
-
-def _read_event(record: Any, topic: Topic) -> tuple[_NewEvent, str | None]:
-    """The event of a record, and why it cannot be in the journal, if so.
-
-    The journal then has a ClockAdvanced with the record's position, so that it is not read again.
-    """
-    data = record.value or b""
-    type_name = type_of(data)
-    problem = _find_problem(data, type_name, topic)
-    try:
-        origin = origin_of(record.headers)
-    except ValueError:
-        origin, problem = None, "its origin header cannot be read"
-    if problem is not None:
-        data, type_name = encode(ClockAdvanced()), ClockAdvanced.__name__
-    source = Source(topic.name, record.partition, record.offset)
-    return _NewEvent(
-        data, type_name or "", source, origin, cause_of(record, topic.name), record.timestamp
-    ), problem
-
-
-def _find_problem(data: bytes, type_name: str | None, topic: Topic) -> str | None:
-    """Why a record cannot be in the journal; None if it can, even if only to be rejected there."""
-    if type_name is None:
-        return "not a JSON object"
-    if len(data) > MAX_EVENT_BYTES:
-        return f"longer than {MAX_EVENT_BYTES} bytes"
-    belongs = _TOPIC_BY_TYPE.get(type_name, topic)
-    return None if belongs is topic else f"{type_name} belongs on {belongs.name}"
+    def _encode(
+        self, event: NewEntry, partition: WrittenPartition, published: list[tracing.PublishedSpan]
+    ) -> OutgoingRecord:
+        partition.recorded_at = max(self._clock(), partition.recorded_at)
+        return encode_record(event, partition.number, partition.recorded_at, published)

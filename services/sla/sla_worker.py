@@ -26,7 +26,7 @@ from services.sla.projections.history import STATE_VERSION, History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import Snapshot, decode_snapshot
 from services.sla.state_store import StateStore
-from shared.cloudevents import Origin, origin_of, remember_origin, source_topic_of
+from shared.cloudevents import Origin, origin_of, origin_scope, remember_origin, source_of
 from shared.codec import encode_state
 from shared.events import EmittedEvent
 from shared.failpoints import failpoint
@@ -132,6 +132,8 @@ class SlaWorker:
         written = {each: each.written for each in self.partitions.values() if each.written is not None}
         await self.writer.write_to(written.values())
         for partition, journal in written.items():
+            # `garant journal repair` writes entries, too, by a clock of its own.
+            journal.recorded_at = max(journal.recorded_at, partition.snapshot.history.recorded_at)
             due = partition.projection.next_due
             # An entry that was written and not applied yet may already bring the time.
             if due is not None and journal.last_written_offset <= partition.position:
@@ -163,7 +165,9 @@ class SlaWorker:
                 continue
             emitted = partition.projection.apply(record.offset, record.value or b"")
             if (origin := origin_of(record.headers)) is not None:
-                remember_origin(partition.snapshot.origins, source_topic_of(record.headers), origin)
+                source = source_of(record.headers)
+                scope = origin_scope(source.stream, source.partition, origin, record.partition)
+                remember_origin(partition.snapshot.origins, scope, origin)
             metrics.APPLIED.inc()
             if emitted:
                 applied.oldest = min(applied.oldest, record.timestamp)
@@ -185,7 +189,8 @@ class SlaWorker:
 
     async def restore(self, number: int, store: StateStore) -> SlaPartition:
         """Returns a partition as it was saved last, or as before its first entry."""
-        snapshot = await store.restore(decode_snapshot) or Snapshot(History(partition=number))
+        saved, _ = await asyncio.gather(store.restore(decode_snapshot), self.writer.prepare())
+        snapshot = saved or Snapshot(History(partition=number))
         journal = TopicPartition(self._settings.topic(JOURNAL), number)
         end = (await self.ownership.subscriber.consumer.end_offsets([journal]))[journal]
         partition = SlaPartition(snapshot, end)

@@ -22,11 +22,12 @@ from services.sla.projections.uptime_projection import TargetState, UptimeEvent,
 from services.sla.state_store import StateStore
 from shared.cloudevents import Origin
 from shared.codec import Undecodable, decode_probe_event, encode
-from shared.events import ProbeEvent, ProbeResults, TargetStateChanged
+from shared.events import ProbeEvent, ProbeResult, ProbeResults, TargetStateChanged
 from shared.failpoints import failpoint
 from shared.kafka import send_to_dead_letters
-from shared.ordered_producer import OutgoingRecord, append_to_partitions
+from shared.ordered_producer import OutgoingRecord, append_to_partitions, partition_of
 from shared.settings import KafkaSettings
+from shared.topic_reader import KafkaRecord
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
 from shared.tracing.context import cause_of
 
@@ -74,6 +75,7 @@ class UptimeWorker:
     ) -> None:
         self._broker = broker
         self._settings = settings
+        self._stray: set[str] = set()
         self.ownership = PartitionOwnership[UptimePartition](
             self,
             "uptime",
@@ -106,11 +108,10 @@ class UptimeWorker:
             try:
                 event = decode_probe_event(data)
             except Undecodable as error:
-                await send_to_dead_letters(
-                    self._broker, self._settings, record, PROBE_RESULTS.name, str(error), "sla"
-                )
-                metrics.DEAD_LETTERS.labels(PROBE_RESULTS.name).inc()
+                await self._report(record, str(error))
                 continue
+            if problem := self._find_stray_results(record, event, partition):
+                await self._report(record, problem)
             results += len(event.results) if isinstance(event, ProbeResults) else 1
             if events := apply_probe_event(partition.states, event, record.timestamp):
                 partition.note_changes(events)
@@ -121,6 +122,31 @@ class UptimeWorker:
             await self._publish(caused)
         self.ownership.note_applied(applied)
         return bool(waiting)
+
+    async def _report(self, record: KafkaRecord, reason: str) -> None:
+        await send_to_dead_letters(self._broker, self._settings, record, PROBE_RESULTS.name, reason, "sla")
+        metrics.DEAD_LETTERS.labels(PROBE_RESULTS.name).inc()
+
+    def _find_stray_results(self, record: KafkaRecord, event: ProbeEvent, partition: UptimePartition) -> str:
+        """Says so if results cannot count because their producer has chosen another partition than the
+        target's. Each target is reported once, or every slot would be."""
+        if isinstance(event, ProbeResults):
+            if _FROM_AN_AGENT in record.headers:  # an agent knows the partitions, and sends most of the results
+                return ""
+            targets = {result.target for result in event.results if result.target not in partition.states}
+        elif isinstance(event, ProbeResult) and event.target not in partition.states:
+            targets = {event.target}
+        else:
+            return ""
+        count = self._settings.partitions(PROBE_RESULTS)
+        stray = {one for one in targets - self._stray if partition_of(one.encode(), count) != record.partition}
+        self._stray |= stray
+        if not stray:
+            return ""
+        return (
+            f"results of {min(stray)} do not count in partition {record.partition}, where it is not declared; "
+            "publish them where its TargetDeclared is (librdkafka: partitioner=murmur2_random)"
+        )
 
     async def _publish(self, caused: list[tuple[Any, ProbeEvent, Sequence[UptimeEvent]]]) -> None:
         outgoing: dict[int, list[OutgoingRecord]] = {}

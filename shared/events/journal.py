@@ -32,12 +32,14 @@ Event = ProbeEvent | TargetEvent | SubscriptionEvent | TicketEvent | TermsPublis
 """All events that the journal can hold. What the SLA service emits is an `EmittedEvent`."""
 
 
-class Source(Struct, frozen=True, gc=False):
-    """The record that a journal entry came from."""
+class Source(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The record that a journal entry came from. `repair` counts the times that skipped records were added to
+    the partition later, for the entries that were added so."""
 
     topic: Annotated[str, Meta(max_length=249)]
     partition: Int32
     offset: Offset
+    repair: Int32 = 0
 
 
 class JournalEntry(Struct, frozen=True, gc=False):

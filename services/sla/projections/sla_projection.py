@@ -114,6 +114,8 @@ class SlaProjection:
 
     def _is_new(self, source: Source) -> bool:
         partition = f"{source.topic}/{source.partition}"
+        if source.repair:  # its records lie before those that were applied, and have an order of their own
+            partition += f"/repair/{source.repair}"
         if source.offset <= self.history.sources.get(partition, -1):
             return False
         self.history.sources[partition] = source.offset

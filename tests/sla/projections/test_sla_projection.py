@@ -157,6 +157,16 @@ def test_an_event_with_a_known_source_changes_nothing() -> None:
     assert story.projection.history.sources == {"uptime.changes/3": 7, "uptime.changes/2": 6}
 
 
+def test_a_skipped_event_that_a_repair_adds_counts_once() -> None:
+    story = november(lasting("2026-11-10 10:00", 5 * HOUR))
+    story.record(events.ClockAdvanced(), source=Source("uptime.changes", 3, 7))
+    down = corrected("2026-11-12 00:00", "2026-11-14 00:00", "down")
+    up = corrected("2026-11-12 00:00", "2026-11-14 00:00", "up", at="2026-12-11 00:00")
+    assert len(credits(story.record(down, source=Source("uptime.changes", 3, 5, repair=1)))) == 1
+    assert story.record(up, source=Source("uptime.changes", 3, 5, repair=1)) == []
+    assert len(credits(story.record(up, source=Source("uptime.changes", 3, 4, repair=2)))) == 1
+
+
 def test_a_repeat_still_moves_time() -> None:
     story = november()
     source = Source("uptime.changes", 0, 0)

@@ -1,0 +1,185 @@
+"""Compares the input topics with the journal: each record must be in every partition in which it belongs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from hashlib import blake2b
+
+from msgspec import Struct
+
+from services.sla.journal_entries import CLOCK_ADVANCED, find_problem
+from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS, JournalRoutes, account_of
+from services.sla.projections.sla_projection import JournalCorrupted
+from shared.cloudevents import ORIGIN, Origin, origin_scope, parse_origin, remember_origin
+from shared.codec import Undecodable, compact, decode_entry, type_of
+from shared.events import JournalEntry
+from shared.kafka import Record
+from shared.topics import JOURNAL, Topic
+
+ReadPartition = Callable[[Topic, int], Iterable[Record]]
+"""Yields the records of a topic's partition from its beginning."""
+RecordId = tuple[str, int, int]
+"""The topic, partition and offset of a record."""
+
+
+class MissingEntry(Struct, frozen=True):
+    """A record that a journal partition lacks. If it was `skipped`, the SLA service will never record it;
+    otherwise the service has not come so far. `type_name` is "" for a record that is no event."""
+
+    topic: str
+    partition: int
+    offset: int
+    journal_partition: int
+    type_name: str
+    skipped: bool
+
+
+class UnexpectedEntry(Struct, frozen=True):
+    """A journal entry whose record is not on the input topic, or is there with another event (`is_changed`).
+    A record of an aborted transaction is not on its topic."""
+
+    journal_partition: int
+    journal_offset: int
+    topic: str
+    partition: int
+    offset: int
+    type_name: str
+    is_changed: bool
+
+
+class InputComparison(Struct, frozen=True):
+    """`compared` counts the records of the input topics, `entries` those of the journal that name one."""
+
+    compared: int
+    entries: int
+    missing: list[MissingEntry]
+    unexpected: list[UnexpectedEntry]
+
+
+class InputRecord(Struct, gc=False):
+    """What is compared of a record. `recorded_in` has a bit for each journal partition that has it."""
+
+    digest: bytes
+    type_name: str
+    account: str | None
+    origin: Origin | None
+    timestamp_ms: int
+    recorded_in: int = 0
+
+
+def compare_inputs(
+    read: ReadPartition, partitions: Callable[[Topic], Iterable[int]], settled_ms: int
+) -> InputComparison:
+    """Returns what the journal lacks, and what it has without a cause.
+
+    Records from `settled_ms` on may be on their way, and are only missing if they were skipped. Keeps a
+    digest of each record of the input topics in memory. Raises JournalCorrupted, and what `read` raises.
+    """
+    inputs = _read_inputs(read, partitions)
+    numbers = list(partitions(JOURNAL))
+    routes, highest = JournalRoutes(len(numbers)), dict[tuple[int, str, int], int]()
+    doubtful: list[tuple[UnexpectedEntry, bytes]] = []
+    entries = 0
+    for number in numbers:
+        for record in read(JOURNAL, number):
+            routes.note_entry(record)
+            entry = decode_journal_record(record)
+            if (source := entry.source) is None:
+                continue
+            entries += 1
+            stream, place = (
+                (number, source.topic, source.partition),
+                (source.topic, source.partition, source.offset),
+            )
+            if not source.repair:
+                highest[stream] = max(source.offset, highest.get(stream, -1))
+            found, digest = inputs.get(place), _digest(bytes(entry.event))
+            if found is not None:
+                found.recorded_in |= 1 << number
+            if found is None or found.digest != digest:
+                name = type_of(entry.event) or ""
+                doubtful.append(
+                    (UnexpectedEntry(number, record.offset, *place, name, found is not None), digest)
+                )
+    # Records that were published while the journal was read have their entries already.
+    later = _read_inputs(read, partitions) if doubtful else {}
+    unexpected = [
+        one
+        for one, digest in doubtful
+        if (found := later.get((one.topic, one.partition, one.offset))) is None or found.digest != digest
+    ]
+    return InputComparison(
+        len(inputs), entries, _find_missing(inputs, routes, highest, settled_ms), unexpected
+    )
+
+
+def decode_journal_record(record: Record) -> JournalEntry:
+    """The entry in a record of the journal. Raises JournalCorrupted."""
+    try:
+        return decode_entry(record.value or b"")
+    except Undecodable as error:
+        raise JournalCorrupted(
+            f"{JOURNAL.name}/{record.partition} offset {record.offset} is not a journal entry ({error}); "
+            "restore the topic from its backup"
+        ) from None
+
+
+def _read_inputs(
+    read: ReadPartition, partitions: Callable[[Topic], Iterable[int]]
+) -> dict[RecordId, InputRecord]:
+    return {
+        (topic.name, number, record.offset): _summarize(record, topic)
+        for topic in INPUT_TOPICS
+        for number in partitions(topic)
+        for record in read(topic, number)
+    }
+
+
+def _summarize(record: Record, topic: Topic) -> InputRecord:
+    data, origin = record.value or b"", None
+    type_name = type_of(data)
+    is_event = find_problem(data, type_name, topic) is None
+    try:
+        origin = parse_origin(record.headers[ORIGIN]) if ORIGIN in record.headers else None
+    except ValueError:
+        is_event = False
+    digest = _digest(compact(data) if is_event else CLOCK_ADVANCED)
+    account = account_of(data) if topic in ACCOUNT_TOPICS else None
+    return InputRecord(digest, (is_event and type_name) or "", account, origin, record.timestamp_ms or 0)
+
+
+def _digest(event: bytes) -> bytes:
+    return blake2b(event, digest_size=12).digest()
+
+
+def _find_missing(
+    inputs: dict[RecordId, InputRecord],
+    routes: JournalRoutes,
+    highest: dict[tuple[int, str, int], int],
+    settled_ms: int,
+) -> list[MissingEntry]:
+    """Of records with the same origin and the same event, one is enough. One that only has the origin of an
+    earlier one, or a lower one, is dropped by the SLA service, and is missing."""
+    topics = {topic.name: topic for topic in INPUT_TOPICS}
+    recorded_in: dict[tuple[str, Origin, bytes], int] = {}
+    for (topic, _, _), one in inputs.items():
+        if one.origin is not None:
+            same = (topic, one.origin, one.digest)
+            recorded_in[same] = recorded_in.get(same, 0) | one.recorded_in
+    missing = []
+    origins: dict[int, dict[str, tuple[int, int]]] = {}
+    for (topic, partition, offset), one in inputs.items():
+        for number in routes.partitions_for(topics[topic], partition, one.account):
+            is_recorded, is_dropped = one.recorded_in >> number & 1, False
+            if one.origin is not None:
+                same, scope = (
+                    (topic, one.origin, one.digest),
+                    origin_scope(topic, partition, one.origin, number),
+                )
+                is_dropped = not remember_origin(origins.setdefault(number, {}), scope, one.origin)
+                is_recorded = recorded_in[same] >> number & 1
+                recorded_in[same] |= 1 << number  # its repeats are not missing as well
+            skipped = is_dropped or offset < highest.get((number, topic, partition), -1)
+            if not is_recorded and (skipped or one.timestamp_ms < settled_ms):
+                missing.append(MissingEntry(topic, partition, offset, number, one.type_name, skipped))
+    return missing

@@ -1,0 +1,122 @@
+"""What the journal has skipped is found, and `garant journal repair` adds it once."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from functools import partial
+
+from click.testing import CliRunner
+from msgspec.structs import replace
+
+from cli.audit.journal import repair
+from cli.publish import publish_events
+from services.sla.audit.missing_entries import compare_inputs
+from services.sla.journal_repair import apply_repair, plan_repair
+from services.sla.journal_writer import now_ms
+from shared.codec import encode
+from shared.events import WorkLogged
+from shared.kafka import read_partition
+from shared.time import HOUR, Instant
+from shared.topics import QUOTA, REJECTED, SUBSCRIPTION_EVENTS, TICKET_EVENTS
+from tests.librdkafka import Raw, produce
+from tests.sla.service import published, replayed, sla_service, values
+from tests.sla.test_other_producers import (
+    answered,
+    deadlines,
+    opened,
+    own_partition,
+    started,
+    write_as_0_1_0,
+)
+
+OWN = own_partition("A-1")
+
+
+def compare(settings, settled_ms=None):
+    return compare_inputs(
+        partial(read_partition, settings),
+        lambda topic: range(settings.partitions(topic)),
+        now_ms() + HOUR if settled_ms is None else settled_ms,
+    )
+
+
+def worked(ticket, entry):
+    return WorkLogged("A-1", ticket, entry, 10, Instant(now_ms()))
+
+
+async def run_repair(*arguments):
+    result = await asyncio.to_thread(CliRunner().invoke, repair, arguments, catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return result.stdout
+
+
+async def skip_some(settings):
+    """The journal lacks the opening of T-1, whose response and work it has rejected, and work on T-2."""
+    events = [opened("A-1", "T-1"), answered("A-1", "T-1"), worked("T-1", "W-1")]
+    events += [opened("A-1", "T-2"), worked("T-2", "W-2"), worked("T-2", "W-3")]
+    start = produce(settings, SUBSCRIPTION_EVENTS, [Raw(encode(started("A-1")), partition=OWN)])
+    await write_as_0_1_0(settings, SUBSCRIPTION_EVENTS, start)
+    written = produce(settings, TICKET_EVENTS, [Raw(encode(one), partition=OWN) for one in events], "lz4")
+    await write_as_0_1_0(settings, TICKET_EVENTS, [written[number] for number in (1, 2, 3, 5)])
+
+
+def used_minutes(settings):
+    return max((json.loads(one)["used_minutes"] for one in values(settings, QUOTA)), default=0)
+
+
+async def test_skipped_events_are_added_with_those_that_depend_on_them(topics):
+    await skip_some(topics)
+    missing = [(one.offset, one.type_name, one.skipped) for one in compare(topics).missing]
+    assert missing == [(0, "TicketOpened", True), (4, "WorkLogged", True)]
+    async with sla_service(topics) as service:
+        await service.until(lambda: len(values(topics, REJECTED)) == 2 and used_minutes(topics) == 10)
+        assert "Would add 4 entries" in await run_repair("--dry-run")
+        added = [json.loads(line) for line in (await run_repair("--json")).splitlines()]
+        await service.until(
+            lambda: deadlines(topics, "ResponseMet") == ["T-1"] and used_minutes(topics) == 30
+        )
+        await publish_events(topics, [answered("A-1", "T-2")], "/test")
+        await service.until(lambda: deadlines(topics, "ResponseMet") == ["T-1", "T-2"])
+        assert await run_repair() == "The journal has skipped nothing.\n"
+    assert [(one["source"]["offset"], one["again"]) for one in added] == [
+        (0, False),
+        (1, True),
+        (2, True),
+        (4, False),
+    ]
+    assert len(values(topics, REJECTED)) == 2
+    assert compare(topics).missing == compare(topics).unexpected == []
+    assert published(topics) == replayed(topics)
+
+
+async def test_a_repair_that_was_cut_short_or_ran_twice_counts_once(topics):
+    await skip_some(topics)
+    plan = plan_repair(topics, now_ms())
+    await apply_repair(topics, replace(plan, added=plan.added[:1]), now_ms())
+    rest = plan_repair(topics, now_ms())
+    assert [one.source.offset for one in rest.added] == [1, 2, 4]
+    for _ in range(2):
+        await apply_repair(topics, rest, now_ms())
+    events = [json.loads(one) for one in replayed(topics)]
+    assert sorted(one["used_minutes"] for one in events if one["type"] == "QuotaUsed") == [10, 20, 30]
+    assert sum(one["type"] == "EventRejected" for one in events) == 2
+
+
+async def test_what_the_service_has_not_reached_is_left_to_it(topics):
+    await publish_events(topics, [started("A-1")], "/test")
+    assert compare(topics, now_ms() - HOUR).missing == []
+    (missing,) = compare(topics).missing
+    assert (missing.journal_partition, missing.skipped) == (OWN, False)
+    plan = plan_repair(topics, now_ms() + HOUR)
+    assert (plan.added, plan.waiting) == ([], [missing])
+
+
+async def test_a_repeat_is_not_missing_but_another_event_with_its_origin_is(topics):
+    first, other = (
+        Raw(encode(opened("A-1", ticket)), None, [("origin", b"desk/0/7/0")], OWN)
+        for ticket in ("T-1", "T-2")
+    )
+    written = produce(topics, TICKET_EVENTS, [first, first, other])
+    await write_as_0_1_0(topics, TICKET_EVENTS, written[:1])
+    assert [(one.offset, one.skipped) for one in compare(topics).missing] == [(2, True)]
