@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 import msgspec
-from msgspec import Struct
 
 from services.sla.journal_entries import RULES
 from shared.codec import decode_entry_with_event
@@ -27,21 +26,16 @@ GLOBAL_TOPICS = (UPTIME_CHANGES, TERMS_EVENTS)
 """Every journal partition has all events of these."""
 INPUT_TOPICS = (TERMS_EVENTS, UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS)
 """In the order in which waiting events are recorded: a ticket is only covered by a subscription before it."""
-
-
-class _OfAccount(Struct, frozen=True):
-    account: str
-
-
-_of_account = msgspec.json.Decoder(_OfAccount)
+_fields = msgspec.json.Decoder(dict[str, object])
 
 
 def account_of(data: bytes | None) -> str | None:
     """The account that an event names. Its record's key is not asked: that may be missing, or another id."""
     try:
-        return _of_account.decode(data or b"").account
+        account = _fields.decode(data or b"").get("account")
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
+    return account if isinstance(account, str) else None
 
 
 class JournalRoutes:

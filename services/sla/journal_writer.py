@@ -110,7 +110,10 @@ class JournalWriter:
         async with self._preparing:
             if self._ends is None:
                 self._routes = await asyncio.to_thread(read_routes, self._settings)
-                opening = open_consumer(self._settings, client_id="garant-sla")
+                # The ends include open transactions: a producer learns of its commit before readers do.
+                opening = open_consumer(
+                    self._settings, client_id="garant-sla", isolation_level="read_uncommitted"
+                )
                 self._ends = await self._connections.enter_async_context(opening)
 
     async def suspend(self) -> None:

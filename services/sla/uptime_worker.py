@@ -34,6 +34,8 @@ from shared.tracing.context import cause_of
 log = structlog.get_logger()
 
 SOURCE = "/garant/sla/uptime"
+_AGENTS = b"/garant/probe/"
+"""The source of our own agents' records. They know the partitions, and send too many results to check."""
 MAX_RECORDS = 250
 """Records of a batch. With more, the garbage collector starts to walk each batch; with fewer, the framework's
 cost of a batch shows: see docs/reference/benchmarks.md."""
@@ -131,7 +133,7 @@ class UptimeWorker:
         """Says so if results cannot count because their producer has chosen another partition than the
         target's. Each target is reported once, or every slot would be."""
         if isinstance(event, ProbeResults):
-            if _FROM_AN_AGENT in record.headers:  # an agent knows the partitions, and sends most of the results
+            if (dict(record.headers).get("ce_source") or b"").startswith(_AGENTS):
                 return ""
             targets = {result.target for result in event.results if result.target not in partition.states}
         elif isinstance(event, ProbeResult) and event.target not in partition.states:
@@ -139,13 +141,15 @@ class UptimeWorker:
         else:
             return ""
         count = self._settings.partitions(PROBE_RESULTS)
-        stray = {one for one in targets - self._stray if partition_of(one.encode(), count) != record.partition}
+        stray = {
+            one for one in targets - self._stray if partition_of(one.encode(), count) != record.partition
+        }
         self._stray |= stray
         if not stray:
             return ""
         return (
-            f"results of {min(stray)} do not count in partition {record.partition}, where it is not declared; "
-            "publish them where its TargetDeclared is (librdkafka: partitioner=murmur2_random)"
+            f"results of {min(stray)} do not count in partition {record.partition}, where it is not "
+            "declared; publish them where its TargetDeclared is (librdkafka: partitioner=murmur2_random)"
         )
 
     async def _publish(self, caused: list[tuple[Any, ProbeEvent, Sequence[UptimeEvent]]]) -> None:

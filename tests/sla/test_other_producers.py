@@ -26,7 +26,7 @@ from shared.topics import (
     TERMS_EVENTS,
     TICKET_EVENTS,
 )
-from tests.librdkafka import CODECS, Raw, produce
+from tests.librdkafka import CODECS, Raw, open_producer, produce, send
 from tests.sla.service import (
     EXPECTED_CREDITS,
     credits_by_name,
@@ -165,3 +165,26 @@ async def test_an_account_stays_where_0_1_0_has_started_its_subscription(topics)
         if event["account"] == "A-1"
     ]
     assert of_account == [elsewhere, elsewhere]
+
+
+async def test_a_ticket_waits_for_the_transaction_that_starts_its_subscription(topics):
+    async with sla_service(topics) as service:
+        producer = open_producer(topics, transactional=True)
+        send(producer, topics.topic(SUBSCRIPTION_EVENTS), [started("A-1")])
+        await publish_events(topics, [opened("A-1", "T-1")], "/test")
+        while not any(lag["subscription.events"] for lag in (await service.sla.writer.lag()).values()):
+            await service.until(lambda: True)
+        assert journalled(topics, "TicketOpened") == []
+        producer.commit_transaction()
+        await service.until(lambda: deadlines(topics, "ResponseDue") == ["T-1"])
+
+
+async def test_results_in_another_partition_than_their_target_are_reported_once(topics):
+    declared, *results = list(october())[:9]
+    await publish_events(topics, [declared], "/test")
+    elsewhere = (partition_of(b"shop", 12) + 1) % 12
+    produce(topics, PROBE_RESULTS, [Raw(encode(one), b"shop", partition=elsewhere) for one in results])
+    async with sla_service(topics) as service:
+        await service.until(lambda: service.uptime.partitions[elsewhere].position == len(results) - 1)
+    (letter,) = read_topic(topics, DEAD_LETTERS)
+    assert f"results of shop do not count in partition {elsewhere}" in letter.headers["reason"]
