@@ -20,6 +20,7 @@ from msgspec import Struct
 from sqlalchemy import Connection, Engine
 
 from services.support import metrics
+from services.support.early_cancellations import store_missing_starts
 from services.support.notifications.pending_notifications import (
     NotifyingEvent,
     ensure_notifications_start,
@@ -93,6 +94,9 @@ def subscribe(
     async def handle_batch(batch: Batch, _: Any) -> None:
         failpoint("support.log.read")
         consumed = [await _decode(connection.broker, connection.kafka, record) for record in batch]
+        timed = [(one.event, one.appended_at) for one in consumed if one.topic is SUBSCRIPTION_EVENTS]
+        if timed:
+            await asyncio.to_thread(store_missing_starts, engine, connection.kafka, timed)
         await asyncio.to_thread(handle_events, engine, settings, consumed, clock)
         failpoint("support.log.handled")
 

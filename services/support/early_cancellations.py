@@ -1,0 +1,42 @@
+"""A cancellation can be read before its subscription, where two producers choose different partitions."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sqlalchemy import Engine, select
+
+from services.support.tables import subscriptions
+from services.support.tickets.apply_events import apply_subscription_event
+from shared.codec import Undecodable, decode_event
+from shared.database import read_transaction, write_transaction
+from shared.events import SubscriptionCancelled, SubscriptionStarted
+from shared.kafka import read_topic
+from shared.settings import KafkaSettings
+from shared.topics import SUBSCRIPTION_EVENTS
+
+
+def store_missing_starts(engine: Engine, kafka: KafkaSettings, events: Sequence[tuple[object, int]]) -> None:
+    """Stores the subscriptions that `events` cancel before their start was read, if that was published first.
+    Each event comes with its record's timestamp (ms). Raises like `read_topic`."""
+    started, cancelled_at = set[str](), dict[str, int]()
+    for event, timestamp in events:
+        if isinstance(event, SubscriptionStarted):
+            started.add(event.subscription)
+        elif isinstance(event, SubscriptionCancelled) and event.subscription not in started:
+            cancelled_at.setdefault(event.subscription, timestamp or 0)
+    if cancelled_at:
+        name = subscriptions.c.subscription
+        with read_transaction(engine) as connection:
+            for known in connection.scalars(select(name).where(name.in_(cancelled_at))):
+                del cancelled_at[known]
+    for record in read_topic(kafka, SUBSCRIPTION_EVENTS) if cancelled_at else ():
+        try:
+            event = decode_event(record.value or b"")
+        except Undecodable:
+            continue
+        if isinstance(event, SubscriptionStarted) and record.timestamp_ms <= cancelled_at.get(
+            event.subscription, -1
+        ):
+            with write_transaction(engine) as connection:
+                apply_subscription_event(connection, event)
