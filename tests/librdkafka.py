@@ -15,7 +15,7 @@ from shared.topics import Topic, key_of
 from tests.waiting import WITHIN_S, eventually
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
-_PADDING = ("padding", b" " * 300)
+PADDING = ("padding", b" " * 300)
 """librdkafka compresses only what gets shorter by it."""
 
 
@@ -50,7 +50,7 @@ def open_producer(
 def send(producer: Producer, name: str, records: Iterable[Any]) -> list[tuple[int, int]]:
     """Sends events, or Raw records, to the topic `name`. Returns the partition and offset of each."""
     results: dict[int, tuple[Any, Any]] = {}
-    records = [one if isinstance(one, Raw) else Raw(encode(one), key_of(one), [_PADDING]) for one in records]
+    records = [one if isinstance(one, Raw) else Raw(encode(one), key_of(one), [PADDING]) for one in records]
     for number, one in enumerate(records):
         producer.produce(
             name,

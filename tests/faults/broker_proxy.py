@@ -1,4 +1,4 @@
-"""A way to the broker that can be closed, cut and slowed down.
+"""A way to the broker that can be closed, cut and slowed down, and that can damage records.
 
 Neither netem nor a firewall can be had wherever `make test` runs, so this process carries the bytes.
 """
@@ -26,6 +26,8 @@ class BrokerProxy:
         self.port = free_port()
         self._broker_port = broker_port
         self._delay_s = 0.0
+        self.will_damage = False
+        """Whether a byte is changed in the next record that the broker sends uncompressed."""
         self._is_open = True
         self._writers: set[asyncio.StreamWriter] = set()
         self._passes = asyncio.Event()
@@ -85,12 +87,18 @@ class BrokerProxy:
             writer.close()
             return
         self._writers |= {writer, broker_writer}
-        await asyncio.gather(self._pass_on(reader, broker_writer), self._pass_on(broker_reader, writer))
+        await asyncio.gather(
+            self._pass_on(reader, broker_writer), self._pass_on(broker_reader, writer, from_broker=True)
+        )
         self._writers -= {writer, broker_writer}
 
-    async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _pass_on(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, from_broker: bool = False
+    ) -> None:
         with suppress(OSError):
             while data := await reader.read(65_536):
+                if from_broker and self.will_damage and b'{"type":' in data:
+                    data, self.will_damage = b'{"TYPE":'.join(data.rsplit(b'{"type":', 1)), False
                 if self._delay_s:
                     await asyncio.sleep(self._delay_s)
                 await self._passes.wait()

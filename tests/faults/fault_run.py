@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from tests.faults.faults import Fault
 from tests.faults.local_installation import LocalInstallation
+from tests.faults.other_producer import OtherProducer
 from tests.faults.publisher import EventStream, Publisher
 from tests.faults.small_disk import SmallDisk
 from tests.faults.stories.poison import make_poison
@@ -45,6 +46,8 @@ class FaultRun:
         poison = make_poison(rng) if fault.name == "poison" else []
         messages = [new_terms()] if fault.name == "kill" else []
         before = self._publisher.count
+        if fault.name == "librdkafka":
+            self._publisher.other_producer = OtherProducer(self._installation.bootstrap, Random(rng.random()))
         self._publisher.publish(
             [make_story(rng.randrange(10**6), f"{prefix}{number}") for number in range(stories)],
             poison,
@@ -54,6 +57,7 @@ class FaultRun:
         times = fault.inject(self._installation, rng, stream)
         in_flight = self._publisher.count - before
         self._publisher.wait()
+        self._publisher.other_producer = None
         self._installation.wait_until_ready()
         if fault.name == "repeats":
             times = self._repeat_events()

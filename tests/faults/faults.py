@@ -132,6 +132,26 @@ def _slow_network(installation: LocalInstallation, rng: Random, stream: EventStr
     return _repeat(installation, rng, stream, slow_once)
 
 
+def _damage_fetches(installation: LocalInstallation, rng: Random, stream: EventStream) -> int:
+    """The client cannot decode one partition of a fetch, and has perhaps read others before it."""
+
+    def damage_once(_: int) -> None:
+        installation.wait_until_ready()
+        installation.proxy.delay(0.5)  # so that a fetch has records of several partitions
+        time.sleep(rng.uniform(1, 2))
+        installation.proxy.will_damage = True
+        deadline = time.monotonic() + DIES_WITHIN_S
+        while installation.proxy.will_damage:
+            if time.monotonic() > deadline:
+                raise InstallationFailed(f"{SLA[-1]} has fetched no record to damage")
+            stream.keep_running()
+            time.sleep(0.1)
+        installation.proxy.delay(0)
+        time.sleep(1)
+
+    return _repeat(installation, rng, stream, damage_once)
+
+
 def _kill_database(installation: LocalInstallation, rng: Random, stream: EventStream) -> int:
     def kill_once(_: int) -> None:
         time.sleep(rng.uniform(1, 3))
@@ -260,6 +280,8 @@ FAULTS = (
     Fault("broker-gone", "no broker for three minutes", _keep_broker_away, 12, None),
     Fault("network-cut", "no network for longer than the session", _cut_network, 30, 2),
     Fault("network-slow", "up to two seconds more each way", _slow_network, 20, None),
+    Fault("fetch-damaged", "a record is damaged on its way to an instance", _damage_fetches, 20, 2),
+    Fault("librdkafka", "its codecs, transactions and partitions, and kills", _kill_instances, 20, 2),
     Fault("database-kill", "kill -9 of PostgreSQL", _kill_database, 30, 2),
     Fault("disk-full", "the broker's disk is full", _fill_disk, 20, None),
     Fault("clock", "clocks change by hours", _change_clock, 20, 2),

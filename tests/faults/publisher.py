@@ -37,6 +37,8 @@ class Publisher:
         self.installation = installation
         self.acknowledged: list[tuple[str, str | None, bytes | None]] = []
         self.uncertain: list[tuple[str, str | None, bytes | None]] = []
+        self.other_producer: Any = None
+        """An OtherProducer that publishes instead of aiokafka."""
         self._declared: list[dict[str, Any]] = []
         self._poison: list[PoisonRecord] = []
         self._loop = asyncio.new_event_loop()
@@ -199,6 +201,10 @@ class Publisher:
             self._declared.append(event)
 
     async def _send(self, topic: str, key: str | None, value: bytes | None) -> None:
+        if self.other_producer is not None:
+            await asyncio.to_thread(self.other_producer.send, topic, key, value)
+            self.acknowledged.append((topic, key, value))
+            return
         while True:
             try:
                 producer = await self._connect()

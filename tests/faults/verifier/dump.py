@@ -1,6 +1,6 @@
 """Reads everything on an installation's topics, and billing's tables.
 
-It uses kafka-python-ng and plain SQL, and nothing of the product: a mistake in how that reads cannot hide
+It uses librdkafka and plain SQL, and nothing of the product: a mistake in how that reads cannot hide
 what it wrote.
 """
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 import psycopg
-from kafka import KafkaConsumer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, TopicPartition
 from psycopg.rows import dict_row
 
 SOURCES = ("probe.results", "uptime.changes", "subscription.events", "ticket.events", "terms.events")
@@ -67,38 +67,48 @@ def read_dump(bootstrap: str, database: str) -> Dump:
     when the broker does not answer."""
     with psycopg.connect(database.replace("+psycopg", "", 1), row_factory=dict_row) as connection:
         tables = {name: connection.execute(query).fetchall() for name, query in QUERIES.items()}
-    consumer = KafkaConsumer(
-        bootstrap_servers=bootstrap,
-        enable_auto_commit=False,
-        max_poll_records=5_000,
-        max_partition_fetch_bytes=16 << 20,
-        fetch_max_bytes=64 << 20,
+    consumer = Consumer(
+        {
+            "bootstrap.servers": bootstrap,
+            "group.id": "verifier",
+            "enable.auto.commit": False,
+            "enable.partition.eof": True,
+            "isolation.level": "read_committed",
+            "check.crcs": True,
+            "fetch.wait.max.ms": 20,
+            "log_level": 0,
+        }
     )
     try:
-        partitions = [
-            TopicPartition(topic, partition)
+        known = consumer.list_topics(timeout=_GIVE_UP_AFTER_S).topics
+        offsets = {
+            (topic, number): consumer.get_watermark_offsets(TopicPartition(topic, number), _GIVE_UP_AFTER_S)
             for topic in TOPICS
-            for partition in sorted(consumer.partitions_for_topic(topic) or ())
-        ]
-        first_offsets = consumer.beginning_offsets(partitions)
-        records = _read_records(consumer, partitions)
+            if topic in known
+            for number in sorted(known[topic].partitions)
+        }
+        records = _read_records(consumer, {one: end for one, (first, end) in offsets.items() if first < end})
+    except KafkaException as error:
+        raise TimeoutError(f"the broker does not answer: {error}") from error
     finally:
         consumer.close()
-    return Dump(
-        records, {(one.topic, one.partition): first for one, first in first_offsets.items()}, **tables
-    )
+    return Dump(records, {one: first for one, (first, _) in offsets.items()}, **tables)
 
 
-def _read_records(consumer: Any, partitions: list[TopicPartition]) -> dict[str, list[Record]]:
-    ends = consumer.end_offsets(partitions)
-    consumer.assign(partitions)
-    consumer.seek_to_beginning(*partitions)
+def _read_records(consumer: Consumer, ends: dict[tuple[str, int], int]) -> dict[str, list[Record]]:
+    consumer.assign([TopicPartition(*one, OFFSET_BEGINNING) for one in ends])
     records: dict[str, list[Record]] = {topic: [] for topic in TOPICS}
-    deadline = time.monotonic() + _GIVE_UP_AFTER_S
-    while unread := [one for one in partitions if consumer.position(one) < ends[one]]:
-        for partition, batch in consumer.poll(timeout_ms=500).items():
+    unread, deadline = set(ends), time.monotonic() + _GIVE_UP_AFTER_S
+    while unread:
+        for message in consumer.consume(5_000, 0.1):
             deadline = time.monotonic() + _GIVE_UP_AFTER_S
-            records[partition.topic] += [_decode(one) for one in batch if one.offset < ends[partition]]
+            partition, error = (message.topic(), message.partition()), message.error()
+            if error and error.code() != KafkaError._PARTITION_EOF:
+                raise KafkaException(error)
+            if error or message.offset() >= ends[partition]:
+                unread.discard(partition)
+            else:
+                records[message.topic()].append(_decode(message))
         if time.monotonic() > deadline:
             raise TimeoutError(f"the broker does not answer; still to be read: {unread}")
     for in_topic in records.values():
@@ -106,10 +116,10 @@ def _read_records(consumer: Any, partitions: list[TopicPartition]) -> dict[str, 
     return records
 
 
-def _decode(record: Any) -> Record:
-    headers = {name: value.decode("utf-8", "replace") for name, value in record.headers or () if value}
-    position = record.topic, record.partition, record.offset
-    return Record(*position, record.key, record.value, headers, record.timestamp)
+def _decode(message: Any) -> Record:
+    headers = {name: value.decode("utf-8", "replace") for name, value in message.headers() or () if value}
+    position = message.topic(), message.partition(), message.offset()
+    return Record(*position, message.key(), message.value(), headers, message.timestamp()[1])
 
 
 def origin_of(record: Record) -> tuple[str, tuple[int, int]] | None:

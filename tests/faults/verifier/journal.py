@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
+
+from kafka.partitioner.default import murmur2
 
 from tests.faults.verifier.dump import DEAD_LETTERS, EMITTED, JOURNAL, SOURCES, Dump, Record, origin_of
 from tests.faults.verifier.event_format import fate, is_event, parse_object
@@ -105,7 +107,7 @@ def check_journal(
             _check_dead_letter(record, is_dead, dead_letters[f"{record.position}/0"], report)
             if topic != "probe.results":
                 source = (record.topic, record.partition, record.offset)
-                for partition in range(partitions) if topic in IN_ALL_PARTITIONS else (record.partition,):
+                for partition in _partitions_for(record, partitions):
                     entry = entries.pop((partition, source), None)
                     event = CLOCK_ADVANCED if is_dead else record.value
                     _check_entry(record, event, not is_repeat, entry, partition, report)
@@ -117,6 +119,16 @@ def check_journal(
     for (partition, source), entry in entries.items():
         text = f"{JOURNAL}/{partition}/{entry.offset} has a source that does not exist"
         report.add("journal", "wrong", "/".join(map(str, source)), text)
+
+
+def _partitions_for(record: Record, partitions: int) -> Iterable[int]:
+    """An account's events are in the partition that Kafka's Java client chooses for it."""
+    if record.topic in IN_ALL_PARTITIONS:
+        return range(partitions)
+    account = (parse_object(record.value) or {}).get("account")
+    if not isinstance(account, str):
+        return (record.partition,)
+    return ((murmur2(account.encode()) & 0x7FFF_FFFF) % partitions,)
 
 
 def _mark_repeats(records: list[Record], report: Report) -> Iterator[tuple[Record, bool]]:
