@@ -25,6 +25,8 @@ from shared.topics import SUBSCRIPTION_EVENTS
 
 log = structlog.get_logger()
 
+_KEY_LENGTH = 200
+
 
 def store_published(engine: Engine, records: Iterable[Record], clock: Clock) -> None:
     """Stores each event once. The SLA service reports what it rejects, so here that is only logged."""
@@ -77,13 +79,13 @@ def _store(engine: Engine, record: Record, event: SubscriptionEvent, clock: Cloc
 
 
 def _origin(record: Record) -> Origin:
-    """The number under which billing has published the event, or else where the record is."""
+    """What the event is recognised by when it is published again; without that, where the record is."""
     place = Origin(SUBSCRIPTION_EVENTS.name, record.partition, record.offset)
     try:
         origin = parse_origin(record.headers.get(ORIGIN, ""))
     except ValueError:
         return place
-    return origin if origin.stream == EVENT_OUTBOX.stream else place
+    return origin if len(str(origin)) <= _KEY_LENGTH else place
 
 
 def _has_event(engine: Engine, number: int) -> bool:

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import sqlite3
 from contextlib import closing
-from pathlib import Path
 
-from msgspec import json, structs
+from msgspec import json
 from sqlalchemy import Engine, select
 
 from services.billing.credit_limits import CreditLimits
-from services.billing.customers import put_customer
-from services.billing.parties import Customer, InvoicingRules
+from services.billing.parties import InvoicingRules
 from services.billing.restore_database import (
     book_lost_credits,
     restore_credit_events,
@@ -25,20 +23,7 @@ from shared.events import Credit
 from shared.kafka import Record
 from shared.outbox_check import PublishedEvent
 from tests.billing.helper import RULES, Billing
-from tests.billing.invoice_kinds import SELLER
 from tests.databases import SetClock
-
-
-def seller_rules(folder: Path, seller: str = SELLER) -> InvoicingRules:
-    """Rules with a seller's file, without which there are no credit notes."""
-    (folder / "seller.yaml").write_text(seller)
-    return structs.replace(RULES, seller_file=folder / "seller.yaml")
-
-
-def add_customer(billing: Billing) -> None:
-    customer = Customer(name="Muster AG", street="Dorfstrasse", postal_code="3000", town="Bern")
-    with write_transaction(billing.engine) as connection:
-        put_customer(connection, "A-1", customer, billing.clock)
 
 
 class Restorable(Billing):

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 from msgspec import structs
 
-from services.billing.closed_months import store_closed_months
 from services.billing.credit_limits import CreditLimits
 from services.billing.credit_notes import issue_credit_notes
 from services.billing.credit_transfers import list_deducted, list_transfers, plan_transfers
@@ -31,9 +30,9 @@ from tests.billing.helper import (
     billing_database,
     credit,
     lines,
-    month_closed,
 )
-from tests.billing.restores import Restorable, add_customer, seller_rules
+from tests.billing.restores import Restorable
+from tests.billing.seller import close_month, move_to, rules_with_seller
 
 LOW = CreditLimits(parse_amount("50.00"), None, RULES.zone)
 CREDITS_ONLY = structs.replace(RULES, credits_only=True)
@@ -60,11 +59,11 @@ def waiting_transfers(it: Billing) -> list[tuple[str, str]]:
 
 
 def end_in_june(it: Restorable, folder: Path) -> None:
-    it.rules = seller_rules(folder)
-    add_customer(it)
+    it.rules = rules_with_seller(folder)
+    move_to(it, "CH")
     it.issue("2026-01-15", it.rules)
     it.cancel("2026-07-01")
-    store_closed_months(it.engine, [month_closed("2026-06")], "sla.credits/0", -1)
+    close_month(it, "2026-06")
 
 
 def test_an_event_without_the_new_fields_has_the_bytes_of_the_first_release() -> None:

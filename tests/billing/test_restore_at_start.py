@@ -12,7 +12,6 @@ import pytest
 from cli.archive.align_database import align_database
 from cli.local.ports import free_port
 from services.billing.app import issue_and_update_gauges
-from services.billing.closed_months import store_closed_months
 from services.billing.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
 from shared.database import wall_clock
@@ -20,8 +19,9 @@ from shared.kafka import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import BILLING_CREDITS, CREDITS
 from tests.archive.test_align_database import publish as publish_outboxes
-from tests.billing.helper import CREDIT, billing_database, credit, month_closed
-from tests.billing.restores import Restorable, add_customer, seller_rules
+from tests.billing.helper import CREDIT, billing_database, credit
+from tests.billing.restores import Restorable
+from tests.billing.seller import close_month, move_to, rules_with_seller
 from tests.billing.service import Service, run_service, wait_for
 from tests.billing.test_service import publish
 
@@ -31,8 +31,8 @@ PAYOUT = {"settlement": "PAY-2", "credit": CREDIT, "amount": "20.00", "reason": 
 @pytest.fixture
 def it(tmp_path: Path) -> Iterator[Restorable]:
     with billing_database("sqlite", tmp_path) as engine:
-        it = Restorable(engine, wall_clock, seller_rules(tmp_path))
-        add_customer(it)
+        it = Restorable(engine, wall_clock, rules_with_seller(tmp_path))
+        move_to(it, "CH")
         it.start(starts_on="2025-01-01")
         yield it
 
@@ -58,7 +58,7 @@ async def test_nothing_is_paid_issued_held_or_published_twice(
 ) -> None:
     it.issue("2025-01-01", it.rules)
     it.cancel("2026-01-01")
-    store_closed_months(it.engine, [month_closed("2025-12")], "sla.credits/0", -1)
+    close_month(it, "2025-12")
     it.book(credit("20000.00", period="2025-10"))
     it.dump()
     it.release("S-1/uptime/2025-10")
