@@ -6,7 +6,9 @@ from datetime import date
 from pathlib import Path
 
 import pytest
+from fastapi.testclient import TestClient
 from msgspec import structs
+from sqlalchemy import select
 
 from services.billing.credit_limits import CreditLimits
 from services.billing.credit_notes import issue_credit_notes
@@ -16,10 +18,12 @@ from services.billing.restore_database import book_lost_credits
 from services.billing.restore_transfers import restore_transfers
 from services.billing.settlements import settle_credit
 from services.billing.subscriptions import set_invoice_from
-from services.billing.tables import EVENT_OUTBOX
+from services.billing.tables import BILLING_DATABASE, EVENT_OUTBOX, ledger_entries
 from shared.codec import encode
+from shared.database import migrate, open_engine, wall_clock
 from shared.errors import Conflict, InvalidRequest
 from shared.events import CreditSettled
+from shared.kafka import Record
 from shared.money import Amount, format_amount, parse_amount
 from shared.time import DAY, MINUTE
 from tests.billing.helper import (
@@ -33,6 +37,7 @@ from tests.billing.helper import (
 )
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, move_to, rules_with_seller
+from tests.upgrade.releases import unpack
 
 LOW = CreditLimits(parse_amount("50.00"), None, RULES.zone)
 CREDITS_ONLY = structs.replace(RULES, credits_only=True)
@@ -298,3 +303,108 @@ def test_a_line_that_was_written_before_an_offset_is_booked(billing: Billing) ->
     plan_transfers(billing.engine, billing.clock)
     assert deduct(billing, "20.00", f"{CREDIT}#1")
     assert billing.open_amounts() == {other: "0.00", CREDIT: "-5.00"}
+
+
+LOST = {
+    "number": "2026-000002",
+    "subscription": "S-1",
+    "issued_on": "2026-01-15",
+    "term_start": "2027-01-01",
+    "fee": "600.00",
+    "price_settlements": {"2026-01-01": "-351.78"},
+    "total": "228.22",
+}
+
+
+@pytest.fixture
+def lost(it: Restorable) -> Restorable:
+    """Has lost the invoice for 2027, which settled a lower price and deducted a credit."""
+    it.issue("2026-01-15")
+    it.dump()
+    it.change_price("2026-06-01", "600.00")
+    it.book(credit("20.00"))
+    (invoice,) = it.issue("2027-01-01")
+    assert format_amount(invoice.total) == LOST["total"]
+    it.restore()
+    return it
+
+
+def test_an_entered_invoice_is_not_charged_again_and_its_term_is_settled(
+    lost: Restorable, http: TestClient
+) -> None:
+    assert [http.post("/lost-invoices", json=LOST).status_code for _ in range(2)] == [201, 200]
+    entered = lost.read(read_invoice, LOST["number"])
+    assert lines(entered) == [("fee", "600.00"), ("price-settlement", "-351.78"), (CREDIT, "-20.00")]
+    set_invoice_from(lost.engine, "S-1", date(2026, 1, 1), lost.clock)
+    lost.change_price("2027-01-01", "500.00")
+    (invoice,) = lost.issue("2028-01-01")
+    assert (invoice.number, lines(invoice)) == (
+        "2026-000003",
+        [("fee", "500.00"), ("price-settlement", "-100.00")],
+    )
+
+    void = {"number": LOST["number"], "voided_at": "2026-01-15T12:00:00Z"}
+    assert "Kafka knows of no void" in http.post("/lost-voids", json=void).text
+    assert (CREDIT, "-20.00") in lines(lost.void(LOST["number"], replace=True))
+
+
+@pytest.mark.parametrize(
+    ("wrong", "message"),
+    [
+        ({"fee": "648.60"}, "never cost 648.60; give the fee without VAT"),
+        ({"fee": None}, "only a final invoice has none"),
+        ({"term_start": "2027-01-15"}, "no term of S-1 begins on 2027-01-15"),
+        ({"price_settlements": {"2026-06-01": "-1.00"}}, "no term of S-1 begins on 2026-06-01"),
+        (
+            {"term_start": "2026-01-01"},
+            "has the invoice 2026-000001; if that was voided, enter its void first",
+        ),
+        ({"number": "2026-000001"}, "has a document 2026-000001 already"),
+        ({"number": "123"}, "should match pattern"),
+        ({"subscription": "S-9"}, "no subscription S-9"),
+    ],
+)
+def test_an_invoice_that_cannot_have_been_issued_is_not_entered(
+    lost: Restorable, http: TestClient, wrong: dict[str, object], message: str
+) -> None:
+    assert message in http.post("/lost-invoices", json=LOST | wrong).text
+    assert len(http.get("/invoices").json()) == 1
+
+
+def test_an_entered_void_knows_whether_the_subscription_had_ended_then(
+    it: Restorable, http: TestClient
+) -> None:
+    (invoice,) = it.issue("2026-01-15")
+    it.dump()
+    it.cancel("2026-01-01")
+    it.void(invoice.number)
+    it.clock.now += DAY
+    it.cancel(None)
+    it.restore()
+    void = {"number": invoice.number, "voided_at": "2027-01-15T12:00:00Z"}
+    assert "between the issue of 2026-000001 and now" in http.post("/lost-voids", json=void).text
+    assert http.post("/lost-voids", json=void | {"voided_at": "2026-01-15T13:00:00+01:00"}).json()[
+        "voided_at"
+    ]
+    assert [one.term_start for one in it.issue("2026-01-15")] == [invoice.term_start]
+
+
+def test_the_ledger_of_the_first_release_comes_back_from_its_own_events(
+    billing: Billing, tmp_path: Path
+) -> None:
+    engine = open_engine(
+        f"sqlite:///{unpack('0.1.0', 'home', tmp_path / 'old') / 'billing.db'}", BILLING_DATABASE
+    )
+    migrate(engine, BILLING_DATABASE)
+    old, restored = Restorable(engine, billing.clock), Restorable(billing.engine, billing.clock)
+    c = ledger_entries.c
+    credits = select(c.booked_at, c.record).where(c.kind == "credit").order_by(c.sequence)
+    rows = old.read(lambda connection: connection.execute(credits).all())
+    records = [Record(0, offset, at, None, text.encode(), {}) for offset, (at, text) in enumerate(rows)]
+    restored.restore_events(old.published(EVENT_OUTBOX), old.published())
+    book_lost_credits(restored.engine, records, old.limits, wall_clock)
+    settled = {one.event.subscription for one in old.published() if isinstance(one.event, CreditSettled)}
+    assert settled
+    assert [restored.open_amounts(id) for id in settled] == [old.open_amounts(id) for id in settled]
+    assert restored.published()[: len(old.published())] == old.published()
+    engine.dispose()

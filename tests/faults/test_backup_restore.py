@@ -18,7 +18,7 @@ from cli.archive.storage import Storage
 from shared.events import Check, ProbeResult, TargetDeclared, TargetObserved
 from shared.kafka import partition_offsets, read_topic
 from shared.time import HOUR, MINUTE, Instant
-from shared.topics import CREDITS, JOURNAL, PROBE_RESULTS, SUBSCRIPTION_EVENTS
+from shared.topics import BILLING_CREDITS, CREDITS, JOURNAL, PROBE_RESULTS, SUBSCRIPTION_EVENTS
 from tests.faults.backup_installation import DATABASES, Installation
 from tests.faults.two_outages import FIRST, OUTAGE, SLOT, events
 from tests.waiting import eventually
@@ -70,22 +70,28 @@ def open_ticket(it: Installation) -> str:
 
 
 def test_billing_and_support_are_restored_from_older_dumps(it: Installation) -> None:
-    """Events published since the dump are in Kafka: billing gets them back, and ids are not used again."""
+    """Events published since the dump are in Kafka: billing gets them back and books them, and ids are not
+    used again."""
     it.wait_for_credits("S-1", 2)
     it.dump("billing", "support")
     start_subscription(it, "S-2")
     credits = {"S-1": it.credits("S-1"), "S-2": it.wait_for_credits("S-2", 2)}
+    for name, ((credit, _, amount), _) in credits.items():
+        payout = {"settlement": "PAY-1", "credit": credit, "amount": amount, "reason": "by transfer"}
+        it.request("billing", "POST", f"/subscriptions/{name}/settlements", payout)
+    eventually(lambda: sum(b"PAY-1" in each.value for each in read_topic(it.kafka, BILLING_CREDITS)) == 2)
     ticket = open_ticket(it)
     eventually(lambda: len(it.request("support", "GET", "/worklist")["waiting"]) == 1)
     assert "stop all its instances" in it.refusal(*ALIGN, "billing")
 
     it.kill("billing", "support")
     it.restore("billing", "support")
-    assert "1 events restored" in it.garant(*ALIGN, "billing")
     assert "1 events are only in Kafka" in it.garant(*ALIGN, "support")
-    it.start("billing", "support")
-    it.wait_for_credits("S-2", 2)
+    it.start("billing", "support")  # billing needs no command
     assert {name: it.credits(name) for name in credits} == credits
+    for name in credits:
+        balances = it.request("billing", "GET", f"/subscriptions/{name}/credits")
+        assert sorted(one["status"] for one in balances) == ["deducted", "open"]
     assert open_ticket(it) > ticket
     it.garant("verify")
 
