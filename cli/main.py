@@ -42,6 +42,7 @@ app = LazyGroup(
         "Promises": {
             "target": ("cli.commands.target:app", "See targets; announce maintenance, correct downtime."),
             "terms": ("cli.commands.terms:app", "Write and publish terms of service."),
+            "rejection": ("cli.commands.rejection:app", "See rejected and unreadable events; resolve them."),
             "publish": ("cli.publish:publish", "Publish events from a file."),
         },
         "Audit": {
