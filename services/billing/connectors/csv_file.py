@@ -1,20 +1,28 @@
 """A CSV file for people who write invoices by hand, or with a program that imports files.
 
 They fill in the column `document` with the number of the invoice on which they have deducted a credit, and
-save the file; the credit is then settled. Excel and LibreOffice open it as it is.
+save the file; the credit is then settled. Excel and LibreOffice open it as it is. What people add to it
+stays.
 """
 
 from __future__ import annotations
 
-import csv
-import io
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
+import os
+import re
+from contextlib import suppress
 from pathlib import Path
 
 from pydantic_settings import SettingsConfigDict
 
 from services.billing.connectors.connector import CreditLine, CreditWaits, PlacedCredit, SystemUnreachable
-from shared.money import Amount, format_amount, parse_amount
+from services.billing.connectors.spreadsheet import (
+    Sheet,
+    SheetRow,
+    SheetUnreadable,
+    parse_cell_amount,
+    parse_sheet,
+)
+from shared.money import Amount, format_amount
 from shared.private_files import write_atomically
 from shared.settings import Settings
 
@@ -24,6 +32,11 @@ _COLUMNS = (
 )
 
 _CREDIT_NOTE = "credit note"
+_WITHDRAWN = "withdrawn: do not deduct"
+"""The kind of a row that stays only because of what people have added to it."""
+_NO_NUMBER = re.compile(r"\W+|#[A-Z/]+0?[!?]?|n/?a|null|none|nan|false|0|\d([.,]\d+)?E\+\d+", re.IGNORECASE)
+"""What people and spreadsheets write for "nothing", and what is left of a long number that was rounded."""
+_LONGEST_DOCUMENT = 200
 
 
 class CsvSettings(Settings):
@@ -35,20 +48,22 @@ class CsvSettings(Settings):
 class CsvConnector:
     """See `Connector`."""
 
+    name = "csv"
+
     def __init__(self, settings: CsvSettings) -> None:
         self._file = settings.file
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
-        return [
-            PlacedCredit(
-                row["reference"],
-                _amount(row),
-                row["document"].strip() or None,
-                has_invoice=row["kind"].strip() == _CREDIT_NOTE,
-            )
-            for row in self._read()
-            if row["reference"] == credit.reference
-        ]
+        sheet = self._parse(self._read())
+        placed = []
+        for row in self._find_rows(sheet, credit):
+            try:
+                found = _read_row(sheet, row, credit)
+            except ValueError as error:
+                raise CreditWaits(f"{self._file}, line {row.line}: {error}") from None
+            if found.amount or found.document or sheet.cell(row, "kind") != _WITHDRAWN:
+                placed.append(found)
+        return placed
 
     def put_on_next_invoice(self, credit: CreditLine, placed: PlacedCredit | None) -> None:  # noqa: ARG002
         self._write(credit, "deduct from the next invoice")
@@ -56,61 +71,91 @@ class CsvConnector:
     def issue_credit_note(self, credit: CreditLine) -> None:
         self._write(credit, _CREDIT_NOTE)
 
+    def _find_rows(self, sheet: Sheet, credit: CreditLine) -> list[SheetRow]:
+        """The credit's rows. Raises CreditWaits where its row is garbled: a second one would be deducted,
+        too."""
+        rows = [row for row in sheet.rows if sheet.cell(row, "reference") == credit.reference.strip()]
+        mention = re.compile(rf"(?<![\w.:-]){re.escape(credit.reference)}(?!\.?\d)", re.IGNORECASE)
+        for row in () if rows else sheet.rows:
+            if mention.search(row.text):
+                raise CreditWaits(
+                    f"{self._file}, line {row.line}: the column reference must have {credit.reference} and "
+                    "nothing else; correct that row"
+                )
+        return rows
+
     def _write(self, credit: CreditLine, kind: str) -> None:
-        rows = [row for row in self._read() if row["reference"] != credit.reference]
-        if credit.amount:
-            rows.append(
-                {
-                    "reference": credit.reference,
-                    "account": credit.account,
-                    "subscription": credit.subscription,
-                    "text": credit.text,
-                    "service_date": credit.service_date.isoformat(),
-                    "amount": format_amount(credit.amount),
-                    "currency": credit.currency,
-                    "kind": kind,
-                    "document": "",
-                }
-            )
-        text = io.StringIO()
-        writer = csv.DictWriter(text, _COLUMNS, delimiter=";", lineterminator="\r\n")
-        writer.writeheader()
-        writer.writerows(rows)
+        before = self._read()
+        sheet = self._parse(before)
+        rows = self._find_rows(sheet, credit)
+        if any(sheet.cell(row, "document") for row in rows):
+            raise CreditWaits(f"somebody has just filled in a document in {self._file}; it is booked next")
+        row = rows[0] if rows else None
+        values = {
+            "text": sheet.printable(credit.text),
+            "amount": format_amount(credit.amount),
+            "kind": kind if credit.amount else _WITHDRAWN,
+        }
+        if row is None:
+            values |= {
+                "reference": credit.reference,
+                "account": credit.account,
+                "subscription": credit.subscription,
+                "service_date": credit.service_date.isoformat(),
+                "currency": credit.currency,
+            }
+        is_kept = credit.amount or (row is not None and sheet.has_additions(row))
+        data = sheet.encode_with(row, values if is_kept else None)
+        if self._read() != before:
+            raise CreditWaits(f"somebody has just saved {self._file}; Garant writes to it again later")
+        self._replace(data)
+
+    def _replace(self, data: bytes) -> None:
+        """Writes the file so that the same people can open it as before."""
+        file = self._file.resolve()
         try:
-            mode = self._file.stat().st_mode if self._file.exists() else 0o660
-            write_atomically(self._file, text.getvalue().encode("utf-8-sig"))
-            self._file.chmod(mode)  # people have to open it
+            old = file.stat() if file.exists() else None
+            write_atomically(file, data)
+            if old is not None:
+                with suppress(PermissionError):  # billing's user is not in that group
+                    os.chown(file, -1, old.st_gid)
+            file.chmod(0o660 if old is None else old.st_mode)
         except OSError as error:
             raise SystemUnreachable(f"{self._file} cannot be written: {error.strerror}") from error
 
-    def _read(self) -> list[dict[str, str]]:
-        """The rows of the file, in any of the forms in which spreadsheets save it."""
+    def _read(self) -> bytes:
         try:
-            data = self._file.read_bytes()
+            return self._file.read_bytes()
         except FileNotFoundError:
-            return []
+            return b""
         except OSError as error:
             raise SystemUnreachable(f"{self._file} cannot be read: {error.strerror}") from error
+
+    def _parse(self, data: bytes) -> Sheet:
         try:
-            text = data.decode("utf-16" if data[:2] in (BOM_UTF16_LE, BOM_UTF16_BE) else "utf-8-sig")
-        except UnicodeDecodeError:
-            text = data.decode("cp1252", "replace")  # how Excel saves "CSV" on Windows
-        lines = io.StringIO(text, newline=None)  # "CSV (Macintosh)" has other line ends
-        delimiter = max(";,\t", key=lines.readline().count)
-        lines.seek(0)
-        reader = csv.DictReader(lines, delimiter=delimiter)
-        try:
-            if text and not set(_COLUMNS) <= set(reader.fieldnames or ()):
-                raise SystemUnreachable(
-                    f"{self._file} has lost columns; its first line must be {delimiter.join(_COLUMNS)}"
-                )
-            return [{name: row[name] or "" for name in _COLUMNS} for row in reader]
-        except csv.Error as error:
-            raise SystemUnreachable(f"{self._file} is no CSV file: {error}") from error
+            return parse_sheet(data, _COLUMNS)
+        except SheetUnreadable as error:
+            raise SystemUnreachable(f"{self._file} {error}") from error
 
 
-def _amount(row: dict[str, str]) -> Amount:
-    try:
-        return parse_amount(row["amount"].strip().replace(",", "."))
-    except ValueError as error:
-        raise CreditWaits(f"{row['reference']}: {error}") from None
+def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:
+    """Raises ValueError where it is not certain what the row says."""
+    currency, document = sheet.cell(row, "currency"), sheet.cell(row, "document")
+    if currency.upper() != credit.currency:  # also where cells have moved, as after 20,00 without quotes
+        raise ValueError(f"the column currency has {currency[:40]!r} instead of {credit.currency}")
+    if _NO_NUMBER.fullmatch(document) or len(document) > _LONGEST_DOCUMENT or not _is_one_line(document):
+        raise ValueError(
+            f"{document[:40]!r} is not the number of an invoice; write that as text into the column "
+            "document, or leave it empty"
+        )
+    amount = parse_cell_amount(sheet.cell(row, "amount"), credit.currency)
+    # A deduction has a minus on the invoice, so people give it one. Another amount might be a charge.
+    if amount < 0 and document and -amount not in (credit.amount, credit.written):
+        raise ValueError(f"write what {document} has deducted without a minus, not {format_amount(amount)}")
+    is_note = sheet.cell(row, "kind").casefold() == _CREDIT_NOTE
+    return PlacedCredit(credit.reference, Amount(abs(amount)), document or None, has_invoice=is_note)
+
+
+def _is_one_line(text: str) -> bool:
+    """Whether it is one line that every database can store."""
+    return re.search("[\0-\x1f\ud800-\udfff]", text) is None
