@@ -1,18 +1,142 @@
-"""Compares the ledger with what another billing system says that it deducted."""
+"""Compares the ledger with what other billing systems say that they deducted.
+
+Each deduction is compared with the system that made it, which after a switch is not the one in use.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import date
-from typing import Any
+from typing import Any, cast
 
+from msgspec import Struct
 from sqlalchemy import Engine, Row
 
 from cli.audit.verification import Difference
-from services.billing.connectors.connector import Connector, CreditLine
-from services.billing.credit_transfers import list_deducted
+from services.billing.connectors import ANSWERING, InvoicedBy, open_connector
+from services.billing.connectors.connector import Connector, CreditLine, CreditWaits, PlacedCredit
+from services.billing.credit_transfers import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
 from shared.database import read_transaction
-from shared.money import format_amount
+from shared.errors import OperatorError
+from shared.money import Amount, format_amount
+
+_READABLE: tuple[InvoicedBy, ...] = ("stripe", "tryton", "csv")
+"""The systems in which a credit can be looked up."""
+_NOT_RECORDED = "it is not recorded which system"
+"""Release 0.1.0 did not record it, and a restore does not bring it back."""
+
+
+class DeductionCheck(Struct, frozen=True):
+    """`compared` counts the deductions by the system that they were compared with. `unchecked` says in
+    sentences what could not be compared, and why."""
+
+    differences: list[Difference]
+    compared: dict[str, int]
+    unchecked: list[str]
+
+
+class _NotChecked(Exception):
+    """The message says why a transfer cannot be looked up."""
+
+
+class _Systems:
+    """The billing systems whose settings are there. Only the one in use has to answer."""
+
+    def __init__(self, current: InvoicedBy) -> None:
+        self.current = current
+        self._connectors: dict[str, Connector] = {}
+        self._problems: dict[str, str] = {}
+        self._opened: set[str] = set()
+
+    def find(self, system: str, transfer: Row[Any], amount: Amount) -> Sequence[PlacedCredit]:
+        """What `system` has of a transfer. Raises _NotChecked, and what the system in use raises."""
+        name = next((one for one in _READABLE if one == system), None)
+        if name is None:
+            way = "API" if system == NO_CONNECTOR else system
+            raise _NotChecked(f"a system behind the {way} cannot be asked what it has")
+        try:
+            if name not in self._opened:
+                self._opened.add(name)
+                self._connectors[name] = cast(Connector, open_connector(name))
+            if name not in self._problems:
+                return self._connectors[name].find(_credit_line(transfer, amount))
+        except CreditWaits as error:  # it is about this credit only
+            raise _NotChecked(str(error)) from error
+        except OperatorError as error:
+            if name == self.current and name in ANSWERING:
+                raise
+            self._problems[name] = f"{name} cannot be asked: {' '.join(str(error).split()).rstrip('.')}"
+        raise _NotChecked(self._problems[name])
+
+    def search(self, transfer: Row[Any], amount: Amount, but: str = "") -> dict[str, Sequence[PlacedCredit]]:
+        """What each system `but` one has of a transfer, if it can be asked and has anything."""
+        found = {}
+        for system in (one for one in _READABLE if one != but):
+            with suppress(_NotChecked):
+                found[system] = self.find(system, transfer, amount)
+        return {system: placed for system, placed in found.items() if placed}
+
+
+def check_deductions(billing: Engine, invoiced_by: InvoicedBy) -> DeductionCheck:
+    """Compares each deduction with the system that made it, and looks for credits that were left behind in a
+    system that is no longer used. Raises OperatorError where Stripe or Tryton is in use and does not answer.
+    """
+    with read_transaction(billing) as connection:
+        deducted, handed_over = list_deducted(connection), list_handed_over(connection)
+        untraced = count_untraced(connection)
+    systems = _Systems(invoiced_by)
+    differences: list[Difference] = []
+    compared, unchecked = Counter[str](), Counter[tuple[str, str]]()
+    for transfer in deducted:
+        try:
+            system, placed = _find_deduction(systems, transfer)
+        except _NotChecked as reason:
+            unchecked["deduction", str(reason)] += 1
+            continue
+        compared[system] += 1
+        differences += _compare(transfer, placed)
+        differences += _find_stranded(systems, transfer, transfer.deducted, but=system)
+    for transfer in handed_over:
+        differences += _find_stranded(systems, transfer, transfer.amount, but=invoiced_by)
+        if transfer.system not in (None, invoiced_by):
+            try:
+                systems.find(transfer.system, transfer, transfer.amount)
+            except _NotChecked as reason:
+                unchecked["open credit", f"{transfer.system} may still deduct that; {reason}"] += 1
+        elif transfer.system is None and invoiced_by == "garant":
+            unchecked["open credit", f"{_NOT_RECORDED} got that, and it may still deduct it"] += 1
+    if untraced:
+        unchecked["deduction", "the ledger has the document, but not the system that issued it"] = untraced
+    sentences = [
+        f"{count} {what}{' was' if count == 1 else 's were'} not compared: {reason}."
+        for (what, reason), count in unchecked.items()
+    ]
+    return DeductionCheck(differences, dict(compared), sentences)
+
+
+def _find_deduction(systems: _Systems, transfer: Row[Any]) -> tuple[str, Sequence[PlacedCredit]]:
+    """The system that made a deduction, and what it has of it now. Raises _NotChecked."""
+    system = transfer.system
+    if system is None:
+        found = systems.search(transfer, transfer.deducted)
+        for name, placed in found.items():
+            if len(found) == 1 or any(one.document == transfer.document for one in placed):
+                return name, placed
+        if systems.current not in ANSWERING:
+            raise _NotChecked(f"{_NOT_RECORDED} made it, and none whose settings are given has it")
+        system = systems.current
+    placed = systems.find(system, transfer, transfer.deducted)
+    if not placed and system not in ANSWERING:  # people may tidy up the file
+        raise _NotChecked("the file GARANT_BILLING_CSV_FILE is not there, or no longer has the row")
+    return system, placed
+
+
+def _find_stranded(systems: _Systems, transfer: Row[Any], amount: Amount, but: str) -> Iterator[Difference]:
+    for system, placed in systems.search(transfer, amount, but).items():
+        kind, detail = "stranded-deduction", f"{system} has {_describe(placed)} as {transfer.reference}"
+        yield Difference(kind, f"{kind}:{system}:{transfer.reference}", f"credit {transfer.credit}", detail)
 
 
 def compare_deductions(billing: Engine, connector: Connector) -> Iterator[Difference]:
@@ -21,20 +145,25 @@ def compare_deductions(billing: Engine, connector: Connector) -> Iterator[Differ
     with read_transaction(billing) as connection:
         deducted = list_deducted(connection)
     for transfer in deducted:
-        amount = transfer.deducted
-        placed = connector.find(_credit_line(transfer))
-        there = ", ".join(f"{format_amount(one.amount)} on {one.document or 'a draft'}" for one in placed)
-        if not placed:
-            yield _difference("missing-deduction", transfer, "")
-        elif len(placed) > 1:
-            yield _difference("repeated-deduction", transfer, f"there are {there}")
-        elif (placed[0].amount, placed[0].document) != (amount, transfer.document):
-            yield _difference(
-                "changed-deduction", transfer, f"{there}, by the ledger {format_amount(amount)}"
-            )
+        yield from _compare(transfer, connector.find(_credit_line(transfer, transfer.deducted)))
 
 
-def _credit_line(transfer: Row[Any]) -> CreditLine:
+def _compare(transfer: Row[Any], placed: Sequence[PlacedCredit]) -> Iterator[Difference]:
+    amount, there = transfer.deducted, _describe(placed)
+    if not placed:
+        doubt = f"{_NOT_RECORDED} made it: if an earlier one did, leave it settled, and give its settings"
+        yield _difference("missing-deduction", transfer, "" if transfer.system else doubt)
+    elif len(placed) > 1:
+        yield _difference("repeated-deduction", transfer, f"there are {there}")
+    elif (placed[0].amount, placed[0].document) != (amount, transfer.document):
+        yield _difference("changed-deduction", transfer, f"{there}, by the ledger {format_amount(amount)}")
+
+
+def _describe(placed: Sequence[PlacedCredit]) -> str:
+    return ", ".join(f"{format_amount(one.amount)} on {one.document or 'a draft'}" for one in placed)
+
+
+def _credit_line(transfer: Row[Any], amount: Amount) -> CreditLine:
     """As much of the line as it takes to find it."""
     return CreditLine(
         reference=transfer.reference,
@@ -42,10 +171,10 @@ def _credit_line(transfer: Row[Any]) -> CreditLine:
         subscription=transfer.subscription,
         credit=transfer.credit,
         text="",
-        amount=transfer.deducted,
+        amount=amount,
         currency=transfer.currency,
         service_date=date.min,
-        written=transfer.deducted,
+        written=amount,
     )
 
 

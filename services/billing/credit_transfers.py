@@ -23,7 +23,7 @@ from services.billing.connectors.connector import (
     SystemFailed,
     SystemUnreachable,
 )
-from services.billing.credit_balances import PRICE, CreditBalance, compute_balances
+from services.billing.credit_balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import read_entries
 from services.billing.find_credits import read_last_revisions
@@ -43,6 +43,8 @@ log = structlog.get_logger()
 
 _CHECK_EVERY_MS = 15 * MINUTE
 """How long after a transfer the other system is asked whether its invoice was issued."""
+NO_CONNECTOR = "api"
+"""The `system` of a transfer that no connector has: only a call of the API settles it."""
 
 
 def list_transfers(
@@ -65,6 +67,28 @@ def list_deducted(connection: Connection) -> list[Row[Any]]:
     query = select(credit_transfers, deducted.label("deducted")).where(c.document.is_not(None))
     rows = connection.execute(query.order_by(c.number))
     return [row for row in rows if row.deducted]  # 0 where the document was voided: the credit is open again
+
+
+def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
+    """The transfers that another system may have, and that no issued document is known to deduct."""
+    c = credit_transfers.c
+    is_told = or_(c.written > 0, c.unanswered.is_not(None))
+    query = select(credit_transfers).where(c.next_attempt_at.is_not(None), is_told)
+    return connection.execute(query.order_by(c.number)).all()
+
+
+def count_untraced(connection: Connection) -> int:
+    """How many deductions by documents of other systems belong to no transfer: they were settled under
+    another id than the reference, or booked again after a restore."""
+    c, entry = credit_transfers.c, ledger_entries.c
+    same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
+    untraced = (
+        select(entry.credit)
+        .where(entry.document.is_not(None), ~select(c.number).where(*same).exists())
+        .group_by(entry.subscription, entry.credit, entry.document)
+        .having(func.sum(entry.amount) != 0)
+    )
+    return connection.execute(select(func.count()).select_from(untraced.subquery())).scalar_one()
 
 
 def count_problems(connection: Connection) -> int:
@@ -132,9 +156,15 @@ def _offset_credits(connection: Connection, subscription: str, now: Instant) -> 
     ):
         for balance, amount in parts:
             key = f"offset/{balance.credit}/{entries[-1].sequence}"
-            note = "offset against other credits of the subscription"
             record_use(
-                connection, now, key, balance, -amount, kind="settlement", settlement_key=key, note=note
+                connection,
+                now,
+                key,
+                balance,
+                -amount,
+                kind="settlement",
+                settlement_key=key,
+                note=OFFSET_NOTE,
             )
     return compute_balances(read_entries(connection, subscription))
 
@@ -185,6 +215,7 @@ def _plan_subscription(
                     amount=amount,
                     next_attempt_at=now,
                     changed_at=now,
+                    system=NO_CONNECTOR,
                 )
             )
 
@@ -211,6 +242,8 @@ def transfer_credits(
         transfers = connection.execute(due.order_by(c.next_attempt_at, c.number)).all()
     for transfer in transfers:
         beat()
+        if transfer.system not in (None, NO_CONNECTOR, getattr(connector, "name", None)):
+            log.warning("billing.transfer.left-behind", reference=transfer.reference, system=transfer.system)
         line, is_ended = _credit_line(engine, transfer, zone, clock)
         # A transfer that was planned anew meanwhile stays due.
         is_unchanged = c.number == transfer.number, c.amount == transfer.amount
@@ -239,6 +272,8 @@ def _transfer_credit(
     engine: Engine, connector: Connector, line: CreditLine, is_ended: bool, clock: Clock
 ) -> None:
     placed = _find_one(connector, line)
+    if placed is not None or line.amount:
+        _note_system(engine, connector, line)
     if placed is not None and placed.document is not None:
         _book_document(engine, line, placed.document, placed.amount, clock)
     elif placed is None and line.amount == 0:
@@ -251,6 +286,12 @@ def _transfer_credit(
     elif placed is None or placed.amount != line.amount or not placed.is_certain:
         _note_call(engine, line, "deduct")
         connector.put_on_next_invoice(line, placed)
+
+
+def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None:
+    """Notes which system has the credit, or is about to: after a switch, that is the one to compare with."""
+    c, name = credit_transfers.c, getattr(connector, "name", None)
+    _update(engine, c.reference == line.reference, c.system.is_distinct_from(name), system=name)
 
 
 def _note_call(engine: Engine, line: CreditLine, call: Call) -> None:
@@ -296,6 +337,11 @@ def _credit_line(engine: Engine, transfer: Row[Any], zone: str, clock: Clock) ->
 
 def _book_document(engine: Engine, line: CreditLine, document: str, amount: Amount, clock: Clock) -> None:
     """Books what an issued invoice or credit note deducted, whatever was planned meanwhile."""
+    if amount < 0:  # to close the transfer would hand the credit over a second time
+        raise CreditWaits(
+            f"{document} charges {format_amount(-amount)} for {line.reference} instead of deducting it; "
+            "correct or void that document"
+        )
     if amount > 0:
         reason = f"deducted by {document}"
         settle_credit(

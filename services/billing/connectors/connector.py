@@ -68,7 +68,10 @@ class SystemUnreachable(OperatorError):
 
 
 class Connector(Protocol):
-    """Another billing system. Every method raises CreditWaits, SystemFailed and SystemUnreachable."""
+    """Another billing system. Every method raises CreditWaits, SystemFailed and SystemUnreachable.
+
+    With an attribute `name`, its value of GARANT_BILLING_INVOICED_BY, billing records which credits it has.
+    """
 
     def find(self, credit: CreditLine) -> Sequence[PlacedCredit]:
         """What the other system has under the credit's reference: one at most, unless somebody copied it.

@@ -46,6 +46,8 @@ class StripeSettings(Settings):
 class StripeConnector:
     """See `Connector`."""
 
+    name = "stripe"
+
     def __init__(self, settings: StripeSettings) -> None:
         self._tax_rates = sorted(settings.tax_rates.items())
         self._client = stripe.StripeClient(

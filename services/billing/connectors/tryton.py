@@ -42,6 +42,8 @@ class TrytonSettings(Settings):
 class TrytonConnector:
     """See `Connector`."""
 
+    name = "tryton"
+
     def __init__(self, settings: TrytonSettings) -> None:
         self._url = f"{settings.url.rstrip('/')}/rpc/"
         self._session = requests.Session()

@@ -40,6 +40,8 @@ class WebhookSettings(Settings):
 class WebhookConnector:
     """See `Connector`."""
 
+    name = "webhook"
+
     def __init__(self, settings: WebhookSettings) -> None:
         self._url, self._secret = settings.url, settings.secret.get_secret_value()
 
