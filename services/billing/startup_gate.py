@@ -64,7 +64,7 @@ class StartupGate:
                 return _NOT_COMPARED if _MOVES_MONEY.fullmatch(path) else None
             if not await self._opens_within(_WAIT_S):
                 return _NOT_COMPARED
-        if _ISSUES_DOCUMENT.fullmatch(path) and await asyncio.to_thread(self._is_unconfirmed):
+        if _ISSUES_DOCUMENT.fullmatch(path) is not None and await asyncio.to_thread(self._is_unconfirmed):
             return link_docs(UNCONFIRMED)
         return None
 
