@@ -39,10 +39,12 @@ def postgres() -> str:
     if named := os.environ.get("GARANT_TEST_POSTGRES"):
         return named
     running = ExitStack()
-    atexit.register(running.close)
     if image := choose_image("GARANT_TEST_POSTGRES_IMAGE", POSTGRES_IMAGE):
-        return running.enter_context(postgres_container(image))
-    return running.enter_context(closing(PostgresServer())).url
+        url = running.enter_context(postgres_container(image))
+    else:
+        url = running.enter_context(closing(PostgresServer())).url
+    atexit.register(running.close)  # only now, so that it runs before the wheel's programs are deleted
+    return url
 
 
 @contextmanager
