@@ -23,9 +23,10 @@ from services.billing.customer_api import customer_routes
 from services.billing.final_invoices import find_final_invoice
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_email_api import invoice_email_routes
+from services.billing.invoice_preview import preview_invoice
 from services.billing.invoice_schedule import list_pending_invoices, next_term
 from services.billing.invoices import Invoice, list_invoices, read_invoice
-from services.billing.issue_invoices import issue_final_invoice, issue_through, preview_invoice, void_invoice
+from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
 from services.billing.parties import InvoicingRules
 from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.restore_api import restore_routes

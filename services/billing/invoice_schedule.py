@@ -19,7 +19,7 @@ from sqlalchemy import Connection, func, select
 
 from services.billing.closed_months import find_booked_months
 from services.billing.customers import find_parties
-from services.billing.final_invoices import IS_FINAL, FinalInvoice, find_final_invoice
+from services.billing.final_invoices import IS_FINAL, FinalInvoice, find_final_invoice, read_candidates
 from services.billing.invoices import REPLACED_BY
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.subscription_state import Subscription, Term
@@ -102,7 +102,7 @@ def list_pending_invoices(
         return []
     today = local_date(now, rules.zone)
     every, finals = list[tuple[Subscription, list[Term]]](), dict[str, FinalInvoice]()
-    for subscription, terms in _list_terms(connection, through or today, account):
+    for subscription, terms in _list_terms(connection, through or today, account, only_final):
         if terms and not only_final:
             every.append((subscription, terms))
         elif not terms and (final := find_final_invoice(connection, subscription, rules)):
@@ -160,10 +160,10 @@ def list_uninvoiced_terms(
 
 
 def _list_terms(
-    connection: Connection, through: date, account: str | None
+    connection: Connection, through: date, account: str | None, only_final: bool = False
 ) -> Iterator[tuple[Subscription, list[Term]]]:
     """Like `list_uninvoiced_terms`, and with no terms each subscription that ends by `through` and is
-    invoiced to its end."""
+    invoiced to its end. `only_final` leaves out those that cannot get a final invoice."""
     ids = None if account is None else list_subscription_ids(connection, account=account)
     c, starts = invoices.c, invoice_starts.c
     last_invoiced = select(c.subscription, func.max(c.term_start)).where(~IS_FINAL).group_by(c.subscription)
@@ -173,7 +173,8 @@ def _list_terms(
     cancelled = defaultdict[str, set[date]](set)
     for id, term_start in connection.execute(_cancelled_terms):
         cancelled[id].add(term_start)
-    for id, subscription in read_subscriptions(connection, ids).items():
+    chosen = read_candidates(connection, account) if only_final else read_subscriptions(connection, ids)
+    for id, subscription in chosen.items():
         terms = _uninvoiced_terms(subscription, last.get(id), first.get(id), cancelled[id])
         begun = list(takewhile(lambda term: term[0] <= through, terms))
         if begun or (subscription.ends_on is not None and subscription.ends_on <= through):

@@ -14,16 +14,18 @@ import structlog
 from msgspec import structs
 from sqlalchemy import Connection, Engine, func, insert, select
 
-from services.billing.credit_balances import CreditBalance, compute_balances, is_deductible
+from services.billing.credit_balances import compute_balances
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import read_entries
 from services.billing.credit_notes import credit_voided_invoice
-from services.billing.customers import Parties, find_parties
+from services.billing.customers import find_parties
 from services.billing.final_invoices import FinalInvoice, find_final_invoice
 from services.billing.find_credits import read_last_revisions
 from services.billing.invoice_document import choose_language, encode_document, write_invoice
-from services.billing.invoice_draft import InvoiceDraft, PriceChange, draft_invoice
+from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_emails import queue_email
+from services.billing.invoice_preview import deductible_credits as deductible_credits
+from services.billing.invoice_preview import preview_invoice
 from services.billing.invoice_schedule import (
     HELD,
     PendingInvoice,
@@ -31,19 +33,16 @@ from services.billing.invoice_schedule import (
     list_uninvoiced_terms,
     next_term,
 )
-from services.billing.invoiced_terms import read_charged_rates, with_vat_number
+from services.billing.invoiced_terms import with_vat_number
 from services.billing.invoices import Invoice, lock_invoices, next_invoice_number, read_invoice
 from services.billing.parties import InvoiceBlocked, InvoicingRules
-from services.billing.price_settlement import read_fee, read_price_changes
 from services.billing.restore_invoices import reopen_restored_credits
 from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import find_held_subscriptions, read_subscription
 from services.billing.tables import invoice_lines, invoices, values_of, voids
-from services.billing.vat import VatRate
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest
-from shared.money import Amount
 from shared.time import Instant
 
 log = structlog.get_logger()
@@ -148,64 +147,6 @@ def _issue_next(
     except InvoiceBlocked as problem:
         log.warning("billing.invoice.blocked", subscription=subscription, reason=str(problem))
         return None
-
-
-def preview_invoice(
-    connection: Connection,
-    subscription: Subscription,
-    term: Term,
-    rules: InvoicingRules,
-    replaced: Invoice | None = None,
-) -> InvoiceDraft:
-    """The invoice of `term` as it would be issued now, in the place of `replaced` if that is given.
-
-    The fee is the price on the term's first date; the next invoice settles price changes inside the term. A
-    term that has begun is invoiced whole.
-    """
-    started = subscription.started
-    parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
-    entries = read_entries(connection, subscription.id)
-    balances = compute_balances(entries)
-    held = [one.open for one in balances if one.held and (one.account, one.currency) == subscription.payer]
-    changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
-    rates: Sequence[VatRate] = ()
-    charged: Sequence[VatRate] = ()
-    if isinstance(parties, Parties):
-        rates = parties.seller.rates_for(parties.customer)
-        charged = read_charged_rates(connection, subscription, rates, term)
-    else:
-        changes = [structs.replace(one, by_rate=()) for one in changes]  # no line has VAT
-    draft = draft_invoice(
-        subscription.id,
-        term,
-        read_fee(connection, subscription, term, entries),
-        started.currency,
-        deductible_credits(balances, subscription),
-        changes,
-        round_to_5_cents=rules.round_to_5_cents and started.currency == "CHF" and parties is not None,
-        vat_rates=rates,
-        zone=rules.zone,
-        charged_rates=charged,
-    )
-    return structs.replace(draft, held=Amount(sum(held)))
-
-
-def _choose_price_changes(
-    changes: Sequence[PriceChange], term: Term, replaced: Invoice | None
-) -> list[PriceChange]:
-    """Those of the open `changes` that the invoice of `term` settles."""
-    if replaced is not None:
-        periods = {line.period for line in replaced.lines if line.kind == "price-settlement"}
-        changes = [one for one in changes if one.term_start.isoformat() in periods]
-    if term[0] == term[1]:
-        return [one for one in changes if one.is_rise or one.amount < 0]
-    # The term's own invoice is void only until this one is issued: what was settled for it stands.
-    return [one for one in changes if one.term_start != term[0]]
-
-
-def deductible_credits(balances: Sequence[CreditBalance], subscription: Subscription) -> list[CreditBalance]:
-    """Those of the subscription's open credits that its next invoice may deduct or take back."""
-    return [one for one in balances if one.open and is_deductible(one, *subscription.payer)]
 
 
 def _issue(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from pathlib import Path
 
 from msgspec import structs
@@ -68,14 +69,18 @@ def test_a_restored_subscription_says_why_it_gets_no_invoice(
 def test_a_final_invoice_is_issued_voided_and_waived(
     browser: Browser, start_console: StartConsole, tmp_path: Path
 ) -> None:
-    with billing_database("sqlite", tmp_path) as engine:
+    with billing_database("sqlite", tmp_path) as engine, socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))  # Today asks the other services too, which are away
+        away = {"URL": f"http://127.0.0.1:{closed.getsockname()[1]}", "TOKEN": TOKEN}
+        others = {f"GARANT_{one}_{name}": away[name] for one in ("SLA", "SUPPORT", "STATUS") for name in away}
         billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
         raise_and_cancel(billing)
         billing.book(credit("33.27"))
         with serve_api(build_api(engine, RULES, TOKEN, billing.clock, list, list), "billing"):
-            page = open_page(browser, start_console(), "/invoices/next")
+            page = open_page(browser, start_console(**others), "/invoices/next")
             expect(page.locator("#draft-S-1")).to_contain_text("Final invoice")
-            page.goto("/invoices/next/S-1")
+            page.goto("/today")
+            page.get_by_role("link", name="Final invoice of CHF 318.51 can still be waived").click()
             expect(page.get_by_text("not before 22 January 2026")).to_be_visible()
             assert find_accessibility_problems(page) == []
             billing.issue_final()

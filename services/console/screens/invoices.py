@@ -13,7 +13,7 @@ from services.console.people import Role
 from services.console.screen import Match, Screen
 from services.console.screens.credits.screen import read_reason
 from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from shared.api_client import RequestRefused, quote_path
 from shared.calendar import local_date
 from shared.money import format_amount, parse_amount
 from shared.time import parse_instant
@@ -81,8 +81,17 @@ def show_draft(request: StaffRequest, subscription: str) -> Response:
         account=account,
         subscription=subscription,
         rise=format_amount(sum(parse_amount(one) for one in rises if not one.startswith("-"))),
-        waivers=request.billing.get(f"/subscriptions/{quote_path(subscription)}/waivers"),
+        waivers=_read_waivers(request, subscription),
     )
+
+
+def _read_waivers(request: StaffRequest, subscription: str) -> list[dict[str, Any]]:
+    try:
+        return list(request.billing.get(f"/subscriptions/{quote_path(subscription)}/waivers"))
+    except RequestRefused as refusal:
+        if refusal.status != 404:
+            raise
+        return []  # during an upgrade, from a billing service that has none yet
 
 
 @SCREEN.post("/next/{subscription}/final", Role.BILLING)
@@ -204,7 +213,7 @@ def void(request: StaffRequest, number: str) -> Response:
         with form.sending():
             replacement = request.billing.post(f"{_path(number)}/void", body)["replaced_by"]
             request.announce("invoices", number)
-            text = "replaced" if replacement else "voided_final" if before["is_final"] else "voided"
+            text = "replaced" if replacement else "voided_final" if before.get("is_final") else "voided"
             return request.redirect(
                 f"/invoices/{replacement or quote_path(number)}", request.locale.text(text)
             )

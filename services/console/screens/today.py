@@ -14,7 +14,7 @@ from services.console.screen import Screen
 from services.console.screens.status_page.screen import pick
 from services.console.service_health import SERVICES, ServiceHealth, read_health
 from services.console.staff_request import StaffRequest
-from shared.api_client import quote_path
+from shared.api_client import RequestRefused, quote_path
 from shared.calendar import local_date
 from shared.time import parse_instant
 
@@ -46,6 +46,7 @@ def show(request: StaffRequest) -> Response:
             "emails": partial(request.support.get, "/quarantine", automatic=False),
             "undelivered": partial(request.support.get, "/worklist/emails"),
             "held": partial(request.billing.get, "/held", limit=_SHOWN_MOST),
+            "finals": partial(_read_final_invoices, request),
             "targets": partial(request.status.get, "/targets", state="down"),
             "incidents": partial(request.status.get, "/incidents", open=True),
             "rejections": partial(read_rejections, request, _REJECTIONS_MOST + 1),
@@ -57,7 +58,8 @@ def show(request: StaffRequest) -> Response:
     written = [ticket for ticket in worklist["answered"] if not ticket["waiting_for_customer"]]
     undelivered, held = found["undelivered"] or (), found["held"] or ()
     rejections = found["rejections"] or ()
-    rows = (*tickets, *written, *undelivered, *held, *(one for one in rejections if one["account"]))
+    finals = found["finals"] or ()
+    rows = (*tickets, *written, *undelivered, *held, *finals, *(one for one in rejections if one["account"]))
     request.customers.read_names(one["account"] for one in rows)
     late = [ticket for ticket in tickets if ticket["sla_status"] == "overdue"]
     coming = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
@@ -77,6 +79,7 @@ def show(request: StaffRequest) -> Response:
         ],
         "decide": [
             *_held_credits(request, held),
+            *_final_invoices(request, finals),
             *_undelivered(request, undelivered),
             *_emails(request, found["emails"] or ()),
         ],
@@ -148,6 +151,29 @@ def _held_credits(request: StaffRequest, credits: Sequence[dict[str, Any]]) -> I
             f"/credits/{quote_path(credit['credit'])}",
             request.customers.name(credit["account"]),
             parse_instant(credit["held_at"]),
+        )
+
+
+def _read_final_invoices(request: StaffRequest) -> list[dict[str, Any]]:
+    """During an upgrade billing may not know final invoices yet: it refuses the filter, or ignores it."""
+    try:
+        drafts = request.billing.get("/drafts", only_final=True, limit=_SHOWN_MOST)
+    except RequestRefused as refusal:
+        if refusal.status != 422:
+            raise
+        return []
+    return [one for one in drafts if one.get("is_final")]
+
+
+def _final_invoices(request: StaffRequest, drafts: Sequence[dict[str, Any]]) -> Iterator[Task]:
+    for draft in drafts:
+        amount = request.locale.money(draft["total"], draft["currency"])
+        yield Task(
+            "invoices",
+            request.locale.text("final_invoice", amount=amount),
+            f"/invoices/next/{quote_path(draft['subscription'])}",
+            request.customers.name(draft["account"]),
+            parse_instant(draft["not_before"]),
         )
 
 
