@@ -6,10 +6,10 @@ Every route but health and metrics wants `Authorization: Bearer TOKEN`. Errors s
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import Annotated
 
-from fastapi import APIRouter, FastAPI, Path, Query, Request, Response
+from fastapi import APIRouter, Depends, FastAPI, Path, Query, Request, Response
 from fastapi.responses import JSONResponse
 from sqlalchemy import Engine
 from sqlalchemy.exc import InterfaceError, OperationalError, ProgrammingError
@@ -47,7 +47,7 @@ from services.status.subscribers.webhooks import (
 )
 from shared.api_document import Problem
 from shared.database import Clock, read_transaction, write_transaction
-from shared.http import AnyId, Check, IdempotencyKey, add_health, guard_bodies, guarded, new_api
+from shared.http import AnyId, Check, Health, IdempotencyKey, add_health, guard_bodies, guarded, new_api
 from shared.time import DAY
 
 _DESCRIPTION = """What staff write on the status page, and the webhooks that changes are posted to.
@@ -58,7 +58,9 @@ with another request is a 409. The page never shows who wrote something."""
 _DATABASE_AWAY = (
     "The status database does not answer. Nothing was changed; send it again with the same Idempotency-Key."
 )
+_AWAY = "The database or Kafka is away, or events are still being read; send it again with the same key"
 
+_PublicIds = Callable[[Collection[str] | None], list[str]]
 IncidentId = Annotated[str, Path(pattern=r"^[a-z0-9]{1,40}$")]
 
 
@@ -71,28 +73,52 @@ def build_api(
     live: Check,
     ready: Check,
     more_routes: Iterable[APIRouter] = (),
+    check_caught_up: Callable[[], None] = lambda: None,
+    serving: Check = list,
 ) -> FastAPI:
     """The application; `page` returns what is public now, `rules` say which addresses webhooks may have.
-    `more_routes` are those that need events."""
+    `more_routes` are those that need events. `check_caught_up` raises Unavailable while `page` may lack
+    components; `serving` says why there is no page to show."""
     api = new_api("Garant status")
     api.description = _DESCRIPTION
     for kind in (OperationalError, InterfaceError, ProgrammingError):  # the last before its tables are made
         api.add_exception_handler(kind, _answer_database_away)
     add_health(api, live, ready, metrics.REGISTRY)
     guard_bodies(api, TOKEN, token)
-    away = {"model": Problem, "description": "The database does not answer; send it again with the same key"}
+
+    @api.get("/serving", tags=["health"], responses={200: {"model": Health}, 503: {"model": Health}})
+    async def is_serving() -> Response:
+        """Whether this instance has a page to show, whatever is away: what a load balancer should ask."""
+        wrong = serving()
+        return JSONResponse({"ok": not wrong, "wrong": wrong}, 503 if wrong else 200)
+
+    def public_ids(wanted: Collection[str] | None) -> list[str]:
+        """Incidents are written without Kafka, too. But a component is unknown only once all are read."""
+        known = [component.id for component in page().components]
+        if not set(wanted or ()) <= set(known):
+            check_caught_up()
+        return known
+
+    away = {"model": Problem, "description": _AWAY}
     for routes in (
         _page_routes(page),
-        _incident_routes(engine, clock, page),
-        _webhook_routes(engine, clock, page, rules),
+        _incident_routes(engine, clock, page, public_ids),
+        _webhook_routes(engine, clock, public_ids, rules),
         *more_routes,
     ):
         api.include_router(routes, dependencies=guarded(TOKEN, token), responses={503: away})
     return api
 
 
-def _public_ids(config: PageConfig) -> list[str]:
-    return [component.id for component in config.components]
+def only_when(check: Callable[[], None], routes: APIRouter) -> APIRouter:
+    """`routes`, each of which calls `check` first, on the event loop."""
+
+    async def checked() -> None:
+        check()
+
+    outer = APIRouter()
+    outer.include_router(routes, dependencies=[Depends(checked)])
+    return outer
 
 
 def _answer_database_away(_request: Request, _error: Exception) -> Response:
@@ -112,7 +138,9 @@ def _page_routes(page: Callable[[], PageConfig]) -> APIRouter:
     return routes
 
 
-def _incident_routes(engine: Engine, clock: Clock, page: Callable[[], PageConfig]) -> APIRouter:
+def _incident_routes(
+    engine: Engine, clock: Clock, page: Callable[[], PageConfig], public_ids: _PublicIds
+) -> APIRouter:
     routes = APIRouter(tags=["incidents"])
     page_url = f"{page().url}/{page().language}"
 
@@ -120,7 +148,7 @@ def _incident_routes(engine: Engine, clock: Clock, page: Callable[[], PageConfig
     def open_(new: NewIncident, response: Response, key: IdempotencyKey = None) -> IncidentResponse:
         """Opens an incident; it is on the page a second later."""
         with write_transaction(engine) as connection:
-            incident, is_new = open_incident(connection, new, _public_ids(page()), clock, key)
+            incident, is_new = open_incident(connection, new, public_ids(new.components), clock, key)
             authors = read_authors(connection, [incident])
         response.status_code = 201 if is_new else 200
         return incident_response(incident, authors, page_url)
@@ -131,7 +159,7 @@ def _incident_routes(engine: Engine, clock: Clock, page: Callable[[], PageConfig
     ) -> IncidentResponse:
         """Adds an update. The status resolved ends the incident, any other opens a resolved one again."""
         with write_transaction(engine) as connection:
-            found, is_new = update_incident(connection, incident, new, _public_ids(page()), clock, key)
+            found, is_new = update_incident(connection, incident, new, public_ids(new.components), clock, key)
             authors = read_authors(connection, [found])
         response.status_code = 201 if is_new else 200
         return incident_response(found, authors, page_url)
@@ -155,16 +183,14 @@ def _incident_routes(engine: Engine, clock: Clock, page: Callable[[], PageConfig
     return routes
 
 
-def _webhook_routes(
-    engine: Engine, clock: Clock, page: Callable[[], PageConfig], rules: AddressRules
-) -> APIRouter:
+def _webhook_routes(engine: Engine, clock: Clock, public_ids: _PublicIds, rules: AddressRules) -> APIRouter:
     routes = APIRouter(tags=["webhooks"])
 
     @routes.post("/hooks", status_code=201)
     async def add(new: NewWebhook, response: Response, key: IdempotencyKey = None) -> AddedWebhookResponse:
         """Adds a webhook. The same Idempotency-Key adds no second one, and shows the secret again."""
         await check_reachable(new.url, rules)
-        check_components(new.components or (), _public_ids(page()))
+        check_components(new.components or (), public_ids(new.components))
 
         def save() -> tuple[WebhookResponse, str, bool]:
             with write_transaction(engine) as connection:

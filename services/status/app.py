@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -16,7 +17,7 @@ import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
 
-from services.status.api import build_api
+from services.status.api import build_api, only_when
 from services.status.consumer import EventConsumer
 from services.status.event_publisher import EventPublisher
 from services.status.maintenance_api import maintenance_routes
@@ -25,6 +26,7 @@ from services.status.page_config import PageConfig, load
 from services.status.page_writer import PageWriter
 from services.status.preview import preview_routes
 from services.status.public_server import serve_pages
+from services.status.publishing_turns import PublishingTurns
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
 from services.status.snapshot import open_projection
 from services.status.subscribers.dispatch import Dispatcher
@@ -54,10 +56,14 @@ from shared.service_runner import Task, run_service, serve_http
 from shared.settings import KafkaSettings
 from shared.support_client import SupportClient
 from shared.tokens import caller_token, service_token
+from shared.topics import TERMS_EVENTS
 
 log = structlog.get_logger()
 
 _DATABASE_RETRY_S = 2.0
+_THREADS = 32
+"""So many that the pages are written while every other part waits for the database or Kafka. Python's default
+on one core is five."""
 
 
 async def serve(
@@ -87,6 +93,7 @@ async def _run(
     home: Path,
     clock: Clock,
 ) -> None:
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS))
     heartbeat, database_ready = Heartbeat("consumer"), asyncio.Event()
     folder, snapshot = settings.folder_path(home).absolute(), settings.snapshot_path(home)
     projection = open_projection(config, snapshot, clock(), settings.silent_after_ms)
@@ -104,18 +111,33 @@ async def _run(
             found.append("the database does not answer: see GARANT_STATUS_DATABASE_URL")
         return [*found, writer.failure] if writer.failure else found
 
+    def lacks_page() -> list[str]:
+        return [] if writer.has_page else problems() or ["the first page is being written"]
+
     token = service_token(TOKEN, settings.token, home)
-    events = EventPublisher(kafka, clock)
+    turns = PublishingTurns(consumer, engine, lambda: written.database_away)
+    events = EventPublisher(kafka, clock, turns.take)
     results = LatestResults(kafka, clock, projection.note_declaration)
     views = TargetViews(projection, results, settings.silent_after_ms)
     more_routes = (
-        target_routes(projection, views, results, events, clock),
-        maintenance_routes(engine, projection, written, events, clock),
-        terms_routes(engine, projection, events, clock),
+        only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
+        only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
+        only_when(
+            partial(consumer.check_caught_up, TERMS_EVENTS), terms_routes(engine, projection, events, clock)
+        ),
         preview_routes(engine, projection, lambda: writer.site, clock),
     )
     api = build_api(
-        engine, token, clock, lambda: projection.config, rules, heartbeat.stuck, problems, more_routes
+        engine,
+        token,
+        clock,
+        lambda: projection.config,
+        rules,
+        heartbeat.stuck,
+        problems,
+        more_routes,
+        consumer.check_caught_up,
+        lacks_page,
     )
     dispatcher = Dispatcher(engine, clock)
     support = SupportClient(

@@ -1,77 +1,73 @@
-"""Reads every record of `uptime.changes`, `terms.events` and `probe.targets` into the projection, from where
-the last run stopped.
+"""Reads every record of `uptime.changes` and `probe.targets` into the projection, and the terms with the
+journal's verdicts on them, from where the last run stopped.
 
-There is no consumer group: each instance reads all partitions for itself and writes nothing. Kafka may be
-away at any time, and the topics may not exist yet: both are tried again for as long as the process lives.
+The page shows a change of state as soon as it is published, whether the SLA service runs or not. The journal
+is read beside that, so that nothing about it can hold back an outage.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import time
 from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any
+from typing import get_args
 
 import structlog
 from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import KafkaError
 
 from services.status import metrics
-from services.status.history.projection import PageProjection, UnusableRecord
+from services.status.event_publisher import until_applied
+from services.status.history.projection import PageProjection, ProjectionState, UnusableRecord
+from services.status.history.verdicts import Verdict
 from services.status.snapshot import encode_snapshot
+from services.status.topic_follower import Records, TopicFollower, TopicReplaced
+from shared import topic_reader
 from shared.codec import decode_event
 from shared.database import Clock
-from shared.errors import OperatorError
-from shared.kafka import FOLLOWER_WAIT_MS, MAX_EVENT_BYTES, open_consumer, partition_offsets
+from shared.errors import OperatorError, Unavailable
+from shared.kafka import MAX_EVENT_BYTES
 from shared.kafka_permissions import explain_error
 from shared.private_files import write_atomically
 from shared.settings import KafkaSettings
-from shared.time import format_instant
-from shared.topics import MAX_RECORD_BYTES, PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
+from shared.topic_reader import KafkaRecord, open_consumer
+from shared.topics import JOURNAL, PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 from shared.tracing import spans
 from shared.tracing.context import cause_of
 
 log = structlog.get_logger()
 
 TOPICS = (TERMS_EVENTS, PROBE_TARGETS, UPTIME_CHANGES)
+"""The topics of what staff state."""
 RETRY_S = 1.0
 CHECK_EVERY_S = 5.0
-_CHECK_TIMEOUT_S = 5.0
-_RECORDS_AT_ONCE = 500
+_ENDS_TIMEOUT_S = 4.0
+_TURNS_TO_END = 150
+"""Three seconds; with the request before it, less than the console waits for an answer."""
 _SAVING_SHARE = 50
 """At most a fiftieth of the time goes into saving snapshots."""
+_CATCHING_UP = "events from Kafka are still being read"
 
 
-@asynccontextmanager
+@contextlib.asynccontextmanager
 async def follow_partitions(
     kafka: KafkaSettings, client_id: str, starts: Mapping[TopicPartition, int]
 ) -> AsyncIterator[AIOKafkaConsumer]:
-    """Opens a consumer that reads these partitions from the given offsets on."""
-    async with open_consumer(
-        kafka,
-        client_id=client_id,
-        auto_offset_reset="earliest",
-        fetch_max_wait_ms=FOLLOWER_WAIT_MS,
-        max_partition_fetch_bytes=MAX_RECORD_BYTES,
-    ) as consumer:
-        consumer.assign(list(starts))
-        for partition, start in starts.items():
-            consumer.seek(partition, start)
-        yield consumer
-
-
-class _TopicReplaced(Exception):
-    """The topic is not the one that was read: it was deleted and made again."""
+    """Opens a consumer that reads these partitions from the given offsets on. For programs written against
+    0.1.0: `shared.topic_reader.follow_partitions` gives a reader that loses no record after an error."""
+    async with topic_reader.follow_partitions(kafka, client_id, starts) as reader:
+        yield reader.consumer
 
 
 class EventConsumer:
     """Applies events to `projection`, and saves it at `snapshot_path` every `save_every_s` seconds and at the
     end. Whoever calls the projection must run in the same thread.
 
-    `caught_up`: all events that were on the topics when they were reached are applied.
+    `caught_up`: all events that were on the topics when they were reached are applied, and the journal was
+    read as far as the page depends on it.
     """
 
     def __init__(
@@ -84,168 +80,171 @@ class EventConsumer:
     ) -> None:
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)  # it logs each failed attempt; we log one
         self.caught_up = False
-        self._kafka, self._projection, self._clock = kafka, projection, clock
+        self._kafka, self._projection = kafka, projection
         self._snapshot_path, self._save_every_s = snapshot_path, save_every_s
-        self._problem: str | None = "Kafka has not been reached yet"
-        self._reached_at = projection.consumed_until = 0
-        self._saved_positions = dict(projection.positions)
-        self._next_save = time.monotonic() + save_every_s
-        self._topics = {kafka.topic(topic): topic for topic in TOPICS}
+        self._events = TopicFollower(kafka, "garant-status", (PROBE_TARGETS, UPTIME_CHANGES), clock)
+        self._journal = TopicFollower(kafka, "garant-status-journal", (TERMS_EVENTS, JOURNAL), clock)
+        self._has_verdicts = False
+        self._events_read, self._save_now = asyncio.Event(), asyncio.Event()
+        self._on_change: Callable[[], None] = lambda: None
+        projection.consumed_until = 0
+        projection.state.partial |= not projection.positions
+        self._saved_positions = self._positions()
 
     def problems(self) -> list[str]:
         """Why no events arrive; empty while they do."""
-        return [] if self._problem is None else [self._problem]
+        if problem := self._events.problem or self._journal.problem:
+            return [problem]
+        return [] if self._events.reached_at else ["Kafka has not been reached yet"]
+
+    def check_caught_up(self, topic: Topic | None = None) -> None:
+        """Raises Unavailable while answers about `topic`, or any events, would be incomplete."""
+        if not self.caught_up or (topic is TERMS_EVENTS and not self._has_verdicts):
+            raise _unavailable(next(iter(self.problems()), _CATCHING_UP))
+
+    async def read_to_end(self, topic: Topic) -> None:
+        """Returns once all that is on `topic` now is applied, whoever has published it. Raises
+        Unavailable."""
+        self.check_caught_up(topic)
+        follower = self._journal if topic is TERMS_EVENTS else self._events
+        if problem := self._events.problem or follower.problem:
+            raise _unavailable(problem)
+        name = self._kafka.topic(topic)
+        partitions = [TopicPartition(name, number) for number in range(follower.partitions[topic])]
+        try:
+            # The very end: an earlier attempt may wait, unread, behind somebody's open transaction.
+            async with (
+                asyncio.timeout(_ENDS_TIMEOUT_S),
+                open_consumer(self._kafka, isolation_level="read_uncommitted") as consumer,
+            ):
+                ends = await consumer.end_offsets(partitions)
+        except (KafkaError, OperatorError, OSError, TimeoutError) as error:
+            why = str(explain_error(self._kafka, error)) or "no answer"
+            raise _unavailable(f"Kafka at {self._kafka.bootstrap} does not answer: {why}") from error
+        if not await until_applied(lambda: follower.has_read(ends), _TURNS_TO_END):
+            raise _unavailable(f"{name} is not read to its end; another producer may have a transaction open")
 
     async def run(self, on_change: Callable[[], None]) -> None:
         """Reads until it is cancelled. Calls `on_change` once it has caught up, and from then on after each
         batch that may have changed the page."""
+        self._on_change = on_change
         try:
             while True:
                 try:
-                    await self._consume(on_change)
-                except _TopicReplaced as error:
-                    log.error("status.topic.replaced", why=str(error), next="reads all events")
-                    self._projection.restart()
-                    self.caught_up = False
-                    continue
-                except OperatorError as error:
-                    self._report_problem(str(error))
-                except (KafkaError, OSError, TimeoutError) as error:
-                    why = str(explain_error(self._kafka, error)) or type(error).__name__
-                    self._report_problem(f"Kafka at {self._kafka.bootstrap} does not answer: {why}")
-                await asyncio.sleep(RETRY_S)
+                    async with asyncio.TaskGroup() as tasks:
+                        tasks.create_task(self._follow_events())
+                        tasks.create_task(self._follow_journal())
+                        tasks.create_task(self._save_snapshots())
+                except* TopicReplaced as errors:
+                    log.error("status.topic.replaced", why=str(errors.exceptions[0]), next="reads all events")
+                    self._projection.restart(ProjectionState(partial=True))
+                    self.caught_up = self._has_verdicts = False
+                    self._events.forget()
+                    self._journal.forget()
+                    self._events_read.clear()
         finally:
-            if self._saved_positions != self._projection.positions:
+            if self._saved_positions != self._positions():
                 self._write_snapshot(encode_snapshot(self._projection.state))
 
-    def _report_problem(self, why: str) -> None:
-        metrics.KAFKA_AWAY.set(1)
-        self._projection.consumed_until = self._reached_at
-        if self._problem is None or why not in self._problem:
-            log.warning("status.kafka.away", why=why, next="tries again; the page keeps what it knows")
-            self._problem = f"{why} (since {format_instant(self._clock())})"
+    async def _follow_events(self) -> None:
+        positions = self._projection.positions
+        await self._events.run(positions, self._apply_events, self._note_progress, RETRY_S, CHECK_EVERY_S)
 
-    def _report_reached(self) -> None:
-        metrics.KAFKA_AWAY.set(0)
-        if self._problem is not None:
-            log.info("status.kafka.reached", bootstrap=self._kafka.bootstrap)
-        self._problem = None
-        self._reached_at = self._clock()
-        if self.caught_up:
-            self._projection.consumed_until = None
+    async def _follow_journal(self) -> None:
+        await self._events_read.wait()  # only then is it known for which targets the journal's order matters
+        positions = self._projection.state.journal.positions
+        await self._journal.run(positions, self._apply_journal, self._note_progress, RETRY_S, CHECK_EVERY_S)
 
-    async def _consume(self, on_change: Callable[[], None]) -> None:
-        ends = await self._end_offsets()
-        starts = {partition: self._position(partition) for partition in ends}
-        async with follow_partitions(self._kafka, "garant-status", starts) as consumer:
-            self._report_reached()
-            self._catch_up(ends, on_change)
-            next_check = time.monotonic() + CHECK_EVERY_S
-            while True:
-                batch = await consumer.getmany(timeout_ms=500, max_records=_RECORDS_AT_ONCE)
-                if self._apply_batch(batch) and self.caught_up:
-                    on_change()
-                self._catch_up(ends, on_change)
-                await self._save_snapshot()
-                if time.monotonic() >= next_check:
-                    await self._check_broker(consumer, ends)
-                    next_check = time.monotonic() + CHECK_EVERY_S
+    def _note_progress(self) -> None:
+        events, journal, projection = self._events, self._journal, self._projection
+        metrics.KAFKA_AWAY.set(bool(events.problem or journal.problem))
+        if events.caught_up:
+            self._events_read.set()
+        changed = self._take_verdicts()
+        # Where the journal cannot be read, the terms that the page had stand in: outages must still be shown.
+        keeps_terms = journal.problem is not None and not projection.state.partial
+        if not self.caught_up and events.caught_up and (self._has_verdicts or keeps_terms):
+            self.caught_up, projection.state.partial, changed = True, False, True
+            log.info("status.kafka.caught-up", records=sum(projection.positions.values()))
+            self._save_now.set()
+        if events.problem is not None:
+            projection.consumed_until = events.reached_at
+        elif self.caught_up:
+            projection.consumed_until = None
+        if changed and self.caught_up:
+            self._on_change()
 
-    async def _check_broker(self, consumer: Any, ends: Mapping[TopicPartition, int]) -> None:
-        """Asks the broker whether it is there: the consumer itself waits for it in silence."""
-        try:
-            offsets = await asyncio.wait_for(consumer.end_offsets(list(ends)), _CHECK_TIMEOUT_S)
-        except (KafkaError, OSError, TimeoutError):
-            self._report_problem(f"Kafka at {self._kafka.bootstrap} does not answer")
-            return
-        for partition, end in offsets.items():
-            self._check_position(partition, end)
-        self._report_reached()
+    def _take_verdicts(self) -> bool:
+        """Gives the page the terms that the journal has accepted, once the rest of the journal cannot change
+        the page any more. Returns whether the page may be different now."""
+        journal, projection = self._journal, self._projection
+        if not journal.has_caught_up_on(TERMS_EVENTS):
+            return False
+        judged = projection.judged_terms(journal.partitions[JOURNAL])
+        self._has_verdicts |= journal.caught_up or (
+            all(one.is_judged for one in judged) and not projection.state.scattered
+        )
+        if not self._has_verdicts:
+            return False
+        for verdict in get_args(Verdict):
+            metrics.TERMS.labels(verdict).set(sum(one.verdict == verdict for one in judged))
+        return projection.accept_terms(judged)
 
-    async def _end_offsets(self) -> dict[TopicPartition, int]:
-        """Every partition with the offset of its next record. Raises _TopicReplaced; OperatorError where a
-        topic does not exist yet."""
-        try:
-            offsets = await asyncio.to_thread(partition_offsets, self._kafka, *TOPICS)
-        except ValueError as error:  # what that client makes of a socket that closes while it waits
-            raise OSError(str(error)) from None
-        ends = dict[TopicPartition, int]()
-        for topic, partitions in offsets.items():
-            name = self._kafka.topic(topic)
-            if not partitions:
-                raise OperatorError(
-                    f"topic {name} does not exist yet; `garant platform topics apply` makes it"
-                )
-            for number, (first, end) in partitions.items():
-                partition = TopicPartition(name, number)
-                self._check_position(partition, end)
-                if first > self._position(partition):
-                    log.error(
-                        "status.events.missing",
-                        partition=f"{name}/{number}",
-                        wanted=self._position(partition),
-                        kept_from=first,
-                        next="restore the topic from its backup; until then the page lacks those events",
-                    )
-                    self._projection.positions[f"{topic.name}/{number}"] = first
-                ends[partition] = end
-        return ends
-
-    def _position(self, partition: TopicPartition) -> int:
-        name = f"{self._topics[partition.topic].name}/{partition.partition}"
-        return self._projection.positions.get(name, 0)
-
-    def _check_position(self, partition: TopicPartition, end: int) -> None:
-        if (position := self._position(partition)) > end:
-            name = f"{partition.topic}/{partition.partition}"
-            raise _TopicReplaced(f"{name} ends at {end}, but was read up to {position}")
-
-    def _apply_batch(self, batch: Mapping[TopicPartition, list[Any]]) -> bool:
-        """Whether the page may be different now."""
+    def _apply_events(self, records: Records) -> None:
         changed = False
-        for partition in sorted(batch):
-            topic = self._topics[partition.topic]
-            for record in batch[partition]:
-                result = self._apply(topic, record)
-                metrics.RECORDS.labels(result).inc()
-                if result == "shown":
-                    changed = True
-                    if self.caught_up and spans.tracing_enabled() and topic is not PROBE_TARGETS:
-                        event = decode_event(record.value)
-                        spans.record_consumed("status", cause_of(record, topic.name), record.timestamp, event)
-        return changed
+        for topic, record in records:
+            result = self._apply(topic, record)
+            metrics.RECORDS.labels(result).inc()
+            if result == "shown":
+                changed = True
+                if self.caught_up and spans.tracing_enabled() and topic is not PROBE_TARGETS:
+                    event = decode_event(record.value or b"")
+                    spans.record_consumed("status", cause_of(record, topic.name), record.timestamp, event)
+        if (self._projection.follow_journal_order() or changed) and self.caught_up:
+            self._on_change()
 
-    def _apply(self, topic: Topic, record: Any) -> str:
+    def _apply_journal(self, records: Records) -> None:
+        for topic, record in records:
+            if topic is JOURNAL:
+                self._projection.note_entry(record.partition, record.offset, record.value or b"")
+        self._apply_events([(topic, record) for topic, record in records if topic is TERMS_EVENTS])
+
+    def _apply(self, topic: Topic, record: KafkaRecord) -> str:
         """What became of the record, as `metrics.RECORDS` names it."""
         value = record.value or b""
         if len(value) > MAX_EVENT_BYTES:
             value = b""  # the SLA service cannot use it either
         try:
-            changed = self._projection.apply(
-                topic, record.partition, record.offset, value, record.headers, record.timestamp, record.key
-            )
+            if topic is TERMS_EVENTS:
+                changed = self._projection.note_terms(record.offset, value, record.headers)
+            else:
+                place = topic, record.partition, record.offset
+                changed = self._projection.apply(*place, value, record.headers, record.timestamp, record.key)
         except UnusableRecord as error:
             origin = f"{topic.name}/{record.partition}/{record.offset}"
             log.error("record.undecodable", service="status", origin=origin, reason=str(error))
             return "unusable"
         return "shown" if changed else "unused"
 
-    def _catch_up(self, ends: Mapping[TopicPartition, int], on_change: Callable[[], None]) -> None:
-        """Notes when everything up to `ends` is applied."""
-        if self.caught_up or any(self._position(partition) < end for partition, end in ends.items()):
-            return
-        self.caught_up, self._projection.consumed_until = True, None
-        log.info("status.kafka.caught-up", records=sum(ends.values()))
-        on_change()
+    def _positions(self) -> tuple[dict[str, int], dict[str, int], bool]:
+        """What tells one snapshot from another."""
+        state = self._projection.state
+        return dict(state.positions), dict(state.journal.positions), state.partial
 
-    async def _save_snapshot(self) -> None:
-        if time.monotonic() < self._next_save or self._saved_positions == self._projection.positions:
-            return
-        began, positions = time.monotonic(), dict(self._projection.positions)
-        if await asyncio.to_thread(self._write_snapshot, encode_snapshot(self._projection.state)):
-            self._saved_positions = positions
-        took = time.monotonic() - began
-        self._next_save = time.monotonic() + max(self._save_every_s, _SAVING_SHARE * took)
+    async def _save_snapshots(self) -> None:
+        """Saves also while Kafka is away: a process that starts then writes its pages from the snapshot."""
+        pause_s = self._save_every_s
+        while True:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(pause_s):
+                    await self._save_now.wait()
+            self._save_now.clear()
+            began, positions = time.monotonic(), self._positions()
+            if positions == self._saved_positions:
+                continue
+            if await asyncio.to_thread(self._write_snapshot, encode_snapshot(self._projection.state)):
+                self._saved_positions = positions
+            pause_s = max(self._save_every_s, _SAVING_SHARE * (time.monotonic() - began))
 
     def _write_snapshot(self, data: bytes) -> bool:
         try:
@@ -255,3 +254,10 @@ class EventConsumer:
         except OSError as error:
             log.warning("status.snapshot.not-saved", path=str(self._snapshot_path), error=str(error))
             return False
+
+
+def _unavailable(why: str) -> Unavailable:
+    return Unavailable(
+        f"The status service is not up to date: {why}. Nothing was changed. Try again in a few seconds; if "
+        "that does not help, see that Kafka runs and read the service's /ready."
+    )

@@ -1,23 +1,27 @@
 """Publishes what staff state about targets, maintenance and terms. A request is answered once every replica
 has its event.
 
-There is no outbox: an event that is published twice changes nothing, so whoever got no answer sends the
-request again.
+There is no outbox: whoever got no answer sends the request again. Requests take turns, and each decides from
+all that is on the topic by then, so that what has arrived is not published a second time.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import AbstractAsyncContextManager, nullcontext
+from hashlib import sha256
 
 from aiokafka.errors import KafkaError
+from fastapi import params
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
-from shared.cloudevents import event_headers
+from shared.cloudevents import ORIGIN, Origin, event_headers
 from shared.codec import encode
 from shared.database import Clock
 from shared.errors import OperatorError, Unavailable
+from shared.events import TermsPublished
 from shared.kafka import send_record, service_broker
 from shared.kafka_permissions import explain_error
 from shared.settings import KafkaSettings
@@ -30,26 +34,58 @@ standstill of the machine the consumer has had no turn yet."""
 _SOURCE = "/garant/status"
 
 
-async def until_applied(is_applied: Callable[[], bool]) -> None:
-    """Waits until this instance has what was published or stored, so that the next request sees it."""
-    for _ in range(_TURNS):
+async def until_applied(is_applied: Callable[[], bool], turns: int = _TURNS) -> bool:
+    """Waits until this instance has what was published or stored, so that the next request sees it. Returns
+    whether it has."""
+    for _ in range(turns):
         if is_applied():
-            return
+            return True
         await asyncio.sleep(0.02)
+    return False
+
+
+async def confirm_applied(is_applied: Callable[[], bool]) -> None:
+    """The same for an answer that is made from what was published. Raises Unavailable."""
+    if not await until_applied(is_applied):
+        raise Unavailable(
+            "Kafka has taken it, but the status service has not read it back yet. Look again in a moment, or "
+            "send it again: nothing happens twice."
+        )
 
 
 class EventPublisher:
-    """It connects when there is something to publish, and anew after a failure. For the event loop only."""
+    """It connects when there is something to publish, and anew after a failure. For the event loop only.
 
-    def __init__(self, kafka: KafkaSettings, clock: Clock) -> None:
+    A request that decides what to publish on a topic does so within `take_turn(topic)`."""
+
+    def __init__(
+        self,
+        kafka: KafkaSettings,
+        clock: Clock,
+        take_turn: Callable[[Topic], AbstractAsyncContextManager[object]] = lambda _: nullcontext(),
+    ) -> None:
         self._kafka, self._clock = kafka, clock
+        self.take_turn = take_turn
         self._broker: KafkaBroker | None = None
         self._connecting = asyncio.Lock()
 
+    def in_turn(self, topic: Topic) -> list[params.Depends]:
+        """The dependencies of a route that runs within `take_turn(topic)`."""
+
+        async def turn() -> AsyncIterator[None]:
+            async with self.take_turn(topic):
+                yield
+
+        return [params.Depends(turn)]
+
     async def publish(self, event: Struct) -> None:
         """Publishes `event` on its topic. Raises Unavailable."""
-        data = encode(event)
-        await self._send(TOPIC_OF[type(event)], key_of(event), data, type(event).__name__)
+        data, headers = encode(event), {}
+        if isinstance(event, TermsPublished):
+            # An attempt that timed out may still arrive after the next one. A second copy would be judged
+            # again, on another day perhaps; with the same origin the journal drops it.
+            headers[ORIGIN] = str(Origin(f"status.terms.{sha256(data).hexdigest()[:32]}", 0, 0))
+        await self._send(TOPIC_OF[type(event)], key_of(event), data, type(event).__name__, headers)
 
     async def publish_removal(self, topic: Topic, key: str, author: str) -> None:
         """Publishes a record without a value, which removes what `key` names. Its header `author` says who

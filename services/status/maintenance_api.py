@@ -14,7 +14,7 @@ from sqlalchemy import Connection, Engine, Row
 
 from services.status.api_requests import MaintenancePlan, NewMaintenance
 from services.status.api_responses import Time
-from services.status.event_publisher import EventPublisher, until_applied
+from services.status.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.history.maintenance import NO_TEXT
 from services.status.history.projection import PageProjection
 from services.status.incidents import check_components
@@ -27,6 +27,7 @@ from shared.events import MaintenanceAnnounced, MaintenanceCancelled
 from shared.http import AnyId, IdempotencyKey
 from shared.locale import Language
 from shared.time import Instant
+from shared.topics import UPTIME_CHANGES
 
 _OVER = (Phase.DONE, Phase.CANCELLED)
 
@@ -109,7 +110,7 @@ def maintenance_routes(
         times = Instant(plan.starts_at), Instant(plan.ends_at)
         for target in targets:
             await events.publish(MaintenanceAnnounced(target, maintenance, *times, Instant(at)))
-        await until_applied(lambda: all(times_by_target(maintenance).get(one) == times for one in targets))
+        await confirm_applied(lambda: all(times_by_target(maintenance).get(one) == times for one in targets))
 
     @routes.get("/maintenance")
     async def list_() -> list[MaintenanceResponse]:
@@ -121,7 +122,7 @@ def maintenance_routes(
         """One maintenance."""
         return (await respond({maintenance: find(maintenance)}))[0]
 
-    @routes.post("/maintenance", status_code=201)
+    @routes.post("/maintenance", status_code=201, dependencies=events.in_turn(UPTIME_CHANGES))
     async def plan(
         new: NewMaintenance, response: Response, key: IdempotencyKey = None
     ) -> MaintenanceResponse:
@@ -141,7 +142,7 @@ def maintenance_routes(
         response.status_code = 201 if is_new else 200
         return await show(name)
 
-    @routes.put("/maintenance/{maintenance}")
+    @routes.put("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
     async def change(maintenance: AnyId, new: MaintenancePlan) -> MaintenanceResponse:
         """Changes texts and times. Other times are a new announcement: subscribers are notified, and the
         notice that the terms may ask for begins anew. To change components, cancel it and plan another."""
@@ -159,14 +160,17 @@ def maintenance_routes(
             await announce(maintenance, moved, new, clock())
         return await show(maintenance)
 
-    @routes.delete("/maintenance/{maintenance}")
+    @routes.delete("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
     async def cancel(maintenance: AnyId) -> MaintenanceResponse:
         """Cancels maintenance, or ends it now if it has begun."""
         find_current(maintenance)
         now = clock()
         await write(partial(store_change, maintenance=maintenance, action="cancelled", now=now))
         for target in times_by_target(maintenance):
-            await events.publish(MaintenanceCancelled(target, maintenance, Instant(now)))
+            # An earlier attempt may have reached Kafka for some of them only.
+            cancelled_at = projection.state.targets[target].timeline.maintenance[maintenance].cancelled_at
+            if cancelled_at is None or cancelled_at > now:
+                await events.publish(MaintenanceCancelled(target, maintenance, Instant(now)))
         await until_applied(lambda: windows()[maintenance].phase in _OVER)
         return await show(maintenance)
 

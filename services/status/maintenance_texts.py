@@ -21,13 +21,23 @@ def plan_maintenance(
     connection: Connection, plan: MaintenancePlan, now: int, key: str | None
 ) -> tuple[str, int, bool]:
     """Stores a plan under a new id. Returns that id, when it was stored (ms), and whether it is new: the same
-    idempotency key again stores no second one. Raises Conflict where the key was used for another request."""
+    idempotency key again stores no second one, and neither does a plan that is there already, word for word.
+    Raises Conflict where the key was used for another request."""
     digest = digest_request(plan)
-    if (known := find_repeated(connection, maintenance_changes, key, digest)) is not None:
+    known = find_repeated(connection, maintenance_changes, key, digest) or _find_unchanged(connection, digest)
+    if known is not None:
         return known.maintenance, known.at, False
     maintenance = new_id()
     store_change(connection, maintenance, "planned", now, plan, idempotency_key=key, request_digest=digest)
     return maintenance, now, True
+
+
+def _find_unchanged(connection: Connection, digest: str) -> Row[Any] | None:
+    """The plan of the same request, unless it was changed or cancelled since."""
+    c = maintenance_changes.c
+    changed = select(c.maintenance).where(c.action != "planned")
+    same = select(maintenance_changes).where(c.request_digest == digest, c.maintenance.not_in(changed))
+    return connection.execute(same.order_by(c.number)).first()
 
 
 def store_change(

@@ -30,6 +30,12 @@ RECORDS = _counter(
 )
 KAFKA_AWAY = _gauge("kafka_away", "1 while Kafka does not answer.")
 DATABASE_AWAY = _gauge("database_away", "1 while the database does not answer.")
+TERMS = Gauge(
+    "garant_status_terms",
+    "Versions of the terms, by the journal's verdict: not judged yet, accepted, partly rejected, rejected.",
+    ["verdict"],
+    registry=REGISTRY,
+)
 SNAPSHOTS_SAVED = _counter("snapshots_saved", "Snapshots saved.")
 
 FILES_WRITTEN = _counter("files_written", "Files written.")

@@ -3,6 +3,9 @@ does.
 
 Changes that come close together are written together. The pages of an earlier run stay as they are until the
 new pages would be at least as current.
+
+An instance that cannot read events writes a page that says that nothing is known. It is better than none, but
+worse than that of any other instance: `has_page` tells the two apart, also after a restart.
 """
 
 from __future__ import annotations
@@ -32,6 +35,8 @@ RETRY_S = 5.0
 _PAUSE_S = 0.5
 PATIENCE_S = 10.0
 """How long a new process waits for all events before it writes what it knows."""
+_SOURCES_FILE = ".sources"
+"""In the folder: what its pages were made from, "events" and "texts". A folder without it may have both."""
 
 
 class PageWriter:
@@ -53,6 +58,7 @@ class PageWriter:
         self._wake = asyncio.Event()
         self._changed_at: float | None = None
         self._started_at = time.monotonic()
+        self._sources = _read_sources(folder)
         self.site: Site | None = None
         self.complete_site: Site | None = None
         self.failure: str | None = None
@@ -67,6 +73,11 @@ class PageWriter:
     def knows_everything(self) -> bool:
         """Whether all events and texts that there are have been read."""
         return self._consumer.caught_up and self._written.known
+
+    @property
+    def has_page(self) -> bool:
+        """Whether the folder has a page that was made from all events, by this process or an earlier one."""
+        return "events" in self._sources and (self._folder / "index.html").exists()
 
     async def run(self, beat: Callable[[], None]) -> None:
         """Writes until it is cancelled. A folder that cannot be written is tried again; the old pages
@@ -105,27 +116,48 @@ class PageWriter:
             return True
         if time.monotonic() - self._started_at < PATIENCE_S:
             return False
-        if not (self._folder / "index.html").exists():
-            return True
-        has_snapshot = bool(self._projection.positions) and bool(self._consumer.problems())
-        return self._written.known and (self._consumer.caught_up or has_snapshot)
+        return self._known_sources() >= self._sources or not (self._folder / "index.html").exists()
+
+    def _known_sources(self) -> frozenset[str]:
+        """What new pages would be made from. While Kafka is away, a snapshot stands for the events."""
+        state = self._projection.state
+        has_snapshot = bool(state.positions) and not state.partial and bool(self._consumer.problems())
+        known = {"events": self._consumer.caught_up or has_snapshot, "texts": self._written.known}
+        return frozenset(name for name, is_known in known.items() if is_known)
 
     async def _write(self) -> None:
         """Writes the page as it is now, unless it changes meanwhile. Raises OSError."""
         for _ in self._projection.refresh(self._clock()):
             await asyncio.sleep(0)  # requests are answered in between
-        has_everything = self.knows_everything
+        has_everything, sources = self.knows_everything, self._known_sources()
         texts = self._written.texts
         self.site = self._projection.site(self._clock(), texts.incidents, texts.maintenance)
+        if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
+            self._note_sources(sources)
         paths = await asyncio.to_thread(self._pages.write, self.site, self._wake.is_set)
+        if sources != self._sources:
+            self._note_sources(sources)
         if has_everything:
             self.complete_site = self.site
         metrics.FILES_WRITTEN.inc(len(paths))
         metrics.WRITTEN_AT.set(self.site.as_of / 1_000)
         metrics.SILENT.set(self.site.silent)
 
+    def _note_sources(self, sources: frozenset[str]) -> None:
+        self._folder.mkdir(parents=True, exist_ok=True)
+        (self._folder / _SOURCES_FILE).write_text(" ".join(sorted(sources)))
+        self._sources = sources
+
     def _report_failure(self, why: str) -> None:
         metrics.WRITING_FAILURES.inc()
         if why != self.failure:
             log.error("status.pages.failed", error=why)
         self.failure = why
+
+
+def _read_sources(folder: Path) -> frozenset[str]:
+    """What the pages that are in `folder` were made from."""
+    try:
+        return frozenset((folder / _SOURCES_FILE).read_text().split())
+    except (OSError, UnicodeDecodeError):
+        return frozenset({"events", "texts"})

@@ -19,7 +19,8 @@ from shared.codec import encode_state, state_decoder
 log = structlog.get_logger()
 
 _HEAD = b"garant status 3\n"
-"""The file's first bytes. The number is that of `ProjectionState`: count it up when that changes."""
+"""The file's first bytes. The number is that of `ProjectionState`: count it up when that changes,
+but not for a new field with a default."""
 _DIGEST_BYTES = 32
 _decoder = state_decoder(ProjectionState)
 

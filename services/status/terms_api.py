@@ -7,23 +7,29 @@ from datetime import date, timedelta
 from typing import Any, Literal
 
 import msgspec
-from fastapi import APIRouter
+from fastapi import APIRouter, Response
 from fastapi.exceptions import RequestValidationError
 from pydantic import BaseModel, ConfigDict, Field
 from sqlalchemy import Engine, Row, select
 
 from services.sla.projections.terms import TermsRejected, TermsVersion, TermsVersions, publish_terms
 from services.status.api_responses import Time
-from services.status.event_publisher import EventPublisher, until_applied
+from services.status.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.history.projection import PageProjection
+from services.status.history.verdicts import JudgedTerms, Verdict, accepted_terms
 from services.status.tables import published_terms
+from shared.author import current_author
 from shared.calendar import local_date
 from shared.codec import Undecodable, decode_event
-from shared.database import Clock, insert_missing, read_transaction, write_transaction
+from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.errors import Conflict
 from shared.events import TermsPublished
+from shared.http import IdempotencyKey
+from shared.topics import TERMS_EVENTS
 
-State = Literal["coming", "in force", "past", "replaced"]
+State = Literal["coming", "in force", "past", "replaced", "rejected"]
+_VERDICT_TURNS = 100
+"""Two seconds. Without the SLA service there is no verdict to wait for."""
 
 
 class NewTerms(BaseModel):
@@ -39,10 +45,21 @@ class NewTerms(BaseModel):
 class TermsResponse(BaseModel):
     version: str
     effective_on: date | None = Field(description="null: from the beginning")
-    state: State = Field(description="replaced: another version for the same date came later")
+    state: State = Field(
+        description="replaced: another version for the same date came later. Terms that are not judged yet "
+        "are coming, whatever their date; those that any journal partition has rejected are rejected"
+    )
     published_at: Time | None = Field(description="null: not published by this API")
     author: str | None = Field(description="Staff id; null: a program, or unknown")
     terms: dict[str, Any]
+    verdict: Verdict = Field(
+        default="accepted",
+        description="Of the journal. partly rejected: they apply to the customers in `accepted_in` only; "
+        "publish them again for a later date",
+    )
+    reason: str | None = Field(default=None, description="Why the journal has rejected them")
+    accepted_in: list[int] = Field(default=[], description="The journal partitions that have accepted them")
+    rejected_in: list[int] = Field(default=[], description="The journal partitions that have rejected them")
 
 
 def terms_routes(
@@ -51,29 +68,44 @@ def terms_routes(
     """The routes. They are coroutines, because the projection belongs to the event loop."""
     routes = APIRouter(tags=["terms"])
 
-    @routes.get("/terms")
-    async def list_() -> list[TermsResponse]:
-        """Every version of the terms, the latest `effective_on` first."""
+    def find(version: str) -> list[JudgedTerms]:
+        return [one for one in projection.judged_terms() if one.event.version == version]
+
+    def find_same(event: TermsPublished) -> JudgedTerms | None:
+        return next((one for one in find(event.version) if one.event == event), None)
+
+    async def list_all() -> list[tuple[TermsPublished | None, TermsResponse]]:
         published = await asyncio.to_thread(_read_publications, engine)
-        versions = projection.state.terms
-        today = local_date(clock(), versions.zone)
-        known = {one.number: one for one in [versions.on(date.min), *versions.accepted]}
-        return [
-            _response(one, _state(one, versions, today), published.get(one.version))
-            for one in sorted(known.values(), key=lambda one: (one.effective_on, one.number), reverse=True)
-        ]
+        return _responses(projection.judged_terms(), clock(), published)
+
+    @routes.get("/terms")
+    async def list_(rejected: bool = False) -> list[TermsResponse]:
+        """Every version of the terms as the journal has judged it, the latest `effective_on` first.
+        `rejected`: those that it has rejected, too."""
+        return [one for _, one in await list_all() if rejected or one.state != "rejected"]
 
     @routes.post("/terms", status_code=201)
-    async def publish(new: NewTerms) -> TermsResponse:
-        """Publishes terms. Of two versions for one date the later one counts."""
-        event, versions, now = _read_terms(new), projection.state.terms, clock()
-        if _find(versions, event.version):
-            raise Conflict(f"version {event.version} is published already; choose another name")
-        _check(versions, event, now)
-        await asyncio.to_thread(_note_publication, engine, event.version, now)
-        await events.publish(event)
-        await until_applied(lambda: _find(projection.state.terms, event.version) is not None)
-        return next(one for one in await list_() if one.version == event.version)
+    async def publish(new: NewTerms, response: Response, key: IdempotencyKey = None) -> TermsResponse:
+        """Publishes terms, and waits a moment for the journal's verdict. Of two versions for one date the
+        later one counts. The same terms are published once: sent again, they are answered with 200 if the
+        request has an Idempotency-Key, else with 409."""
+        event = _read_terms(new)
+        async with events.take_turn(TERMS_EVENTS):
+            same, now = find_same(event), clock()
+            if same is not None and key is not None:
+                response.status_code = 200
+            elif taken := same or next((one for one in find(event.version) if _may_count(one)), None):
+                verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
+                raise Conflict(
+                    f"version {event.version} is published already ({verdict}); choose another name"
+                )
+            else:
+                _check(projection.judged_terms(), projection.state.terms.zone, event, now)
+                await asyncio.to_thread(_note_publication, engine, event.version, now)
+                await events.publish(event)
+                await confirm_applied(lambda: find_same(event) is not None)
+        await until_applied(lambda: all(one.is_judged for one in find(event.version)), _VERDICT_TURNS)
+        return next(answer for one, answer in await list_all() if one == event)
 
     return routes
 
@@ -90,27 +122,27 @@ def _read_terms(new: NewTerms) -> TermsPublished:
     return event
 
 
-def _check(versions: TermsVersions, event: TermsPublished, now: int) -> None:
-    """Raises RequestValidationError where the terms could not take effect."""
+def _may_count(one: JudgedTerms) -> bool:
+    return one.verdict != "rejected"
+
+
+def _check(judged: list[JudgedTerms], zone: str, event: TermsPublished, now: int) -> None:
+    """Raises RequestValidationError for terms that the journal would be likely to reject. It only spares
+    people a rejection: terms that pass are not accepted yet."""
     # Each journal partition judges the date by when it records the event: for today that may be too late.
-    tomorrow = local_date(now, versions.zone) + timedelta(days=1)
-    if versions.versions and event.effective_on < tomorrow:
+    tomorrow = local_date(now, zone) + timedelta(days=1)
+    if any(map(_may_count, judged)) and event.effective_on < tomorrow:
         raise _wrong_field(
             f"only the first terms may begin today or earlier; choose {tomorrow} or later", "effective_on"
         )
-    trial = TermsVersions(list(versions.versions), list(versions.accepted))
     try:
-        publish_terms(trial, event, now)
+        publish_terms(TermsVersions(), event, now)
     except TermsRejected as error:
         raise _wrong_field(str(error), "terms") from None
 
 
 def _wrong_field(message: str, *place: str) -> RequestValidationError:
     return RequestValidationError([{"loc": ("body", *place), "msg": message, "type": "value_error"}])
-
-
-def _find(versions: TermsVersions, version: str) -> TermsVersion | None:
-    return next((one for one in versions.accepted if one.version == version), None)
 
 
 def _state(one: TermsVersion, versions: TermsVersions, today: date) -> State:
@@ -122,9 +154,9 @@ def _state(one: TermsVersion, versions: TermsVersions, today: date) -> State:
 
 
 def _note_publication(engine: Engine, version: str, now: int) -> None:
-    """Stores who publishes it. It is known already where Kafka did not answer the first time."""
+    """Stores who publishes it. The name is known already after a rejection, or where Kafka did not answer."""
     with write_transaction(engine) as connection:
-        insert_missing(connection, published_terms, [{"version": version, "at": now}])
+        upsert(connection, published_terms, {"version": version, "at": now, "author": current_author()})
 
 
 def _read_publications(engine: Engine) -> dict[str, Row[Any]]:
@@ -133,13 +165,34 @@ def _read_publications(engine: Engine) -> dict[str, Row[Any]]:
         return {row.version: row for row in connection.execute(select(published_terms))}
 
 
-def _response(one: TermsVersion, state: State, published: Row[Any] | None) -> TermsResponse:
-    fields = {
-        "version": one.version,
-        "effective_on": one.effective_on if one.number else None,
-        "state": state,
-        "published_at": published and published.at,
-        "author": published and published.author,
-        "terms": msgspec.to_builtins(one.terms),
-    }
-    return TermsResponse.model_validate(fields)
+def _responses(
+    judged: list[JudgedTerms], now: int, published: dict[str, Row[Any]]
+) -> list[tuple[TermsPublished | None, TermsResponse]]:
+    """The answer about each of `judged`, with its event, and about the built-in terms where they ever
+    applied."""
+    versions = accepted_terms(judged)
+    today = local_date(now, versions.zone)
+    found: list[tuple[TermsPublished | None, dict[str, Any]]] = []
+    if not (first := versions.on(date.min)).number:
+        fields = {"version": first.version, "effective_on": None, "terms": msgspec.to_builtins(first.terms)}
+        found.append((None, fields | {"state": _state(first, versions, today)}))
+    accepted = iter(versions.accepted)
+    for one in judged:
+        state: State = "rejected" if one.rejected else "coming"
+        fields = {
+            "version": one.event.version,
+            "effective_on": one.event.effective_on,
+            "terms": msgspec.to_builtins(one.event.terms),
+            "state": _state(next(accepted), versions, today) if one.verdict == "accepted" else state,
+            "verdict": one.verdict,
+            "reason": one.reason,
+            "accepted_in": sorted(one.accepted),
+            "rejected_in": sorted(one.rejected),
+        }
+        found.append((one.event, fields))
+    answers = []
+    for event, fields in sorted(found, key=lambda one: one[1]["effective_on"] or date.min)[::-1]:
+        row = published.get(fields["version"])
+        who = {"published_at": row and row.at, "author": row and row.author}
+        answers.append((event, TermsResponse.model_validate(fields | who)))
+    return answers

@@ -27,6 +27,7 @@ from tests.waiting import eventually
 def page(topics: KafkaSettings, tmp_path: Path) -> Iterator[StatusPage]:
     found = StatusPage(tmp_path / "home")
     found.start()
+    found.wait_until_ready()
     yield found
     found.stop()
 

@@ -27,7 +27,7 @@ class Pages:
 
     def __init__(self, home: Path) -> None:
         self.folder = home / "status"
-        self.folder.mkdir()
+        self.folder.mkdir(exist_ok=True)
         self.written = TextWatcher(home / "status.texts")
         projection = PageProjection(load(None), wall_clock(), HOUR)
         self.consumer = EventConsumer(KafkaSettings(), projection, home / "snapshot", 60.0, wall_clock)
@@ -74,6 +74,25 @@ async def test_an_empty_folder_gets_pages_although_no_event_can_be_read(
         await until((pages.folder / "index.html").exists)
         await until(lambda: pages.writer.site is not None)
     assert pages.writer.complete_site is None
+
+
+async def test_a_page_without_events_does_not_count_as_one_also_after_a_restart(
+    pages: Pages, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(page_writer, "PATIENCE_S", 0.0)
+    async with pages.writing():
+        await until((pages.folder / "index.html").exists)
+        assert not pages.writer.has_page
+        assert not Pages(pages.folder.parent).writer.has_page
+
+        pages.consumer.caught_up = True  # the database has never answered
+        pages.writer.request_write()
+        await until(lambda: pages.writer.has_page)
+    restarted, front = Pages(pages.folder.parent), pages.front()
+    async with restarted.writing():
+        restarted.written.replace(WrittenTexts((incident(update(at=int(wall_clock())), components=()),)))
+        await asyncio.sleep(0.1)
+        assert (restarted.writer.has_page, restarted.writer.site, pages.front()) == (True, None, front)
 
 
 async def test_pages_are_renewed_without_a_change_and_show_a_new_incident_at_once(

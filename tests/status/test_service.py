@@ -106,6 +106,10 @@ class StatusPage:
     def problems(self) -> str:
         return str(self.ask("GET", "/ready").json())
 
+    def wait_until_ready(self) -> None:
+        """On a busy machine the first page is written before the events are read."""
+        eventually(lambda: self.ask("GET", "/ready").status_code == 200)
+
     def shows(self, status: str) -> bool:
         """Whether the component has this status."""
         return f'"status":"{status}"' in self.get("/api/v2/components.json").text
@@ -229,6 +233,7 @@ def test_pages_stay_while_kafka_database_or_the_service_itself_is_away(
         report(topics, "down")
         eventually(lambda: page.shows("major_outage"))
         eventually(lambda: "database" in page.problems())
+        assert page.ask("GET", "/serving").status_code == 200
         assert page.ask("POST", "/incidents", {}).status_code in (422, 503)
 
         assert page.process is not None
@@ -254,6 +259,8 @@ def test_pages_stay_while_kafka_database_or_the_service_itself_is_away(
         page.start()  # with neither Kafka nor database
         assert "We look into it." in page.get(incident).text
         assert "Kafka" in page.problems()
+        assert page.ask("GET", "/serving").status_code == 200
+        assert page.ask("GET", "/targets").status_code == 503
         database.start()
         other = eventually(lambda: "database" not in page.problems() and page.open_incident("Again."))
         eventually(lambda: page.get(other).status_code == 200)

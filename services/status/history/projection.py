@@ -1,7 +1,8 @@
 """The projection of the public page: events are applied to it, and it gives the page as a `Site`.
 
 It knows no clock, no broker and no file. Every instance applies every event for itself; one that it has
-applied before, or that the SLA service would reject, changes nothing.
+applied before, or that the SLA service would reject, changes nothing. Where that depends on when or in which
+order events were recorded, the journal decides.
 """
 
 from __future__ import annotations
@@ -17,7 +18,14 @@ from services.sla.projections.terms import TermsRejected, TermsVersions, publish
 from services.sla.projections.timeline import NEVER, extend_observation
 from services.status.history.component_history import ComponentHistory, page_time, refresh
 from services.status.history.maintenance import planned_maintenance
-from services.status.history.target_history import EventOfOneTarget, TargetHistory, apply_event, forget_before
+from services.status.history.target_history import (
+    EventOfOneTarget,
+    TargetHistory,
+    apply_event,
+    forget_before,
+    take_back_correction,
+)
+from services.status.history.verdicts import JudgedTerms, TermsRecords, accepted_terms, has_terms, judge_terms
 from services.status.page_config import PageConfig, add_components
 from services.status.site import (
     ConditionChange,
@@ -29,8 +37,11 @@ from services.status.site import (
 )
 from shared import calendar
 from shared.cloudevents import origin_of, remember_origin
-from shared.codec import Undecodable, decode_event, decode_target
+from shared.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
 from shared.events import (
+    DowntimeCorrected,
+    Event,
+    Source,
     TargetConfigured,
     TargetDeclared,
     TargetObserved,
@@ -38,7 +49,7 @@ from shared.events import (
     TermsPublished,
 )
 from shared.time import plausible_instant
-from shared.topics import PROBE_TARGETS, Topic
+from shared.topics import PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 
 _FORGET_EVERY = 256
 """After so many states of a target the old ones are dropped: a long topic is read in bounded memory."""
@@ -53,11 +64,22 @@ class ConfiguredTarget(Struct, frozen=True):
     at: int
 
 
+class JournalState(Struct):
+    """What is remembered of `terms.events` and the journal; `positions` and `origins` are like those of the
+    other topics. `to_order` has events in the journal's order, until they were read from their own topic."""
+
+    positions: dict[str, int] = {}
+    origins: dict[str, tuple[int, int]] = {}
+    terms: TermsRecords = msgspec.field(default_factory=TermsRecords)
+    to_order: list[tuple[Source, EventOfOneTarget]] = []
+
+
 class ProjectionState(Struct):
     """All that is remembered of the topics, to be saved. `positions`: by "topic/partition" the offset of the
     next record. `origins`: how far each source topic has come. `recorded_at`: of the last terms (ms).
     `targets` are all that there ever were, and `declared` those that agents said they probe. `removed` has
-    when staff removed a target (ms)."""
+    when staff removed a target (ms). `terms` are those that the whole journal has accepted. `scattered` are
+    the targets that have events in several partitions. `partial`: the topics were never read to their end."""
 
     positions: dict[str, int] = {}
     origins: dict[str, tuple[int, int]] = {}
@@ -67,6 +89,9 @@ class ProjectionState(Struct):
     configured: dict[str, ConfiguredTarget] = {}
     declared: dict[str, TargetDeclared] = {}
     removed: dict[str, int] = {}
+    journal: JournalState = msgspec.field(default_factory=JournalState)
+    scattered: set[str] = set()
+    partial: bool = False
 
 
 class UnusableRecord(ValueError):
@@ -95,6 +120,8 @@ class PageProjection:
         self._by_target: dict[str, list[ComponentHistory]] = {}
         self._changes: dict[date, tuple[ConditionChange, ...]] = {}
         self._months_changed = set[date]()
+        self._judged: list[JudgedTerms] | None = None
+        self._accepted_of: list[JudgedTerms] | None = None
         self._update_components()
 
     def _update_components(self) -> None:
@@ -133,29 +160,92 @@ class PageProjection:
         key: bytes | None = None,
     ) -> bool:
         """Applies the record at `offset`. Returns whether the page may be different now. Raises
-        UnusableRecord; the next record can be applied all the same."""
+        UnusableRecord; the next record can be applied all the same.
+
+        Terms take effect at once, as recorded at `timestamp_ms`. Whoever does not have the journal's time for
+        them calls `note_terms` instead."""
         position = f"{topic.name}/{partition}"
         if offset < self.positions.get(position, 0):
             return False
         self.positions[position] = offset + 1
         if topic is PROBE_TARGETS:
             return self._apply_configuration(key or b"", data, timestamp_ms)
-        try:
-            origin = origin_of(headers)
-            if origin is not None and not remember_origin(self.state.origins, topic.name, origin):
-                return False
-            event = decode_event(data)
-        except (Undecodable, ValueError) as error:
-            raise UnusableRecord(str(error)) from None
-        if type(event) not in topic.records:
-            raise UnusableRecord(f"{type(event).__name__} does not belong on {topic.name}")
+        event = _decode_new(topic, partition, data, headers, self.state.origins)
         if isinstance(event, TermsPublished):
             return self._apply_terms(event, timestamp_ms)
         if isinstance(event, TargetsObserved):
             return self._apply_observation(event.targets, event.through)
         if isinstance(event, TargetObserved):
             return self._apply_observation((event.target,), event.through)
-        return isinstance(event, EventOfOneTarget) and self._apply_to_target(event)
+        if not isinstance(event, EventOfOneTarget):
+            return False
+        target = self._history(event.target)
+        if target.partition not in (None, partition):
+            self.state.scattered.add(event.target)
+        target.partition = partition
+        return self._apply_to_target(event)
+
+    def note_terms(self, offset: int, data: bytes, headers: Iterable[tuple[str, bytes]] = ()) -> bool:
+        """Notes a record of `terms.events`, whose terms wait for the journal's verdict. Returns whether they
+        are new. Raises UnusableRecord."""
+        journal = self.state.journal
+        event = _decode_new(TERMS_EVENTS, 0, data, headers, journal.origins)
+        if isinstance(event, TermsPublished):
+            journal.terms.published[offset], self._judged = event, None
+        return event is not None
+
+    def note_entry(self, partition: int, offset: int, data: bytes) -> None:
+        """Notes an entry of the journal. `accept_terms` and `follow_journal_order` bring it to the page."""
+        journal, may_have_terms = self.state.journal, has_terms(data)
+        entry = decode_entry_with_event(data) if may_have_terms or partition == 0 else None
+        if entry is None:
+            return
+        if isinstance(entry.event, TermsPublished):
+            journal.terms.entries.setdefault(partition, []).append((offset, data))
+            self._judged = None
+        elif partition == 0 and entry.source is not None and isinstance(entry.event, EventOfOneTarget):
+            journal.to_order.append((entry.source, entry.event))
+
+    def judged_terms(self, partitions: int = 0) -> list[JudgedTerms]:
+        """All terms with the journal's verdicts. The journal has at least so many `partitions`."""
+        records = self.state.journal.terms
+        for number in range(partitions):
+            if number not in records.entries:
+                records.entries[number], self._judged = [], None
+        if self._judged is None:
+            self._judged = judge_terms(records)
+        return self._judged
+
+    def accept_terms(self, judged: list[JudgedTerms]) -> bool:
+        """From now on the page has those of `judged` that the whole journal has accepted, and no others.
+        Returns whether it may be different now."""
+        if judged is self._accepted_of:
+            return False
+        self._accepted_of, terms = judged, accepted_terms(judged)
+        if terms == self.state.terms:
+            return False
+        self.state.terms = terms
+        self._mark_changed(self._components, -NEVER)
+        return True
+
+    def follow_journal_order(self) -> bool:
+        """Applies the events of scattered targets once more, in the order of the journal's first partition.
+        Returns whether the page may be different now.
+
+        Kafka orders the records of one partition only, and other producers choose other partitions. Read in
+        the wrong order, a cancellation would be lost, or count although the journal has rejected it."""
+        waiting, done, changed = self.state.journal.to_order, 0, False
+        for source, event in waiting:
+            if source.topic == UPTIME_CHANGES.name:
+                if source.offset >= self.positions.get(f"{source.topic}/{source.partition}", 0):
+                    break
+                if event.target in self.state.scattered:
+                    if isinstance(event, DowntimeCorrected):
+                        take_back_correction(self._history(event.target), event)
+                    changed |= self._apply_to_target(event)
+            done += 1
+        del waiting[:done]
+        return changed
 
     def _apply_configuration(self, key: bytes, data: bytes, timestamp_ms: int) -> bool:
         """Applies a record of probe.targets; one without data removes the target `key`."""
@@ -192,9 +282,7 @@ class PageProjection:
         overdue_before = self._now.at - self._silent_after_ms
         has_news = False
         for name in names:
-            target = self.state.targets.get(name)
-            if target is None:
-                continue
+            target = self._history(name)  # its first state may wait in another partition
             reported_until = target.timeline.observed_until
             since = extend_observation(target.timeline, through)
             if since < NEVER and name in self._by_target:
@@ -296,3 +384,24 @@ class PageProjection:
             return None
         newest = max((each.timeline.observed_until for each in self.state.targets.values()), default=0)
         return max(self.consumed_until, newest, 0) or None
+
+
+def _decode_new(
+    topic: Topic,
+    partition: int,
+    data: bytes,
+    headers: Iterable[tuple[str, bytes]],
+    origins: dict[str, tuple[int, int]],
+) -> Event | None:
+    """The event of a record; None where its origin says that it is a repeat. Raises UnusableRecord."""
+    try:
+        origin = origin_of(headers)
+        # For each partition: they are read in any order, and a repeat is in the partition of its original.
+        if origin is not None and not remember_origin(origins, f"{topic.name}/{partition}", origin):
+            return None
+        event = decode_event(data)
+    except (Undecodable, ValueError) as error:
+        raise UnusableRecord(str(error)) from None
+    if type(event) not in topic.records:
+        raise UnusableRecord(f"{type(event).__name__} does not belong on {topic.name}")
+    return event

@@ -55,7 +55,7 @@ class TargetHistory(Struct):
     """`confirmed_at` and `causes` have an element for each state of the timeline. `first_known` is the first
     instant that any event was about, also when that event is forgotten. `corrections` say who corrected what,
     and why: for staff. `announced_at` has for each maintenance when its present times became known: not
-    when they were announced once more."""
+    when they were announced once more. `partition` is that of its last event."""
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
     confirmed_at: list[int] = []
@@ -63,6 +63,7 @@ class TargetHistory(Struct):
     first_known: int = NEVER
     corrections: list[DowntimeCorrected] = []
     announced_at: dict[str, int] = {}
+    partition: int | None = None
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
@@ -85,6 +86,15 @@ def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
         since = cancel_maintenance(line, event)
     history.first_known = min(history.first_known, line.known_since)
     return since
+
+
+def take_back_correction(history: TargetHistory, event: DowntimeCorrected) -> None:
+    """Removes a correction, if it is there, so that it can be applied after the others."""
+    if event in history.corrections:
+        history.corrections.remove(event)
+        history.timeline.corrections = []
+        for other in history.corrections:
+            add_correction(history.timeline, other)
 
 
 def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:

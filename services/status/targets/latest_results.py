@@ -8,14 +8,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping
-from typing import Any
 
 import structlog
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec import Struct
 
-from services.status.consumer import follow_partitions
 from shared.codec import Undecodable, decode_probe_event
 from shared.database import Clock
 from shared.errors import OperatorError
@@ -25,6 +23,7 @@ from shared.kafka_permissions import explain_error
 from shared.probe_checks import TRIAL_PREFIX
 from shared.settings import KafkaSettings
 from shared.time import MINUTE
+from shared.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions
 from shared.topics import PROBE_RESULTS
 
 log = structlog.get_logger()
@@ -78,19 +77,19 @@ class LatestResults:
         while True:
             try:
                 await self._consume()
+            except RecordsUnreadable as error:
+                log.error("status.results.unreadable", reason=str(error))
             except (KafkaError, OperatorError, OSError, TimeoutError) as error:
                 log.debug("status.results.away", reason=str(explain_error(self._kafka, error)))
             await asyncio.sleep(_RETRY_S)
 
     async def _consume(self) -> None:
         starts = await asyncio.to_thread(self._find_starts)
-        async with follow_partitions(self._kafka, "garant-status-results", starts) as consumer:
+        async with follow_partitions(self._kafka, "garant-status-results", starts) as reader:
             while starts:
-                batch = await consumer.getmany(timeout_ms=1_000, max_records=_RECORDS_AT_ONCE)
-                for records in batch.values():
-                    for record in records:
-                        self._apply(record)
-                        await asyncio.sleep(0)
+                for record in await reader.fetch(max_records=_RECORDS_AT_ONCE):
+                    self._apply(record)
+                    await asyncio.sleep(0)
 
     def _find_starts(self) -> dict[TopicPartition, int]:
         """The offset in each partition from which to read; none where the topic does not exist yet."""
@@ -101,7 +100,7 @@ class LatestResults:
             recent = offsets_since(self._kafka, PROBE_RESULTS, self.read_from, reader)
         return {TopicPartition(name, one): recent.get(one, end) for one, (_, end) in offsets.items()}
 
-    def _apply(self, record: Any) -> None:
+    def _apply(self, record: KafkaRecord) -> None:
         try:
             event = decode_probe_event(record.value or b"")
         except Undecodable:

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query
 
-from services.status.event_publisher import EventPublisher, until_applied
+from services.status.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.history.projection import PageProjection
 from services.status.page_config import new_id
 from services.status.site import Condition, Figure
@@ -37,7 +37,7 @@ from shared.events import Check, DowntimeCorrected, TargetConfigured
 from shared.paging import PAGED, CutPage
 from shared.probe_checks import TRIAL_PREFIX
 from shared.time import MINUTE, Instant, format_instant
-from shared.topics import PROBE_TARGETS
+from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
 
 _TargetId = Annotated[str, Path(min_length=1, max_length=200)]
 _TrialId = Annotated[str, Path(pattern="^[0-9a-f]{1,40}$")]
@@ -73,8 +73,9 @@ def target_routes(
             page_group=settings.page_group,
             **_probed_fields(settings),
         )
-        await events.publish(event)
-        await until_applied(lambda: _event_of(projection, target) == event)
+        if _event_of(projection, target) != event:
+            await events.publish(event)
+            await confirm_applied(lambda: _event_of(projection, target) == event)
         return respond(find(target))
 
     @routes.get("/probing")
@@ -128,7 +129,7 @@ def target_routes(
         }
         return TargetDetailsResponse.model_validate(_target_fields(view, views, projection, now) | details)
 
-    @routes.post("/targets", status_code=201)
+    @routes.post("/targets", status_code=201, dependencies=events.in_turn(PROBE_TARGETS))
     async def add(new: NewTarget) -> TargetResponse:
         """Adds a target. Agents probe it from their next slot on, a second later."""
         declared = [one for one in projection.state.declared if find(one).source]
@@ -141,21 +142,24 @@ def target_routes(
         _check_not_in_file(views.find(target, clock()))
         return await configure(target, new)
 
-    @routes.put("/targets/{target}")
+    @routes.put("/targets/{target}", dependencies=events.in_turn(PROBE_TARGETS))
     async def change(target: _TargetId, settings: TargetSettings) -> TargetResponse:
         """Changes how a target is probed, and where the status page shows it."""
         _check_not_in_file(find(target))
         return await configure(target, settings)
 
-    @routes.delete("/targets/{target}", status_code=204)
+    @routes.delete("/targets/{target}", status_code=204, dependencies=events.in_turn(PROBE_TARGETS))
     async def remove(target: _TargetId) -> None:
         """Ends the probing of a target, and takes it off the status page. Its history and credits stay."""
         _check_not_in_file(find(target))
-        await events.publish_removal(PROBE_TARGETS, target, _author())
-        await until_applied(lambda: _event_of(projection, target) is None)
+        if target in projection.state.configured or target not in projection.state.removed:
+            await events.publish_removal(PROBE_TARGETS, target, _author())
+            await until_applied(lambda: _event_of(projection, target) is None)
         results.forget(target)
 
-    @routes.post("/targets/{target}/corrections", status_code=201)
+    @routes.post(
+        "/targets/{target}/corrections", status_code=201, dependencies=events.in_turn(UPTIME_CHANGES)
+    )
     async def correct(target: _TargetId, new: NewCorrection) -> CorrectionResponse:
         """Corrects the state of a target in the past. Uptime and credits are computed again at once."""
         find(target)

@@ -1,0 +1,96 @@
+"""What the journal has decided about each version of the terms.
+
+Every journal partition records the terms for itself and judges them by its own `recorded_at`, so that around
+midnight some may accept what others reject. Nothing is judged here: the entries are given to the SLA
+projection, which needs no others for this.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Literal
+
+import msgspec
+from msgspec import Struct
+
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.terms import TermsVersions, publish_terms
+from shared.codec import decode_entry_with_event
+from shared.events import EventRejected, Source, TermsPublished
+from shared.topics import TERMS_EVENTS
+
+Verdict = Literal["not judged yet", "accepted", "partly rejected", "rejected"]
+
+
+class TermsRecords(Struct):
+    """`published` has the terms on `terms.events` by their offset. `entries` has for every journal partition
+    its entries with terms, each with its offset."""
+
+    published: dict[int, TermsPublished] = {}
+    entries: dict[int, list[tuple[int, bytes]]] = {}
+
+
+class JudgedTerms(Struct):
+    """Terms and what the journal's `partitions` (their number) made of them. `accepted` has when a partition
+    recorded them (ms), `rejected` why it rejected them."""
+
+    event: TermsPublished
+    partitions: int
+    accepted: dict[int, int] = msgspec.field(default_factory=dict)
+    rejected: dict[int, str] = msgspec.field(default_factory=dict)
+
+    @property
+    def is_judged(self) -> bool:
+        """Whether every partition has decided."""
+        return 0 < self.partitions <= len(self.accepted) + len(self.rejected)
+
+    @property
+    def verdict(self) -> Verdict:
+        """Terms are accepted only once they apply to every customer."""
+        if self.rejected:
+            return "partly rejected" if self.accepted else "rejected"
+        return "accepted" if self.is_judged else "not judged yet"
+
+    @property
+    def reason(self) -> str | None:
+        """Why they were rejected, in the SLA projection's words."""
+        return self.rejected[min(self.rejected)] if self.rejected else None
+
+
+def has_terms(entry: bytes) -> bool:
+    """Whether a journal entry may have terms. It is much quicker than decoding, and nearly none has."""
+    return TERMS_EVENTS.name.encode() in entry or TermsPublished.__name__.encode() in entry
+
+
+def judge_terms(records: TermsRecords) -> list[JudgedTerms]:
+    """All terms with their verdicts: those that the journal has, in its order, and then the others."""
+    judged: dict[Source | bytes, JudgedTerms] = {}
+    for partition, entries in sorted(records.entries.items()):
+        history = History(partition=partition)
+        projection = SlaProjection(history)
+        for offset, data in entries:
+            known = len(history.terms.accepted)
+            emitted = projection.apply(offset, data)
+            entry = decode_entry_with_event(data)
+            if entry is None or not isinstance(entry.event, TermsPublished):
+                continue
+            key = entry.source or msgspec.json.encode(entry.event)
+            terms = judged.setdefault(key, JudgedTerms(entry.event, len(records.entries)))
+            if len(history.terms.accepted) > known:
+                terms.accepted[partition] = history.recorded_at
+            for event, _ in emitted:
+                if isinstance(event, EventRejected):
+                    terms.rejected[partition] = event.reason
+    for offset, published in records.published.items():
+        judged.setdefault(Source(TERMS_EVENTS.name, 0, offset), JudgedTerms(published, len(records.entries)))
+    return list(judged.values())
+
+
+def accepted_terms(judged: Iterable[JudgedTerms]) -> TermsVersions:
+    """The versions that every partition has accepted."""
+    versions = TermsVersions()
+    for one in judged:
+        if one.verdict == "accepted":
+            publish_terms(versions, one.event, min(one.accepted.values()))
+    return versions
