@@ -1,4 +1,4 @@
-"""`garant terms`: publishes a new version of the terms of service."""
+"""`garant terms`: publishes a new version of the terms of service, and shows what became of each."""
 
 from __future__ import annotations
 
@@ -6,11 +6,12 @@ import json
 import re
 from datetime import date
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
-from cli.commands.output import print_fields, print_json
+from cli.commands.options import json_option
+from cli.commands.output import print_fields, print_json, print_rows
 from shared.api_client import STATUS
 from shared.errors import OperatorError
 
@@ -49,7 +50,29 @@ def publish_terms(file: Path) -> None:
     except ConfigurationInvalid as error:
         raise OperatorError(f"{error}\nNothing was published.") from None
     published = STATUS.post("/terms", {name: value for name, value in terms.items() if name != "type"})
-    print_fields({field: published[field] for field in ("version", "effective_on", "state")})
+    print_fields({field: published.get(field) for field in ("version", "effective_on", "state", "verdict")})
+    if published["state"] == "rejected":
+        raise OperatorError(
+            f"These terms were {_describe_verdict(published)}. Correct the file, and publish it again under "
+            "another version."
+        )
+    if published.get("verdict") == "not judged yet":
+        click.echo("They count once the SLA service has accepted them: see `garant terms list`.")
+
+
+@app.command("list")
+@json_option
+def list_terms(as_json: bool) -> None:
+    """List every version of the terms, with the journal's verdict on it."""
+    columns = ("version", "effective_on", "state", "verdict")
+    print_rows(STATUS.get("/terms", rejected=True), columns, as_json, verdict=_describe_verdict)
+
+
+def _describe_verdict(terms: dict[str, Any]) -> str:
+    verdict = str(terms.get("verdict", ""))
+    if verdict == "partly rejected":
+        verdict += f" (in partitions {', '.join(map(str, terms['rejected_in']))})"
+    return f"{verdict}, because {terms['reason']}" if terms.get("reason") else verdict
 
 
 def read_terms(file: Path, **defaults: object) -> TermsPublished:

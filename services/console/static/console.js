@@ -358,7 +358,16 @@ if (document.body.dataset.person !== undefined) {
     }
   });
   const sayUnsent = ({ detail }) => {
-    if (detail.requestConfig.elt.matches("form")) document.getElementById("unsent").hidden = false;
+    if (!detail.requestConfig.elt.matches("form")) return;
+    /* A service that answers 503 says why, and what to do. */
+    const answer = new DOMParser().parseFromString(detail.xhr.responseText ?? "", "text/html");
+    const reason = answer.querySelector(".nothing .hint");
+    const toast = document.getElementById("unsent");
+    toast.dataset.usual ??= toast.lastChild.textContent;
+    toast.lastChild.textContent = reason
+      ? `${answer.querySelector("h1").textContent}. ${reason.textContent}`
+      : toast.dataset.usual;
+    toast.hidden = false;
   };
   document.body.addEventListener("htmx:sendError", sayUnsent);
   /* Before an answer takes its place. Where a service is away, none does: a form keeps its text and its key. */

@@ -50,10 +50,11 @@ def begin(request: StaffRequest, like: str = "") -> Response:
 @SCREEN.post("/new", *PUBLISHERS)
 def submit(request: StaffRequest) -> Response:
     """Publishes the terms, or compares them with those that there were."""
-    form, versions = request.form, request.status.get("/terms")
+    form, every = request.form, request.status.get("/terms", rejected=True)
+    versions = [one for one in every if one["state"] != "rejected"]
     effective_on = form.day("effective_on")
     body: dict[str, Any] = {
-        "version": _name_version(versions, str(effective_on)),
+        "version": _name_version(every, str(effective_on)),
         "effective_on": str(effective_on),
         "major": "major" in form.values,
         "terms": read_terms(form, versions[0]["terms"]["zone"]),
@@ -70,9 +71,12 @@ def submit(request: StaffRequest) -> Response:
         response.headers["Garant-Draft"] = "keep"
         return response
     with form.sending():
-        request.status.post("/terms", body, key=form.key)
+        published = request.status.post("/terms", body, key=form.key)
+        if published["state"] == "rejected":
+            return request.redirect(f"/terms/versions/{body['version']}?rejected=true")
         day = request.locale.day(date.fromisoformat(body["effective_on"]))
-        return request.redirect("/terms", request.locale.text("published", day=day))
+        notice = "published_not_judged" if published.get("verdict") == "not judged yet" else "published"
+        return request.redirect("/terms", request.locale.text(notice, day=day))
     return _render(request)
 
 

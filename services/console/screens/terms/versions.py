@@ -25,31 +25,39 @@ class OpenDays(Struct, frozen=True):
 @SCREEN.get()
 def show_all(request: StaffRequest) -> Response:
     """The terms in force, and the names of the others."""
-    versions = request.status.get("/terms")
+    versions = request.status.get("/terms", rejected=True)
     return _render(request, versions, next(one for one in versions if one["state"] == "in force"))
 
 
 @SCREEN.get("/versions/{version}")
-def show(request: StaffRequest, version: str) -> Response:
+def show(request: StaffRequest, version: str, rejected: bool = False) -> Response:
     """One version."""
-    versions = request.status.get("/terms")
-    found = next((one for one in versions if one["version"] == version), None)
+    versions = request.status.get("/terms", rejected=True)
+    # The name of rejected terms may have been given to others since.
+    named = [one for one in versions if one["version"] == version]
+    found = next(
+        (one for one in named if (one["state"] == "rejected") == rejected), named[0] if named else None
+    )
     return _render(request, versions, found) if found else request.redirect("/terms")
 
 
 def _render(request: RequestContext, versions: list[dict[str, Any]], shown: dict[str, Any]) -> Response:
-    groups = {
-        name: [one for one in versions if one["state"] == name] for name in ("coming", "in force", "past")
-    }
+    names = ("not judged yet", "coming", "in force", "past", "rejected")
+    groups = {name: [one for one in versions if _group_of(one) == name] for name in names}
     return request.render(
         "versions.html",
         groups=groups,
         shown=shown,
+        shown_group=_group_of(shown),
         week=_describe_week(request, shown["terms"]["support"]["week"]),
         holidays=[_describe_holiday(request, one) for one in shown["terms"]["support"]["holidays"]],
         severities=SEVERITIES,
         day=lambda text: request.locale.day(date.fromisoformat(text)),
     )
+
+
+def _group_of(version: dict[str, Any]) -> str:
+    return "not judged yet" if version.get("verdict") == "not judged yet" else str(version["state"])
 
 
 def _describe_week(request: RequestContext, week: dict[str, Any]) -> list[OpenDays]:
