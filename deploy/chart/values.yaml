@@ -360,7 +360,7 @@ preflight:
     limits: {memory: 256Mi}
 
 verify:
-  # -- When `garant verify` compares events and ledger with the journal, as in a CronJob; empty is never.
+  # -- When `garant verify` checks the chain from probe results to deductions, as in a CronJob; empty is never.
   schedule: "30 2 * * *"
   # -- Ids of differences to ignore, one a line (docs/how-to/verify.md).
   known: ""

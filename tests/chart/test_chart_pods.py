@@ -77,7 +77,8 @@ def test_every_service_has_its_three_probes(values: str) -> None:
             assert not any(probes.values()), name
         elif component(pod) in WATCHED:
             paths = {kind: probe["httpGet"]["path"] for kind, probe in probes.items()}
-            assert paths == {"startup": "/live", "liveness": "/live", "readiness": "/ready"}, name
+            ready = "/serving" if component(pod) == "status" else "/ready"
+            assert paths == {"startup": "/live", "liveness": "/live", "readiness": ready}, name
         else:
             assert {probe["tcpSocket"]["port"] for probe in probes.values()} <= {
                 "kafka",

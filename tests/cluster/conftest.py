@@ -25,7 +25,17 @@ from tests.cluster.other_charts import Before, before
 from tests.cluster.table import Found
 
 collect_ignore_glob = [] if os.environ.get("GARANT_TEST_CLUSTER") else ["test_*.py"]
-ORDER = ("production", "install", "stories", "policies", "mistakes", "faults", "upgrade", "backup")
+ORDER = (
+    "production",
+    "install",
+    "stories",
+    "policies",
+    "mistakes",
+    "faults",
+    "upgrade",
+    "backup",
+    "public_page",
+)
 """Production first, alone on the cluster, and gone before a trial is there, which is broken last."""
 FOUND = Found()
 

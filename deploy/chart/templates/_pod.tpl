@@ -76,7 +76,8 @@ topologySpreadConstraints:
 {{- end -}}
 
 {{/* Probes over HTTP on the port called "http". Liveness is that the loop advances, readiness that what it needs is
-restored and reachable. Start-up may take as long as a service waits for Kafka, and a minute. */}}
+restored and reachable; for the status page only that it has a page to show, since customers look when something is
+away. Start-up may take as long as a service waits for Kafka, and a minute. */}}
 {{- define "garant.probes" -}}
 startupProbe:
   httpGet: {path: /live, port: http}
@@ -89,7 +90,7 @@ livenessProbe:
   timeoutSeconds: 5
   failureThreshold: 3
 readinessProbe:
-  httpGet: {path: /ready, port: http}
+  httpGet: {path: {{ ternary "/serving" "/ready" (eq .component "status") }}, port: http}
   periodSeconds: 3
   timeoutSeconds: 5
   failureThreshold: 2
