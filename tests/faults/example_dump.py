@@ -18,7 +18,7 @@ from tests.faults.verifier import Published
 from tests.faults.verifier.billing import WARNINGS, hundredths
 from tests.faults.verifier.dump import DEAD_LETTERS, JOURNAL, REJECTED, SOURCES, Dump, Record, Row
 from tests.faults.verifier.event_format import fate, is_event, parse_object
-from tests.faults.verifier.journal import IN_ALL_PARTITIONS, Source
+from tests.faults.verifier.journal import IN_ALL_PARTITIONS, Source, partitions_for
 from tests.faults.verifier.uptime import split_results
 from tests.oracle.clock import parse, show
 from tests.oracle.model import emitted_events
@@ -124,14 +124,14 @@ def make_journal(log: Log, rng: Random, *, accepts_repeats: bool = False, repeat
         streams: dict[tuple[str, int], list[Record]] = {}
         for topic in SOURCES[1:]:
             for record in log.records.get(topic, []):
-                if topic in IN_ALL_PARTITIONS or record.partition == partition:
+                if partition in partitions_for(record, ACCOUNT_PARTITIONS):
                     streams.setdefault((topic, record.partition), []).append(record)
         now, highest = START, dict[str, int]()
         entries: list[Entry] = []
         while streams:
             # Most subscriptions come before their tickets.
-            first = ("subscription.events", partition)
-            stream = first if first in streams and rng.random() < 0.7 else rng.choice(sorted(streams))
+            first = min((one for one in streams if one[0] == "subscription.events"), default=None)
+            stream = first if first is not None and rng.random() < 0.7 else rng.choice(sorted(streams))
             record = streams[stream].pop(0)
             if not streams[stream]:
                 del streams[stream]

@@ -107,7 +107,7 @@ def check_journal(
             _check_dead_letter(record, is_dead, dead_letters[f"{record.position}/0"], report)
             if topic != "probe.results":
                 source = (record.topic, record.partition, record.offset)
-                for partition in _partitions_for(record, partitions):
+                for partition in partitions_for(record, partitions):
                     entry = entries.pop((partition, source), None)
                     event = CLOCK_ADVANCED if is_dead else record.value
                     _check_entry(record, event, not is_repeat, entry, partition, report)
@@ -121,7 +121,7 @@ def check_journal(
         report.add("journal", "wrong", "/".join(map(str, source)), text)
 
 
-def _partitions_for(record: Record, partitions: int) -> Iterable[int]:
+def partitions_for(record: Record, partitions: int) -> Iterable[int]:
     """An account's events are in the partition that Kafka's Java client chooses for it."""
     if record.topic in IN_ALL_PARTITIONS:
         return range(partitions)
