@@ -1,7 +1,8 @@
 """An account at Stripe that remembers what was written to it.
 
 Stripe's own `stripe-mock` checks each call against the description of the API, but keeps nothing. So this
-relay stands in front of it: it passes each call on, and puts what was written before into the answers.
+relay stands in front of it: it passes each call on, and puts what was written before into the answers. It
+treats idempotency keys as https://docs.stripe.com/api/idempotent_requests describes.
 """
 
 from __future__ import annotations
@@ -18,12 +19,20 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 
+def _error(kind: str) -> bytes:
+    return json.dumps({"error": {"type": kind, "message": kind}}).encode()
+
+
 class StripeAccount:
     """`stored` has the objects by kind and id, as Stripe's API answers with them."""
 
     def __init__(self, mock_url: str) -> None:
         self._mock_url, self._numbers = mock_url, count(1)
         self.stored: dict[str, dict[str, Any]] = {"invoices": {}, "invoiceitems": {}, "credit_notes": {}}
+        self.answered: dict[str, tuple[bytes, int, bytes]] = {}
+        """The body, status and answer of each idempotency key; cleared, it is a day later."""
+        self.fails_with: int | None = None
+        """The status of every POST that is carried out."""
 
     @contextmanager
     def serving(self) -> Iterator[str]:
@@ -33,8 +42,13 @@ class StripeAccount:
         class Handler(BaseHTTPRequestHandler):
             def relay(self) -> None:
                 body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
-                status, answer = account._call(self.command, self.path, body, dict(self.headers))
+                status, answer, is_replayed = account._answer(
+                    self.command, self.path, body, dict(self.headers)
+                )
                 self.send_response(status)
+                self.send_header("Stripe-Should-Retry", "false")
+                if is_replayed:
+                    self.send_header("Idempotent-Replayed", "true")
                 self.send_header("Content-Type", "application/json")
                 self.send_header("Content-Length", str(len(answer)))
                 self.end_headers()
@@ -61,6 +75,24 @@ class StripeAccount:
         self.stored["invoices"][invoice["id"]] = {**invoice, "currency": "chf"}
         for item in self.stored["invoiceitems"].values():
             item["invoice"] = item["invoice"] or invoice
+
+    def _answer(
+        self, method: str, path: str, body: bytes, headers: dict[str, str]
+    ) -> tuple[int, bytes, bool]:
+        """Also returns whether the answer is an earlier one."""
+        if method != "POST":
+            return *self._call(method, path, body, headers), False
+        key = headers["Idempotency-Key"]
+        if key in self.answered:
+            first_body, status, answer = self.answered[key]
+            return (status, answer, True) if body == first_body else (400, _error("idempotency_error"), False)
+        if self.fails_with is None:
+            status, answer = self._call(method, path, body, headers)
+        else:
+            status = self.fails_with
+            answer = _error("api_error" if status >= 500 else "invalid_request_error")
+        self.answered[key] = body, status, answer
+        return status, answer, False
 
     def _call(self, method: str, path: str, body: bytes, headers: dict[str, str]) -> tuple[int, bytes]:
         request = urllib.request.Request(  # noqa: S310

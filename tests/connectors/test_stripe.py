@@ -9,7 +9,13 @@ from msgspec.structs import replace
 from pydantic import SecretStr
 
 from cli.audit.deductions import compare_deductions
-from services.billing.connectors.connector import CreditLine, CreditWaits, PlacedCredit, SystemUnreachable
+from services.billing.connectors.connector import (
+    CreditLine,
+    CreditWaits,
+    PlacedCredit,
+    SystemFailed,
+    SystemUnreachable,
+)
 from services.billing.connectors.stripe import StripeConnector, StripeSettings
 from shared.money import Amount
 from tests.billing.customer_year import bill_year
@@ -47,6 +53,59 @@ def test_what_stripe_says_is_why_a_credit_waits(stripe_url: str, line: CreditLin
         connect("http://127.0.0.1:9").find(line)
     with pytest.raises(CreditWaits, match="Stripe has no invoice of cus_1"):
         connect(stripe_url).issue_credit_note(replace(line, currency="XXX"))
+
+
+@pytest.fixture
+def account(stripe_url):
+    account = StripeAccount(stripe_url)
+    with account.serving() as account.url:
+        yield account
+
+
+def amounts(account, line):
+    return [one.amount for one in connect(account.url).find(line)]
+
+
+@pytest.mark.parametrize("other_amount", [10_00, 12_00])
+@pytest.mark.parametrize("is_note", [False, True], ids=["item", "credit note"])
+def test_two_instances_that_both_found_nothing_give_the_credit_once(account, line, other_amount, is_note):
+    for each in (line, replace(line, amount=Amount(other_amount))):
+        if is_note:
+            connect(account.url).credit_invoice(each, "in_1")
+        else:
+            connect(account.url).put_on_next_invoice(each, None)
+    assert amounts(account, line) == [10_00]
+
+
+def test_what_was_deleted_or_changed_at_stripe_is_written_again_on_the_same_day(account, line):
+    stripe = connect(account.url)
+    for amount in (10_00, 10_00, 7_00):
+        account.stored["invoiceitems"].clear()
+        for _ in range(2):
+            stripe.put_on_next_invoice(replace(line, amount=Amount(amount)), None)
+        assert amounts(account, line) == [amount]
+    for amount in (10_00, 7_00, 10_00):
+        stripe.put_on_next_invoice(replace(line, amount=Amount(amount)), stripe.find(line)[0])
+        assert amounts(account, line) == [amount]
+
+
+def test_a_refusal_is_not_repeated_once_its_reason_is_gone(account, line):
+    account.fails_with = 400
+    for _ in range(2):
+        with pytest.raises(CreditWaits, match="Stripe refuses it"):
+            connect(account.url).put_on_next_invoice(line, None)
+    account.fails_with = None
+    connect(account.url).put_on_next_invoice(line, None)
+    assert amounts(account, line) == [10_00]
+
+
+def test_a_call_at_which_stripe_failed_keeps_its_key_because_it_may_still_take_effect(account, line):
+    for account.fails_with in (500, None):
+        with pytest.raises(SystemFailed):
+            connect(account.url).put_on_next_invoice(line, None)
+    account.answered.clear()
+    connect(account.url).put_on_next_invoice(line, None)
+    assert amounts(account, line) == [10_00]
 
 
 class Bookkeeping:

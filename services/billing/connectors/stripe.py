@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, date, datetime, time
+from hashlib import sha256
 from typing import Any, TypeVar
 
 import stripe
@@ -28,6 +29,8 @@ _REFERENCE = "garant_credit"
 """The key under which Stripe keeps our reference."""
 _INVOICED = ("open", "paid", "uncollectible")
 """The states of invoices that were issued and are valid."""
+_MOST_KEYS = 200
+"""How many idempotency keys one change may use up. It is tried every 15 minutes, and a key lasts a day."""
 
 T = TypeVar("T")
 
@@ -94,10 +97,14 @@ class StripeConnector:
             }
             if credit.subscription.startswith("sub_"):
                 params["subscription"] = credit.subscription
-            _explain_errors(lambda: items.create(params))
+            _post_once(credit, "item", lambda key: items.create(params, key), lambda: bool(self.find(credit)))
         elif credit.amount:
-            _explain_errors(
-                lambda: items.update(placed.id, {"amount": -credit.amount, "description": credit.text})
+            change: Any = {"amount": -credit.amount, "description": credit.text}
+            _post_once(
+                credit,
+                f"{placed.id} {credit.revision} {credit.amount}",
+                lambda key: items.update(placed.id, change, key),
+                lambda: any(one.amount == credit.amount for one in self.find(credit)),
             )
         else:
             _explain_errors(lambda: items.delete(placed.id))
@@ -120,7 +127,9 @@ class StripeConnector:
         if preview.post_payment_amount:  # what was paid already becomes the customer's balance at Stripe
             params["credit_amount"] = preview.post_payment_amount
         params["metadata"] = {_REFERENCE: credit.reference}
-        _explain_errors(lambda: notes.create(params))
+        _post_once(
+            credit, "credit note", lambda key: notes.create(params, key), lambda: bool(self.find(credit))
+        )
 
     def _last_invoice(self, credit: CreditLine) -> str:
         """The id of the customer's latest valid invoice in the credit's currency; where the subscription is
@@ -139,6 +148,46 @@ class StripeConnector:
     def _tax_rate(self, day: date) -> dict[str, list[str]]:
         rates = [id for since, id in self._tax_rates if since <= day]
         return {"tax_rates": rates[-1:]} if rates else {}
+
+
+def _post_once(
+    credit: CreditLine,
+    change: str,
+    post: Callable[[stripe.RequestOptions], stripe.StripeObject],
+    is_done: Callable[[], bool],
+) -> None:
+    """Posts a `change` under an idempotency key that follows from the credit, so that Stripe makes it once
+    even if two instances ask at the same time. The key of a new item or credit note leaves out the amount,
+    about which they may disagree.
+
+    For a day Stripe answers a key as it did the first time, even if the item was deleted or the reason for a
+    refusal removed since. Such a key is used up, and every instance takes the same next one. After an error
+    of Stripe's own the key stays, because the call may still take effect.
+    """
+    digest = sha256(f"{credit.account}\n{credit.reference}\n{change}".encode()).hexdigest()
+
+    def is_used_up(key: str) -> bool:
+        try:
+            response = post({"idempotency_key": key}).last_response
+        except stripe.IdempotencyError:  # it was used with other parameters
+            return not is_done()
+        except (stripe.InvalidRequestError, stripe.PermissionError) as error:
+            if _is_replayed(error.headers):
+                return True
+            raise
+        return response is not None and _is_replayed(response.headers) and not is_done()
+
+    keys = (f"garant-{digest}-{number}" for number in range(_MOST_KEYS))
+    if _explain_errors(lambda: all(map(is_used_up, keys))):
+        raise CreditWaits(
+            f"Stripe only repeats earlier answers about {credit.reference}; that ends within a day"
+        )
+
+
+def _is_replayed(headers: Mapping[str, str] | None) -> bool:
+    return any(
+        name.lower() == "idempotent-replayed" and value == "true" for name, value in (headers or {}).items()
+    )
 
 
 def _reference_of(found: Any) -> str | None:
