@@ -3,6 +3,9 @@ migrations and locks.
 
 What must not happen twice at the same time is done in a `write_transaction` after `lock_name`. SQLite has one
 writer at a time anyway; PostgreSQL takes an advisory lock.
+
+Behind a connection pooler, such as PgBouncer, each transaction may get another session of the server. So
+nothing may outlast a transaction there: no lock, no SET, no LISTEN, no prepared statement.
 """
 
 from __future__ import annotations
@@ -67,6 +70,18 @@ _POSTGRES_TIMEOUTS: Final = {
 }
 """Without these PostgreSQL's client would wait for minutes, or for ever, for a server whose machine is
 gone."""
+POOL_SIZE = 10
+"""How many transactions at once a pooler must allow on a database: each leader keeps one open."""
+_POOLER_ADVICE: Final = {
+    "statement pooling": "Set PgBouncer's pool_mode to transaction or session.",
+    "unsupported startup parameter": (
+        "PgBouncer does not pass that on: take it out of the URL, and set it with ALTER ROLE ... SET."
+    ),
+    "query_wait_timeout": (
+        f"Make sure that PgBouncer reaches the server, and that its pool_size is at least {POOL_SIZE}."
+    ),
+}
+"""What to do, by a part of PgBouncer's message."""
 _RETRY_S = 0.5
 _GATHER_S = 0.1
 
@@ -95,9 +110,7 @@ def open_engine(url: str, config: DatabaseConfig) -> Engine:
     statement, which may be personal data. Raises DatabaseUnusable."""
     parsed = parsed_url(url, config)
     if parsed.get_backend_name() == "postgresql":
-        return create_engine(
-            parsed, pool_pre_ping=True, hide_parameters=True, connect_args=dict(_POSTGRES_TIMEOUTS)
-        )
+        return _postgres_engine(parsed, pool_pre_ping=True)
     _make_private(Path(parsed.database or ""), config)
     engine = create_engine(parsed, connect_args={"timeout": _BUSY_S}, hide_parameters=True)
     event.listen(engine, "connect", _sqlite_connected)
@@ -141,12 +154,7 @@ def file_of(parsed: URL) -> Path | None:
 def read_only_engine(parsed: URL) -> Engine:
     """Opens a database so that nothing can be written, and no file is created."""
     if (path := file_of(parsed)) is None:
-        return create_engine(
-            parsed,
-            connect_args=dict(_POSTGRES_TIMEOUTS),
-            execution_options={"postgresql_readonly": True},
-            hide_parameters=True,
-        )
+        return _postgres_engine(parsed, execution_options={"postgresql_readonly": True})
     engine = create_engine(
         "sqlite://",
         creator=lambda: sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True, timeout=_BUSY_S),
@@ -155,6 +163,37 @@ def read_only_engine(parsed: URL) -> Engine:
     event.listen(engine, "connect", _sqlite_read_only)
     event.listen(engine, "begin", _sqlite_begins)
     return engine
+
+
+def _postgres_engine(parsed: URL, **options: Any) -> Engine:
+    engine = create_engine(parsed, hide_parameters=True, connect_args=dict(_POSTGRES_TIMEOUTS), **options)
+    event.listen(engine, "connect", _postgres_connected)
+    return engine
+
+
+def _postgres_connected(connection: Any, _record: object) -> None:
+    if connection.execute("SELECT pg_backend_pid()").fetchone()[0] != connection.info.backend_pid:
+        connection.prepare_threshold = None  # see `is_pooled`
+    connection.rollback()
+
+
+def is_pooled(connection: Connection) -> bool:
+    """Whether a pooler stands before PostgreSQL, in whatever mode. A pooler makes up the process id that it
+    tells a new connection, because no process of the server belongs to that."""
+    if connection.dialect.name != "postgresql":
+        return False
+    driver: Any = connection.connection.driver_connection
+    return bool(connection.execute(select(func.pg_backend_pid())).scalar_one() != driver.info.backend_pid)
+
+
+def allow_long_transaction(connection: Connection) -> None:
+    """Exempts this transaction from the server's time limits, because it is open only to hold a lock."""
+    if connection.dialect.name == "postgresql":
+        statement = text(
+            "SELECT set_config(name, '0', true) FROM pg_settings"  # only those that this version has
+            " WHERE name IN ('idle_in_transaction_session_timeout', 'transaction_timeout')"
+        )
+        connection.execute(statement)
 
 
 def _make_private(path: Path, config: DatabaseConfig) -> None:
@@ -285,13 +324,15 @@ def lock_name(connection: Connection, name: str) -> None:
 
 def try_lock(connection: Connection, purpose: int) -> bool:
     """Takes the lock of the whole database for `purpose`, unless another connection holds it. Returns whether
-    this connection holds it now; it does so until it is closed.
+    this connection holds it now; it does so until it is closed, and behind a pooler (see `is_pooled`) only
+    until this transaction ends.
 
     Always True on SQLite, whose file belongs to one process (see `lock_database_file`).
     """
     if connection.dialect.name != "postgresql":
         return True
-    return bool(connection.execute(select(func.pg_try_advisory_lock(_LOCKS, purpose))).scalar_one())
+    take = func.pg_try_advisory_xact_lock if is_pooled(connection) else func.pg_try_advisory_lock
+    return bool(connection.execute(select(take(_LOCKS, purpose))).scalar_one())
 
 
 def insert_missing(
@@ -380,6 +421,8 @@ def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:
             engine.connect().close()
             return
         except OperationalError as error:
+            if _pooler_advice(error):
+                return
             if not logged:
                 logged = True
                 log.warning(f"{config.name}.database.waiting", error=database_message(error), up_to_s=wait_s)
@@ -413,6 +456,9 @@ def translate_database_errors(config: DatabaseConfig) -> Iterator[None]:
     try:
         yield
     except OperationalError as error:
+        if advice := _pooler_advice(error):
+            failure = f"The {config.name} database failed ({database_message(error)})."
+            raise DatabaseUnusable(f"{failure} Nothing is lost. {advice}") from error
         raise DatabaseUnusable(
             f"The {config.name} database failed ({database_message(error)}). Nothing is lost: make sure "
             f"that it runs and that its disk is not full, then start {config.name} again; it continues where "
@@ -423,7 +469,7 @@ def translate_database_errors(config: DatabaseConfig) -> Iterator[None]:
 def database_unusable(url: URL, config: DatabaseConfig, error: DBAPIError) -> DatabaseUnusable:
     """The error for a database that refuses connections: why, and what to do about it."""
     reason = database_message(error)
-    advice = f"Start it, or set {config.setting} to its address."
+    advice = _pooler_advice(error) or f"Start it, or set {config.setting} to its address."
     if "certificate" in reason or "does not support SSL" in reason:
         advice = (
             "It must offer TLS with a certificate for the host of that URL, of an authority in the file that "
@@ -431,6 +477,10 @@ def database_unusable(url: URL, config: DatabaseConfig, error: DBAPIError) -> Da
         )
     where = redacted_url(url)
     return DatabaseUnusable(f"The {config.name} database {where} cannot be used: {reason}. {advice}")
+
+
+def _pooler_advice(error: DBAPIError) -> str | None:
+    return next((advice for part, advice in _POOLER_ADVICE.items() if part in str(error.orig)), None)
 
 
 def database_message(error: DBAPIError) -> str:

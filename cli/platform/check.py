@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import click
 from alembic.runtime.migration import MigrationContext
-from sqlalchemy import Connection, inspect, make_url, text
+from sqlalchemy import URL, Connection, inspect, make_url, text
 from sqlalchemy.exc import ArgumentError, DBAPIError
 
 from cli.local.find_broker import report_waiting
 from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs
 from services.probe.config import load
 from shared.database import (
+    POOL_SIZE,
     DatabaseConfig,
     DatabaseUnusable,
     database_unusable,
     file_of,
+    is_pooled,
     parsed_url,
     read_only_engine,
     read_transaction,
@@ -33,6 +36,10 @@ from shared.settings import KafkaSettings
 from shared.topic_admin import describe_layout, layout_problems
 from shared.topics import TOPICS
 from shared.yaml_files import ConfigurationInvalid
+
+_TRANSACTIONS_AT_ONCE = 6
+"""What billing cannot do without: four leaders, the lock of a transfer, and one to work with."""
+_POOL_WAIT_S = 8.0
 
 
 @click.command()
@@ -167,8 +174,9 @@ def check_database(url: str, config: DatabaseConfig, own_tables: Collection[str]
     """Raises DatabaseUnusable if a service of this version could not start with the database.
 
     That is so if the database cannot be reached, a newer version has changed its schema, it belongs to
-    another service (`own_tables` are tables that only this service has), or the user may not create tables. A
-    SQLite file that does not exist yet is fine, and is not created.
+    another service (`own_tables` are tables that only this service has), the user may not create tables, or a
+    pooler before it has too few connections. A SQLite file that does not exist yet is fine, and is not
+    created.
     """
     parsed = parsed_url(url, config)
     if (path := file_of(parsed)) is not None and not path.is_file():
@@ -179,6 +187,9 @@ def check_database(url: str, config: DatabaseConfig, own_tables: Collection[str]
             refuse_newer(connection, config)
             _check_owner(connection, config, own_tables)
             _check_privileges(connection, config)
+            has_pooler = is_pooled(connection)
+        if has_pooler:
+            _check_pool_size(parsed, config)
     except DBAPIError as error:
         raise database_unusable(parsed, config, error) from error
     finally:
@@ -212,6 +223,35 @@ def _check_privileges(connection: Connection, config: DatabaseConfig) -> None:
             f"{_where(connection)}: GRANT CREATE ON SCHEMA {schema} TO {who}, or make {who} the owner of the "
             "database."
         )
+
+
+def _check_pool_size(url: URL, config: DatabaseConfig) -> None:
+    """Leaders keep a pooler's connections for themselves. With none beside these a service stands still."""
+    engine, opened = read_only_engine(url), list[Connection]()
+
+    def open_transaction() -> Connection:
+        connection = engine.connect()
+        connection.execute(text("SELECT 1"))
+        return connection
+
+    with ThreadPoolExecutor(1) as thread:
+        try:
+            while len(opened) < _TRANSACTIONS_AT_ONCE:
+                waiting = thread.submit(open_transaction)
+                opened.append(waiting.result(_POOL_WAIT_S))
+        except TimeoutError:
+            waiting.add_done_callback(lambda late: late.exception() or late.result().close())
+            raise DatabaseUnusable(
+                f"The pooler before the {config.name} database {redacted_url(url)} has only {len(opened)} "
+                f"connections free: set its pool_size to at least {POOL_SIZE}, and in session mode to 16 for "
+                "each instance."
+            ) from None
+        finally:
+            for connection in opened:
+                connection.invalidate()  # in session mode only this frees the server for the one that waits
+                connection.close()
+            thread.shutdown()
+            engine.dispose()
 
 
 def _where(connection: Connection) -> str:

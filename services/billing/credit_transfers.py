@@ -7,7 +7,7 @@ the other system has each credit once.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any
 
 import structlog
@@ -33,7 +33,7 @@ from services.billing.settlements import settle_credit
 from services.billing.subscriptions import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
 from shared.calendar import local_date
-from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest
 from shared.locale import LANGUAGES
 from shared.money import Amount, format_amount
@@ -240,7 +240,7 @@ def transfer_credits(
     with read_transaction(engine) as connection:
         due = select(credit_transfers).where(c.next_attempt_at <= clock())
         transfers = connection.execute(due.order_by(c.next_attempt_at, c.number)).all()
-    for transfer in transfers:
+    for transfer in _each_locked(engine, transfers, clock):
         beat()
         if transfer.system not in (None, NO_CONNECTOR, getattr(connector, "name", None)):
             log.warning("billing.transfer.left-behind", reference=transfer.reference, system=transfer.system)
@@ -266,6 +266,21 @@ def transfer_credits(
             log.exception("billing.transfer.failed", reference=transfer.reference)
             problem = f"there was an answer that nobody expected ({type(error).__name__}); see the log"
         _update(engine, *is_unchanged, problem=problem, next_attempt_at=clock() + _CHECK_EVERY_MS, **told)
+
+
+def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) -> Iterator[Row[Any]]:
+    """Each transfer that is still due, as it is now, and locked until the next one is asked for. A leader
+    that lost its lock in the middle of a round must not look for a credit while the next one writes it."""
+    c = credit_transfers.c
+    for listed in transfers:
+        with engine.connect() as lock:
+            allow_long_transaction(lock)
+            lock_name(lock, f"\0transfer/{listed.reference}")
+            with read_transaction(engine) as connection:
+                due = select(credit_transfers).where(c.number == listed.number, c.next_attempt_at <= clock())
+                transfer = connection.execute(due).one_or_none()
+            if transfer is not None:
+                yield transfer
 
 
 def _transfer_credit(

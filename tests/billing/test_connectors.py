@@ -9,12 +9,14 @@ import csv
 import io
 import json
 from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import date
+from functools import partial
 from pathlib import Path
 
 import pytest
 from pydantic import SecretStr
-from sqlalchemy import delete
+from sqlalchemy import delete, text
 
 from cli.audit.deductions import compare_deductions
 from cli.audit.verification import WHAT_TO_DO
@@ -30,6 +32,7 @@ from shared.time import HOUR, Instant
 from shared.webhook_signature import signed_headers
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import CREDIT, ON_BOTH, Billing, credit
+from tests.waiting import eventually
 from tests.webhook_receiver import WebhookReceiver
 
 SECRET = "whsec_" + base64.b64encode(b"0123456789abcdef01234567").decode()
@@ -126,6 +129,30 @@ def test_a_credit_that_no_invoice_deducted_before_the_end_becomes_a_credit_note(
     for _ in range(2):
         assert transfer(billing, spreadsheet.connector) is None
         assert [(row["kind"], row["amount"]) for row in spreadsheet.rows()] == [("credit note", "20.00")]
+
+
+@pytest.mark.parametrize("kind", ["postgresql"])
+def test_a_round_that_outlasts_its_leader_hands_no_credit_over_twice(billing, spreadsheet, monkeypatch):
+    billing.start()
+    billing.book(credit("20.00"))
+    plan_transfers(billing.engine, billing.clock)
+    one_round = partial(transfer_credits, billing.engine, spreadsheet.connector, "UTC", billing.clock)
+    waiting = text(
+        "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'"
+    )
+    rounds, written = [], []
+
+    def write_slowly(line, placed):
+        written.append(line.reference)
+        if not rounds:
+            rounds.append(next_leader.submit(one_round))
+            eventually(lambda: rounds[0].done() or billing.read(lambda c: c.scalar(waiting)))
+
+    monkeypatch.setattr(spreadsheet.connector, "put_on_next_invoice", write_slowly)
+    with ThreadPoolExecutor() as next_leader:
+        one_round()
+    rounds[0].result()
+    assert written == [f"{CREDIT}#1"]
 
 
 def test_a_line_that_was_copied_waits_for_a_person(billing: Billing, spreadsheet: Spreadsheet) -> None:

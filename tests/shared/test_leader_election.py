@@ -9,8 +9,10 @@ from pathlib import Path
 
 import pytest
 from sqlalchemy import Connection, Engine, text
+from sqlalchemy.exc import OperationalError
 
 from services.billing.tables import BILLING_DATABASE
+from shared import leader_election
 from shared.database import PUBLISHING, SENDING, open_engine
 from shared.leader_election import leadership
 from tests.databases import KINDS, empty_url
@@ -73,13 +75,23 @@ async def test_instances_lead_one_after_another(instances: list[Engine]) -> None
     assert waited >= 2
 
 
-async def test_a_leader_that_loses_its_connection_is_no_longer_the_leader(instances: list[Engine]) -> None:
-    async with leadership(instances[0], PUBLISHING, RETRY_S, do_nothing) as killed:
-        pid = await killed.run(lambda c: c.execute(text("SELECT pg_backend_pid()")).scalar_one())
-        with instances[2].begin() as connection:
-            connection.execute(text("SELECT pg_terminate_backend(:pid)"), {"pid": pid})
-        async with asyncio.timeout(WITHIN_S), leadership(instances[1], PUBLISHING, RETRY_S, do_nothing):
-            pass
+async def test_a_leader_that_loses_its_connection_is_no_longer_the_leader(
+    instances: list[Engine], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It notices that by itself, although its work is not done through that connection."""
+    monkeypatch.setattr(leader_election, "_CHECK_EVERY_S", RETRY_S)
+
+    async def lead_and_be_killed() -> None:
+        async with leadership(instances[0], PUBLISHING, RETRY_S, do_nothing) as killed:
+            pid = await killed.run(lambda c: c.execute(text("SELECT pg_backend_pid()")).scalar_one())
+            with instances[2].begin() as connection:
+                connection.execute(text("SELECT pg_terminate_backend(:pid)"), {"pid": pid})
+            await asyncio.sleep(WITHIN_S)
+
+    with pytest.raises(OperationalError):
+        await lead_and_be_killed()
+    async with asyncio.timeout(WITHIN_S), leadership(instances[1], PUBLISHING, RETRY_S, do_nothing):
+        pass
 
 
 async def test_each_purpose_has_its_own_leader(engine: Engine) -> None:
