@@ -77,13 +77,25 @@ def test_the_page_promises_only_what_every_journal_partition_has_accepted(record
     ]
 
 
-def test_a_page_that_was_made_changes_with_the_last_verdict():
+@pytest.mark.parametrize("repair", [0, 1])
+def test_a_page_that_was_made_changes_with_the_last_verdict(repair):
     projection = with_terms(IN_TIME, None)
     assert promised(projection) == "99"
-    entry = encode_entry(instant(IN_TIME), encode(DECEMBER), Source(TERMS_EVENTS.name, 0, 1))
+    entry = encode_entry(instant(IN_TIME), encode(DECEMBER), Source(TERMS_EVENTS.name, 0, 1, repair))
     projection.note_entry(1, 11, entry)
     assert projection.accept_terms(projection.judged_terms())
-    assert promised(projection) == "99.9"
+    assert (promised(projection), len(projection.judged_terms())) == ("99.9", 2)
+
+
+def test_an_event_that_was_taken_for_a_repeat_is_shown_once_a_repair_has_added_it():
+    projection, headers = new_projection(), [("origin", str(Origin("monitor", 0, 0)).encode())]
+    down = encode(state("2026-12-20 11:30", "down"))
+    for offset, data in enumerate((encode(state("2026-12-20 11:00", "up")), down)):
+        projection.apply(UPTIME_CHANGES, 0, offset, data, headers)
+    assert projection.site(NOW).components["shop"].condition == "up"
+    projection.note_entry(0, 1, encode_entry(NOW, down, Source(UPTIME_CHANGES.name, 0, 1, 1)))
+    assert projection.follow_journal_order()
+    assert projection.site(NOW).components["shop"].condition == "down"
 
 
 def read_in_every_order(*journaled):

@@ -36,7 +36,7 @@ from services.status.site import (
     Site,
 )
 from shared import calendar
-from shared.cloudevents import origin_of, remember_origin
+from shared.cloudevents import origin_of, origin_scope, remember_origin
 from shared.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
 from shared.events import (
     DowntimeCorrected,
@@ -229,8 +229,8 @@ class PageProjection:
         return True
 
     def follow_journal_order(self) -> bool:
-        """Applies the events of scattered targets once more, in the order of the journal's first partition.
-        Returns whether the page may be different now.
+        """Applies the events of scattered targets once more, in the order of the journal's first partition,
+        and so those that a repair has added. Returns whether the page may be different now.
 
         Kafka orders the records of one partition only, and other producers choose other partitions. Read in
         the wrong order, a cancellation would be lost, or count although the journal has rejected it."""
@@ -239,7 +239,7 @@ class PageProjection:
             if source.topic == UPTIME_CHANGES.name:
                 if source.offset >= self.positions.get(f"{source.topic}/{source.partition}", 0):
                     break
-                if event.target in self.state.scattered:
+                if source.repair or event.target in self.state.scattered:
                     if isinstance(event, DowntimeCorrected):
                         take_back_correction(self._history(event.target), event)
                     changed |= self._apply_to_target(event)
@@ -396,8 +396,7 @@ def _decode_new(
     """The event of a record; None where its origin says that it is a repeat. Raises UnusableRecord."""
     try:
         origin = origin_of(headers)
-        # For each partition: they are read in any order, and a repeat is in the partition of its original.
-        if origin is not None and not remember_origin(origins, f"{topic.name}/{partition}", origin):
+        if origin and not remember_origin(origins, origin_scope(topic.name, partition, origin), origin):
             return None
         event = decode_event(data)
     except (Undecodable, ValueError) as error:

@@ -12,6 +12,7 @@ from typing import Literal
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
@@ -75,12 +76,12 @@ def judge_terms(records: TermsRecords) -> list[JudgedTerms]:
             entry = decode_entry_with_event(data)
             if entry is None or not isinstance(entry.event, TermsPublished):
                 continue
-            key = entry.source or msgspec.json.encode(entry.event)
+            key = replace(entry.source, repair=0) if entry.source else msgspec.json.encode(entry.event)
             terms = judged.setdefault(key, JudgedTerms(entry.event, len(records.entries)))
             if len(history.terms.accepted) > known:
                 terms.accepted[partition] = history.recorded_at
             for event, _ in emitted:
-                if isinstance(event, EventRejected):
+                if isinstance(event, EventRejected) and partition not in terms.accepted:
                     terms.rejected[partition] = event.reason
     for offset, published in records.published.items():
         judged.setdefault(Source(TERMS_EVENTS.name, 0, offset), JudgedTerms(published, len(records.entries)))
