@@ -21,6 +21,7 @@ from typing import NamedTuple
 from cli.local.local_kafka import DEPLOY
 from tests.cluster.kube import Failed, run
 from tests.cluster.other_charts import OTHER_RULES, Before
+from tests.containers import run_to_end
 
 BUILD = DEPLOY.parent / "images" / "build.py"
 NEXT, RULES = "-next", "-rules"
@@ -86,9 +87,7 @@ def make_others(image: str) -> None:
     """Makes of `image` one under another name, and one of other rules."""
     run(["docker", "tag", image, image + NEXT])
     asked = "import services.sla.projections.rules_version as rules; print(rules.__file__, rules.__cached__)"
-    source, compiled = run(
-        ["docker", "run", "--rm", "--entrypoint", "python", image, "-c", asked]
-    ).out.split()
+    source, compiled = run_to_end(image, "-c", asked, entrypoint="python").split()
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         text = (DEPLOY.parents[1] / "services/sla/projections/rules_version.py").read_text()
