@@ -8,14 +8,17 @@ the replay goes on from snapshots, only what follows from the entries after them
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from hashlib import sha256
+from typing import Any
 
 import msgspec
 from msgspec import Struct
 from sqlalchemy import Engine, RowMapping, select
 
+from cli.audit.advice import WHAT_TO_DO
+from cli.audit.findings import Difference, Findings, counted, differing_fields
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.snapshot_proof import (
     EMITTED_TOPICS,
@@ -24,56 +27,20 @@ from cli.audit.snapshot_proof import (
     restore_proved_history,
     saved_positions,
 )
-from services.billing.tables import ledger_entries, quarantine
-from services.sla.audit.journal import Journal, KafkaJournal
+from cli.audit.topic_source import KafkaTopics, TopicSource
+from services.billing.tables import ledger_entries, positions, quarantine
+from services.sla.audit.journal import Journal
 from services.sla.audit.partition_replay import new_history, replay_partitions
 from services.sla.projections.history import History
 from shared.codec import Undecodable, decode_emitted_event, encode
+from shared.consumer_offsets import partition_name, read_offsets
 from shared.database import read_transaction
 from shared.events import CreditGranted, EmittedEvent, JournalPosition
-from shared.kafka import offsets_since, open_reader, read_topic
 from shared.money import Amount
 from shared.settings import KafkaSettings
-from shared.topics import JOURNAL, TOPIC_OF, Topic
+from shared.topics import CREDITS, JOURNAL, TOPIC_OF, Topic
 
-WHAT_TO_DO = {
-    "missing-event": (
-        "The journal causes this event, but it is not on its topic. Start the SLA service and verify again. "
-        "If it is still missing, let the service publish everything again: docs/how-to/verify.md says how."
-    ),
-    "unexpected-event": (
-        "The journal does not cause this event. Do not pay it; find out who may write to the topic: "
-        "garant platform permissions."
-    ),
-    "changed-event": (
-        "The journal causes this event with other content. Do not rely on it; find out who may write to the "
-        "topic: garant platform permissions."
-    ),
-    "missing-entry": (
-        "This credit was granted, but billing has not booked it. Start billing and verify again. If it is "
-        "still missing, look into the quarantine: garant credit quarantine."
-    ),
-    "unexpected-entry": (
-        "Billing has booked a credit that the journal does not cause. Do not pay it: settle it by hand, and "
-        "find out where it came from."
-    ),
-    "changed-entry": (
-        "Billing has booked this credit with other content. Keep the database as it is, compare it with its "
-        "backup, and find out who may write to it."
-    ),
-    "missing-deduction": (
-        "The invoice that deducted this credit no longer does: it was voided or changed. Open the credit "
-        "again: garant credit settle CREDIT --key ... --document INVOICE -- -AMOUNT"
-    ),
-    "repeated-deduction": (
-        "The other billing system deducts this credit more than once. Delete the copies there."
-    ),
-    "changed-deduction": (
-        "The other billing system deducted another amount than billing has booked. Find out who changed the "
-        "line, and settle the difference: garant credit settle CREDIT --key ... --document INVOICE -- AMOUNT"
-    ),
-}
-"""What each kind of difference means, and what to do about it."""
+__all__ = ["WHAT_TO_DO", "Difference", "compare_replay", "find_differences"]
 
 _CREDIT_COLUMNS = ["account", "subscription", "credit", "cause", "period", "revision", "currency"]
 """The columns of a ledger entry that repeat fields of the credit, beside `amount` and `total`."""
@@ -81,16 +48,6 @@ _CREDIT_COLUMNS = ["account", "subscription", "credit", "cause", "period", "revi
 
 _Position = tuple[int, int, int]
 """An emitted event's place in the journal: partition, offset and index."""
-
-
-class Difference(Struct, frozen=True):
-    """`id` contains the kind and the place of the difference, and does not change between runs. `about` names
-    the event, and `detail` the fields that differ."""
-
-    kind: str
-    id: str
-    about: str
-    detail: str = ""
 
 
 def find_differences(
@@ -109,21 +66,33 @@ def find_differences(
     RecordsMissing, SnapshotContradicted, and the errors of the database.
     """
     settled_ms = int((time.time() - settle_s) * 1000)
-    entries, resolved_digests = _read_ledger(billing)
-    journal = KafkaJournal(settings)
-    sizes = journal.partition_sizes()
-    with open_reader(settings) as reader:
-        unsettled = {**sizes, **offsets_since(settings, JOURNAL, settled_ms, reader)}
-    scope = _since_snapshots(settings, sizes) if from_snapshot else _Scope(dict.fromkeys(sizes, -1))
-    unmatched = {
-        _fingerprint(topic, record.value)
-        for topic in EMITTED_TOPICS
-        for record in read_topic(settings, topic, scope.starts.get(topic))
-    }
+    source = KafkaTopics(settings)
+    yield from compare_replay(source, billing, settled_ms, progress, from_snapshot, processes).differences
+
+
+def compare_replay(
+    source: TopicSource,
+    billing: Engine | None,
+    settled_ms: int,
+    progress: ReplayProgress,
+    from_snapshot: bool = False,
+    processes: int | None = None,
+) -> Findings:
+    """Does the same for the topics of `source`, and without `billing` for them alone. What follows from
+    entries of `settled_ms` or later may be missing. Only Kafka has snapshots to go on from."""
+    ledger = _Ledger() if billing is None else _read_ledger(billing)
+    sizes = source.journal.partition_sizes()
+    unsettled = {**sizes, **source.offsets_since(JOURNAL, settled_ms)}
+    scope = _Scope(dict.fromkeys(sizes, -1))
+    if from_snapshot and isinstance(source, KafkaTopics):
+        scope = _since_snapshots(source.settings, sizes)
+    unmatched, consumed = _read_fingerprints(source, scope, ledger)
+    events = 0
     unpublished: dict[_Position, bytes] = {}
     credits: dict[_Position, bytes] = {}
     unbooked: dict[_Position, bytes] = {}
-    for event, data in _replay(journal, sizes, scope, progress, processes):
+    for event, data in _replay(source.journal, sizes, scope, progress, processes):
+        events += 1
         position = _position(event.journal)
         is_settled = event.journal.offset < unsettled[event.journal.partition]
         fingerprint = _fingerprint(TOPIC_OF[type(event)], data)
@@ -133,18 +102,61 @@ def find_differences(
             unpublished[position] = data
         if isinstance(event, CreditGranted):
             credits[position] = data
-            is_resolved = sha256(data).hexdigest() in resolved_digests
-            if is_settled and position not in entries and not is_resolved:
+            is_resolved = sha256(data).hexdigest() in ledger.resolved_digests
+            if is_settled and position not in ledger.entries and not is_resolved:
                 unbooked[position] = data
-    if unmatched:
-        yield from _compare_events(settings, scope, unmatched, unpublished)
-    for position, data in unpublished.items():
-        yield _missing("missing-event", position, data)
-    yield from _compare_entries(
-        {position: entry for position, entry in entries.items() if scope.includes(position)}, credits
+    findings = Findings(
+        compared=[f"{counted(events, 'event')} of the SLA service with a replay of the journal"]
     )
-    for position, data in unbooked.items():
-        yield _missing("missing-entry", position, data)
+    if unmatched:
+        findings.differences += _compare_events(source, scope, unmatched, unpublished)
+    findings.differences += (_missing("missing-event", *one) for one in unpublished.items())
+    if billing is None:
+        return findings
+    entries = {position: entry for position, entry in ledger.entries.items() if scope.includes(position)}
+    if source.archived_at is not None:
+        newer = [
+            at
+            for at, one in entries.items()
+            if at[1] >= sizes.get(at[0], 0) and one["booked_at"] >= settled_ms
+        ]
+        older = [at for at, data in unbooked.items() if _fingerprint(CREDITS, data) not in consumed]
+        findings.left_out += _leave_out(entries, newer, "in the ledger: the billing database is newer")
+        findings.left_out += _leave_out(unbooked, older, "of the journal: the billing database is older")
+    findings.differences += _compare_entries(entries, credits)
+    findings.differences += (_missing("missing-entry", *one) for one in unbooked.items())
+    findings.compared.append(f"{counted(len(entries), 'credit')} in the ledger with the same replay")
+    return findings
+
+
+def _leave_out(credits: dict[_Position, Any], unknown: Sequence[_Position], why: str) -> list[str]:
+    """Removes the credits that only one of archive and database can know, and says so."""
+    for position in unknown:
+        del credits[position]
+    return [f"{counted(len(unknown), 'credit')} {why} than the archive."] if unknown else []
+
+
+class _Ledger(Struct):
+    """The ledger's credits by their journal position, the digests of resolved credits in quarantine, and how
+    far billing has read each partition."""
+
+    entries: dict[_Position, RowMapping] = {}
+    resolved_digests: set[str] = set()
+    offsets: dict[str, int] = {}
+
+
+def _read_fingerprints(source: TopicSource, scope: _Scope, ledger: _Ledger) -> tuple[set[bytes], set[bytes]]:
+    """Returns the fingerprints of the published events, and of the credits that billing has read."""
+    published, consumed = set(), set()
+    for topic in EMITTED_TOPICS:
+        for record in source.read_topic(topic, scope.starts.get(topic)):
+            fingerprint = _fingerprint(topic, record.value)
+            published.add(fingerprint)
+            if topic is CREDITS and record.offset <= ledger.offsets.get(
+                partition_name(topic.name, record.partition), -1
+            ):
+                consumed.add(fingerprint)
+    return published, consumed
 
 
 class _Scope(Struct):
@@ -189,7 +201,7 @@ def _replay(
 
 
 def _compare_events(
-    settings: KafkaSettings, scope: _Scope, unmatched: set[bytes], unpublished: dict[_Position, bytes]
+    source: TopicSource, scope: _Scope, unmatched: set[bytes], unpublished: dict[_Position, bytes]
 ) -> Iterator[Difference]:
     """Yields a difference for each published record in `scope` whose fingerprint is `unmatched`.
 
@@ -197,7 +209,7 @@ def _compare_events(
     changed event, and the original is no longer reported as missing.
     """
     for topic in EMITTED_TOPICS:
-        for record in read_topic(settings, topic, scope.starts.get(topic)):
+        for record in source.read_topic(topic, scope.starts.get(topic)):
             if _fingerprint(topic, record.value) not in unmatched:
                 continue
             where, data = f"{topic.name}/{record.partition}/{record.offset}", record.value or b""
@@ -209,15 +221,13 @@ def _compare_events(
             position = _position(event.journal)
             original = unpublished.pop(position, None)
             if original is not None:
-                detail = _differing_fields(original, data)
+                detail = differing_fields(original, data)
                 yield Difference("changed-event", f"changed-event:{where}", _describe(event), detail)
             elif scope.includes(position):
                 yield Difference("unexpected-event", f"unexpected-event:{where}", _describe(event))
 
 
-def _read_ledger(billing: Engine) -> tuple[dict[_Position, RowMapping], set[str]]:
-    """Returns the ledger's credits by their journal position, and the digests of resolved credits in
-    quarantine."""
+def _read_ledger(billing: Engine) -> _Ledger:
     table = ledger_entries.c
     with read_transaction(billing) as connection:
         rows = connection.execute(select(ledger_entries).where(table.kind == "credit")).mappings()
@@ -225,7 +235,7 @@ def _read_ledger(billing: Engine) -> tuple[dict[_Position, RowMapping], set[str]
             (row["journal_partition"], row["journal_offset"], row["journal_index"]): row for row in rows
         }
         resolved = select(quarantine.c.digest).where(quarantine.c.resolved_at.is_not(None))
-        return entries, set(connection.scalars(resolved))
+        return _Ledger(entries, set(connection.scalars(resolved)), read_offsets(connection, positions))
 
 
 def _compare_entries(
@@ -240,7 +250,7 @@ def _compare_entries(
         booked = msgspec.json.decode(entry["record"])
         booked |= {name: entry[name] for name in _CREDIT_COLUMNS}
         booked |= {name: Amount(entry[name]) for name in ("amount", "total")}
-        if detail := _differing_fields(credits[position], encode(booked)):
+        if detail := differing_fields(credits[position], encode(booked)):
             yield Difference("changed-entry", f"changed-entry:{where}", about, detail)
 
 
@@ -264,13 +274,3 @@ def _describe(event: EmittedEvent) -> str:
         names.insert(0, "subscription")
     fields = [f"{name} {getattr(event, name)}" for name in names if hasattr(event, name)]
     return f"{type(event).__name__}: {', '.join(fields)}"
-
-
-def _differing_fields(expected: bytes, actual: bytes) -> str:
-    """Lists the fields whose values differ, like "amount is 987.00, by the journal 6.58"."""
-    by_journal, found = msgspec.json.decode(expected), msgspec.json.decode(actual)
-    return "; ".join(
-        f"{name} is {found.get(name)}, by the journal {by_journal.get(name)}"
-        for name in dict.fromkeys((*by_journal, *found))
-        if by_journal.get(name) != found.get(name)
-    )

@@ -1,4 +1,4 @@
-"""`garant verify`: compares the published events and billing's ledger with a replay of the journal."""
+"""`garant verify`: checks the whole chain, from the probe results to what invoices have deducted."""
 
 from __future__ import annotations
 
@@ -9,19 +9,17 @@ import click
 from kafka.errors import KafkaError
 from sqlalchemy.exc import SQLAlchemyError
 
-from cli.audit.deductions import compare_deductions
+from cli.audit.advice import WHAT_TO_DO
+from cli.audit.findings import Difference, Findings, counted
 from cli.audit.replay_progress import ReplayProgress
-from cli.audit.verification import WHAT_TO_DO, Difference, find_differences
+from cli.audit.whole_chain import ChainOptions, check_chain
 from cli.commands.options import processes_option
-from cli.local.find_broker import connect_kafka
-from services.billing.connectors import ANSWERING, open_connector
-from services.billing.settings import BillingSettings
-from services.billing.tables import BILLING_DATABASE
 from services.sla.projections.sla_projection import JournalCorrupted
+from shared.checkout import link_docs
 from shared.codec import encode
-from shared.database import open_read_only
 from shared.errors import OperatorError
-from shared.settings import HomeSettings
+
+_LATEST_STATED = 20
 
 
 @click.command()
@@ -44,45 +42,57 @@ from shared.settings import HomeSettings
     is_flag=True,
     help="Compare only what has followed since the SLA service's last snapshots.",
 )
+@click.option("--archive", metavar="LOCATION", help="Read the topics from this archive instead of Kafka.")
+@click.option(
+    "--probe-days",
+    type=click.IntRange(min=1),
+    metavar="DAYS",
+    help="Replay only the probe results of the last DAYS days, not all that are kept.",
+)
+@click.option(
+    "--all-stated",
+    is_flag=True,
+    help=f"List every state that a person or program has stated, not only the last {_LATEST_STATED}.",
+)
 @processes_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object for each difference.")
 def verify(
-    settle_s: float, known: Path | None, from_snapshot: bool, processes: int | None, as_json: bool
+    settle_s: float,
+    known: Path | None,
+    from_snapshot: bool,
+    processes: int | None,
+    as_json: bool,
+    archive: str | None = None,
+    probe_days: int | None = None,
+    all_stated: bool = False,
 ) -> None:
-    """Compare published events and ledger with a replay.
+    """Check the chain from probe results to deductions.
 
-    The journal is replayed from its beginning; nothing is changed. Exit status 0 if everything agrees, 1 if
-    there are differences, and 2 if something could not be read.
+    Probe results and the journal are replayed; nothing is changed. It says what it compared, and what it
+    could not. Exit status 0 if it finds no difference, 1 if there are differences, and 2 if something could
+    not be read.
     """
+    if from_snapshot and archive is not None:
+        raise click.UsageError("--from-snapshot goes on from the snapshots in Kafka: leave out --archive.")
     try:
         known_ids = set() if known is None else _read_ids(known)
         with ReplayProgress() as progress:
-            found = _find_differences(settle_s, progress, from_snapshot, processes)
-        differences = [each for each in found if each.id not in known_ids]
+            options = ChainOptions(settle_s, archive, from_snapshot, probe_days, processes)
+            findings = check_chain(options, progress)
     except (OperatorError, JournalCorrupted, KafkaError, SQLAlchemyError, OSError) as error:
-        click.echo(f"error: {getattr(error, 'orig', None) or error}", err=True)
+        click.echo(link_docs(f"error: {getattr(error, 'orig', None) or error}"), err=True)
         raise SystemExit(2) from None
+    differences = [each for each in findings.differences if each.id not in known_ids]
     if as_json:
         sys.stdout.buffer.writelines(encode(each) + b"\n" for each in differences)
         sys.stdout.buffer.flush()
     else:
-        _print_differences(differences, progress.events)
+        _print_differences(differences)
+    _print_scope(findings, len(findings.differences) - len(differences), all_stated, as_json)
+    if not as_json:
+        click.echo(f"{_verdict(differences, findings)} {progress.events:,} journal entries were replayed.")
     if differences:
         raise SystemExit(1)
-
-
-def _find_differences(
-    settle_s: float, progress: ReplayProgress, from_snapshot: bool, processes: int | None
-) -> list[Difference]:
-    billing = open_read_only(BillingSettings().engine_url(HomeSettings().home), BILLING_DATABASE)
-    try:
-        settings = connect_kafka()
-        found = list(find_differences(settings, billing, settle_s, progress, from_snapshot, processes))
-        invoiced_by = BillingSettings().invoiced_by
-        connector = open_connector(invoiced_by) if invoiced_by in ANSWERING else None
-        return found if connector is None else [*found, *compare_deductions(billing, connector)]
-    finally:
-        billing.dispose()
 
 
 def _read_ids(file: Path) -> set[str]:
@@ -90,14 +100,34 @@ def _read_ids(file: Path) -> set[str]:
     return {line.partition("#")[0].strip() for line in file.read_text("utf-8").splitlines()}
 
 
-def _print_differences(differences: list[Difference], entries: int) -> None:
+def _print_differences(differences: list[Difference]) -> None:
     for kind, advice in WHAT_TO_DO.items():
         of_kind = [each for each in differences if each.kind == kind]
         if of_kind:
-            click.echo(f"{advice}\n")
+            click.echo(f"{link_docs(advice)}\n")
             for each in of_kind:
                 click.echo(f"  {each.id}\n    {each.about}" + (f"\n    {each.detail}" if each.detail else ""))
             click.echo()
-    count = len(differences)
-    result = f"{count} {'difference' if count == 1 else 'differences'}." if count else "Everything agrees."
-    click.echo(f"{result} {entries:,} journal entries were replayed.")
+
+
+def _print_scope(findings: Findings, known: int, all_stated: bool, as_json: bool) -> None:
+    """Prints what was compared and what was not. Like the summary of a replay, the counts go to standard
+    error: programs read standard output."""
+    stated = findings.stated if all_stated else findings.stated[-_LATEST_STATED:]
+    if earlier := len(findings.stated) - len(stated):
+        stated = [f"{earlier:,} earlier ones: --all-stated lists them", *stated]
+    ignored = [f"{counted(known, 'known difference')} ignored"] if known else []
+    _print_list("Stated by a person or a program, not computed from probe results:", stated, err=as_json)
+    _print_list("Compared:", [*findings.compared, *ignored], err=True)
+    _print_list("Not compared:", findings.left_out, err=as_json)
+
+
+def _print_list(title: str, lines: list[str], err: bool) -> None:
+    if lines:
+        click.echo(link_docs("\n  ".join([title, *lines])) + "\n", err=err)
+
+
+def _verdict(differences: list[Difference], findings: Findings) -> str:
+    if differences:
+        return f"{counted(len(differences), 'difference')}."
+    return "No differences, but not everything was compared." if findings.left_out else "Everything agrees."

@@ -6,7 +6,6 @@ from collections.abc import Callable
 from pathlib import Path
 
 from msgspec.structs import replace
-from tests.librdkafka import CODECS, Raw, open_producer, produce, send, wait_for_markers
 
 from cli.archive.manifest import read_manifest, write_manifest
 from cli.archive.storage import Storage
@@ -16,6 +15,7 @@ from shared.time import DAY
 from shared.topic_admin import ensure_topics
 from shared.topics import MAX_RECORD_BYTES, PROBE_RESULTS, TERMS_EVENTS, TICKET_EVENTS
 from tests.archive.test_archive import RESULTS, Garant, archive, garant, other  # noqa: F401 - fixtures
+from tests.librdkafka import CODECS, Raw, open_producer, produce, send, wait_for_markers
 
 # ruff: noqa: F811 - the fixtures are arguments
 TOPICS = (TICKET_EVENTS, TERMS_EVENTS, PROBE_RESULTS)

@@ -133,7 +133,9 @@ def _read_values(
                     return
                 yield one.value or b""
             return
-    start = offsets_since(settings, PROBE_RESULTS, since_ms, reader).get(partition, 0)
+    start = offsets_since(settings, PROBE_RESULTS, since_ms, reader).get(partition)
+    if start is None:  # also where another producer's origin names a partition that does not exist
+        return
     for record in read_partition(settings, PROBE_RESULTS, partition, start):
         if record.offset > last_offset:
             return

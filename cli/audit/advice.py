@@ -1,0 +1,89 @@
+"""What each kind of difference that `garant verify` finds means, and what to do about it."""
+
+from __future__ import annotations
+
+WHAT_TO_DO = {
+    "missing-state": (
+        "The probe results cause this event, but it is not on uptime.changes. Start the SLA service and "
+        "verify again. If a change of state is still missing, correct the downtime: docs/how-to/verify.md "
+        "says how."
+    ),
+    "unexpected-state": (
+        "This event names a probe result as its cause, but the probe results do not cause it. Correct the "
+        "downtime, and find out who may write to uptime.changes: garant platform permissions."
+    ),
+    "changed-state": (
+        "The probe results cause this event with other content. Correct the downtime, and find out who may "
+        "write to uptime.changes: garant platform permissions."
+    ),
+    "missing-input": (
+        "This event is on its topic, but not in the journal, so no promise has counted it. Start the SLA "
+        "service and verify again. If it is still missing, have it journalled: garant journal repair."
+    ),
+    "unexpected-input": (
+        "This journal entry is not the record that it names as its source. Do not pay what follows from it; "
+        "find out who may write to the journal: garant platform permissions."
+    ),
+    "missing-event": (
+        "The journal causes this event, but it is not on its topic. Start the SLA service and verify again. "
+        "If it is still missing, let the service publish everything again: docs/how-to/verify.md says how."
+    ),
+    "unexpected-event": (
+        "The journal does not cause this event. Do not pay it; find out who may write to the topic: "
+        "garant platform permissions."
+    ),
+    "changed-event": (
+        "The journal causes this event with other content. Do not rely on it; find out who may write to the "
+        "topic: garant platform permissions."
+    ),
+    "missing-entry": (
+        "This credit was granted, but billing has not booked it. Start billing and verify again. If it is "
+        "still missing, look into the quarantine: garant credit quarantine."
+    ),
+    "unexpected-entry": (
+        "Billing has booked a credit that the journal does not cause. Do not pay it: settle it by hand, and "
+        "find out where it came from."
+    ),
+    "changed-entry": (
+        "Billing has booked this credit with other content. Keep the database as it is, compare it with its "
+        "backup, and find out who may write to it."
+    ),
+    "missing-billing-event": (
+        "Billing has published this event, but it is not on billing.credits, so another billing system may "
+        "not know it. If Kafka was restored, stop billing and run: garant archive align billing."
+    ),
+    "unexpected-billing-event": (
+        "Billing's database does not have this event of billing.credits. If the database was restored, stop "
+        "billing and run `garant archive align billing`. Otherwise let no other billing system act on it, "
+        "and find out who may write to the topic: garant platform permissions."
+    ),
+    "changed-billing-event": (
+        "Billing's database has this event of billing.credits with other content. Let no other billing "
+        "system act on it, and find out who may write to the topic: garant platform permissions."
+    ),
+    "unbooked-billing-event": (
+        "Billing has published this event, but its ledger says something else, so a credit may be paid "
+        "twice. After a restore, start billing and verify again. Otherwise keep the database as it is, and "
+        "compare it with its backup."
+    ),
+    "unpublished-entry": (
+        "The ledger has this entry, but billing has no event about it, so another billing system does not "
+        "know it. Keep the database as it is, compare it with its backup, and find out who may write to it."
+    ),
+    "missing-deduction": (
+        "The invoice that deducted this credit no longer does: it was voided or changed. Open the credit "
+        "again: garant credit settle CREDIT --key ... --document INVOICE -- -AMOUNT"
+    ),
+    "repeated-deduction": (
+        "The other billing system deducts this credit more than once. Delete the copies there."
+    ),
+    "changed-deduction": (
+        "The other billing system deducted another amount than billing has booked. Find out who changed the "
+        "line, and settle the difference: garant credit settle CREDIT --key ... --document INVOICE -- AMOUNT"
+    ),
+    "stranded-deduction": (
+        "A billing system that you used before still has this credit, and the ledger does not know. Delete "
+        "the line there, or the customer gets the credit twice. If an issued invoice deducts it, book that "
+        "instead: garant credit settle CREDIT --key REFERENCE --document INVOICE AMOUNT"
+    ),
+}

@@ -1,0 +1,49 @@
+"""What the checks of `garant verify` find: differences, and what they have and have not compared."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec import Struct
+
+
+class Difference(Struct, frozen=True):
+    """`id` contains the kind and the place of the difference, and does not change between runs. `about` names
+    the event, and `detail` the fields that differ."""
+
+    kind: str
+    id: str
+    about: str
+    detail: str = ""
+
+
+class Findings(Struct):
+    """The result of one or more checks. All but `differences` are lines for people."""
+
+    differences: list[Difference] = []
+    compared: list[str] = []
+    left_out: list[str] = []
+    """What could not be compared, and why."""
+    stated: list[str] = []
+    """The changes of state that no probe result is behind, oldest first."""
+
+    def add(self, other: Findings) -> None:
+        """Adds the result of another check."""
+        self.differences += other.differences
+        self.compared += other.compared
+        self.left_out += other.left_out
+        self.stated += other.stated
+
+
+def counted(number: int, one: str, many: str = "") -> str:
+    """Returns a number with its noun, like "1 credit" and "1,200 credits"."""
+    return f"{number:,} {one if number == 1 else many or one + 's'}"
+
+
+def differing_fields(expected: bytes, actual: bytes, witness: str = "the journal") -> str:
+    """Lists the fields whose values differ, like "amount is 987.00, by the journal 6.58"."""
+    by_witness, found = msgspec.json.decode(expected), msgspec.json.decode(actual)
+    return "; ".join(
+        f"{name} is {found.get(name)}, by {witness} {by_witness.get(name)}"
+        for name in dict.fromkeys((*by_witness, *found))
+        if by_witness.get(name) != found.get(name)
+    )

@@ -1,0 +1,112 @@
+"""Runs the checks of `garant verify`, one for each link from a probe result to a deduction."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+
+from msgspec import Struct
+from sqlalchemy import Engine
+
+from cli.audit.billing_credits import compare_billing_credits
+from cli.audit.deductions import check_deductions
+from cli.audit.findings import Findings, counted
+from cli.audit.input_events import compare_input_events
+from cli.audit.replay_progress import ReplayProgress
+from cli.audit.state_changes import compare_states
+from cli.audit.topic_source import KafkaTopics, TopicSource
+from cli.audit.verification import compare_replay
+from cli.local.find_broker import connect_kafka
+from services.billing.settings import BillingSettings
+from services.billing.tables import BILLING_DATABASE
+from shared.database import DatabaseUnusable, open_read_only
+from shared.kafka_permissions import PermissionMissing
+from shared.settings import HomeSettings
+from shared.time import DAY
+
+_INPUTS = "The input topics with the journal"
+_STATES = "Changes of state with the probe results"
+
+
+class ChainOptions(Struct, frozen=True):
+    """The options of `garant verify` that say what is compared, and how."""
+
+    settle_s: float
+    archive: str | None = None
+    from_snapshot: bool = False
+    probe_days: int | None = None
+    processes: int | None = None
+
+
+def check_chain(options: ChainOptions, progress: ReplayProgress) -> Findings:
+    """Runs every check that can be run; the findings say which could not. Raises an OperatorError where the
+    journal or the SLA service's events cannot be read, or a topic is damaged, and the errors of Kafka's
+    client and the database."""
+    findings = Findings()
+    with ExitStack() as stack:
+        billing = _open_billing(findings, is_needed=options.archive is None)
+        if billing is not None:
+            stack.callback(billing.dispose)
+        source = _open_source(options.archive)
+        now_ms = time.time_ns() // 1_000_000 if source.archived_at is None else source.archived_at
+        settled_ms = now_ms - int(options.settle_s * 1000)
+        findings.add(
+            compare_replay(source, billing, settled_ms, progress, options.from_snapshot, options.processes)
+        )
+        if options.from_snapshot:
+            findings.left_out.append(
+                "Everything before the last snapshots, the input topics and the probe results: "
+                "--from-snapshot leaves them out."
+            )
+        else:
+            since_ms = None if options.probe_days is None else max(now_ms - options.probe_days * DAY, 0)
+            findings.add(_if_allowed(_INPUTS, lambda: compare_input_events(source, settled_ms)))
+            findings.add(
+                _if_allowed(_STATES, lambda: compare_states(source, settled_ms, since_ms, options.processes))
+            )
+        if billing is not None:
+            findings.add(
+                _if_allowed(
+                    "billing.credits with the ledger",
+                    lambda: compare_billing_credits(source, billing, settled_ms),
+                )
+            )
+            findings.add(_compare_deductions(billing))
+    return findings
+
+
+def _open_source(archive: str | None) -> TopicSource:
+    if archive is None:
+        return KafkaTopics(connect_kafka())
+    from cli.archive.archived_topics import ArchivedTopics  # only the archive needs pyarrow
+
+    return ArchivedTopics(archive)
+
+
+def _open_billing(findings: Findings, is_needed: bool) -> Engine | None:
+    """Opens billing's database. Whoever audits an archive may have none."""
+    try:
+        return open_read_only(BillingSettings().engine_url(HomeSettings().home), BILLING_DATABASE)
+    except DatabaseUnusable as error:
+        if is_needed:
+            raise
+        findings.left_out.append(f"The ledger, billing.credits and deductions: {error}")
+        return None
+
+
+def _if_allowed(what: str, check: Callable[[], Findings]) -> Findings:
+    """Runs a check, unless this Kafka user may not read its topics."""
+    try:
+        return check()
+    except PermissionMissing as error:
+        return Findings(left_out=[f"{what}: {error}"])
+
+
+def _compare_deductions(billing: Engine) -> Findings:
+    checked = check_deductions(billing, BillingSettings().invoiced_by)
+    compared = [
+        f"{counted(count, 'deduction')} in the ledger with {system}"
+        for system, count in checked.compared.items()
+    ]
+    return Findings(list(checked.differences), compared, list(checked.unchecked))
