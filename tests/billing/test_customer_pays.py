@@ -31,6 +31,7 @@ from services.billing.settlements import settle_credit
 from services.billing.subscriptions import record_event, set_invoice_from
 from shared.database import write_transaction
 from shared.errors import InvalidRequest
+from shared.events import CreditSettled
 from shared.money import Amount, format_amount, parse_amount
 from shared.time import HOUR
 from tests.billing.helper import RULES, billing_database, credit, started
@@ -42,8 +43,8 @@ from tests.databases import SetClock
 START = date(2026, 1, 1)
 TERMS = 4
 WITHOUT_VAT = SELLER.replace("CHE-107.787.577 MWST", '""')
-PRICES = st.sampled_from([0, 50_00, 100_00, 133_33, 200_00])
-TOTALS = st.sampled_from([0, 3_29, 20_00, 49_99, 70_00, 260_00])
+PRICES = st.sampled_from([100_00, 50_00, 133_33, 200_00, 0])
+TOTALS = st.sampled_from([20_00, 3_29, 70_00, 49_99, 260_00, 0])
 """What a credit comes to, around a limit of 50.00 and a fee of 100.00."""
 DAYS = st.tuples(st.integers(0, TERMS - 1), st.sampled_from([0, 9, 20]))
 """A term, and a day in it."""
@@ -70,8 +71,9 @@ class CustomerPays(RuleBasedStateMachine):
         self.free_terms: set[date] = set()
         self.paid_out, self.waived, self.is_waiver_whole = 0, 0, True
 
-    @initialize(months=st.sampled_from([1, 12]), price=PRICES)
-    def start(self, months: int, price: int) -> None:
+    @initialize(months=st.sampled_from([1, 12]), price=PRICES, total=TOTALS, changed=PRICES)
+    def start(self, months: int, price: int, total: int, changed: int) -> None:
+        """With an invoice, a credit and a change of price, on which most other steps depend."""
         self.starts = [date(2026 + n * months // 12, n * months % 12 + 1, 1) for n in range(TERMS + 1)]
         self.prices.append((START, price))
         move_to(self.it, "CH")
@@ -80,6 +82,10 @@ class CustomerPays(RuleBasedStateMachine):
             price=format_amount(price), term="year" if months == 12 else "month", starts_on=str(START)
         )
         record_event(self.it.engine, structs.replace(event, targets=()), self.it.clock)
+        self.grant("2025-11", total)
+        self.issue(0)
+        self.collect_documents()
+        self.change_price((0, 9), changed)
 
     def date_of(self, day: tuple[int, int]) -> date:
         return self.starts[day[0]] + timedelta(days=day[1] * (self.starts[1] - START).days // 31)
@@ -124,9 +130,10 @@ class CustomerPays(RuleBasedStateMachine):
             ):
                 assert fee_of(invoice) == self.price_on(invoice.term_start)
 
-    @precondition(lambda self: self.invoices)
-    @rule(choice=CHOICE, replace=st.booleans())
-    def void(self, choice: int, replace: bool) -> None:
+    @rule(choice=CHOICE, replace=st.booleans(), after_restore=st.booleans())
+    def void(self, choice: int, replace: bool, after_restore: bool) -> None:
+        if after_restore:
+            self.restore()
         if valid := self.valid_invoices():
             self.void_invoice(valid[choice % len(valid)], replace)
 
@@ -139,10 +146,16 @@ class CustomerPays(RuleBasedStateMachine):
             assert invoice.is_final or not runs
             return
         self.is_waiver_whole = not self.waived
+        if not replace:
+            assert not self.uses_credits(invoice.number)
         if runs and not replace and not invoice.is_final:
             self.free_terms.add(invoice.term_start)
 
-    @precondition(lambda self: self.totals)
+    def uses_credits(self, number: str) -> bool:
+        """By the events on billing.credits."""
+        settled = [one.event for one in self.it.published() if isinstance(one.event, CreditSettled)]
+        return sum(one.amount for one in settled if one.document == number) != 0
+
     @rule(choice=CHOICE, half=st.booleans(), by_document=st.booleans())
     def settle(self, choice: int, half: bool, by_document: bool) -> None:
         held = self.it.held_amounts()
@@ -177,6 +190,16 @@ class CustomerPays(RuleBasedStateMachine):
     def issue_all_terms(self) -> None:
         self.it.issue(str(self.ends_on - timedelta(days=1)), self.it.rules)
         self.collect_documents()
+
+    @rule(day=DAYS, step=st.sampled_from(["credit notes", "final invoice", "waiver"]))
+    def leave(self, day: tuple[int, int], step: str) -> None:
+        """The steps in the order that they need, which chance rarely finds."""
+        self.cancel(day)
+        self.issue_all_terms()
+        if step == "credit notes":
+            self.issue_credit_notes()
+        else:
+            self.issue_or_waive_final_invoice(step == "waiver")
 
     @rule()
     def dump(self) -> None:
@@ -226,7 +249,9 @@ class CustomerPays(RuleBasedStateMachine):
     def teardown(self) -> None:
         with self.opened:
             if self.prices and sys.exception() is None:
-                self.close_account()
+                for _ in range(2):  # the second time, all that closed the account is lost
+                    self.restore()
+                    self.close_account()
                 self.check_payments()
 
     def close_account(self) -> None:
@@ -298,8 +323,8 @@ def copy_of(invoice: Invoice) -> LostInvoice:
 
 TestCustomerPays = CustomerPays.TestCase
 TestCustomerPays.settings = settings(
-    max_examples=int(os.environ.get("GARANT_BILLING_HISTORIES", "25")),
-    stateful_step_count=25,
+    max_examples=int(os.environ.get("GARANT_BILLING_HISTORIES", "20")),
+    stateful_step_count=15,
     derandomize=True,
     phases=[Phase.generate],
 )
