@@ -240,7 +240,7 @@ def _check_pool_size(url: URL, config: DatabaseConfig) -> None:
                 waiting = thread.submit(open_transaction)
                 opened.append(waiting.result(_POOL_WAIT_S))
         except TimeoutError:
-            waiting.add_done_callback(lambda late: late.exception() or late.result().close())
+            waiting.add_done_callback(lambda late: None if late.exception() else late.result().close())
             raise DatabaseUnusable(
                 f"The pooler before the {config.name} database {redacted_url(url)} has only {len(opened)} "
                 f"connections free: set its pool_size to at least {POOL_SIZE}, and in session mode to 16 for "

@@ -1,5 +1,6 @@
 """Billing learns from support that an email did not arrive, shows that, and sends the document again."""
 
+import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -9,7 +10,7 @@ from sqlalchemy import delete
 
 from services.billing import metrics, undelivered_invoices
 from services.billing.gauges import update_ledger_gauges
-from services.billing.invoice_emails import send_next
+from services.billing.invoice_emails import send_invoice_emails, send_next
 from services.billing.undelivered_invoices import follow_deliveries
 from services.support.email import outbox
 from services.support.email.bounces import Bounce
@@ -24,6 +25,7 @@ from tests.billing.invoice_kinds import SELLER
 from tests.billing.test_invoice_documents import put
 from tests.status.helper import rows
 from tests.support.helper import TOKEN, serve_api, support_database
+from tests.waiting import eventually
 
 NUMBER = "2026-000001"
 EMAIL = f"invoice/{NUMBER}"
@@ -122,6 +124,18 @@ async def test_a_refused_invoice_follows_what_staff_do_with_its_email(post, bill
     post.in_support(outbox.give_up_email, EMAIL)
     await post.exchange()
     assert state(http) == (False, "cancelled", [])
+
+
+async def test_the_service_asks_by_itself(post, billing, http):
+    await post.exchange()
+    post.relay(Refused(550, "no such user"))
+    sending = asyncio.create_task(
+        send_invoice_emails(billing.engine, post.client, billing.clock, lambda: None)
+    )
+    await asyncio.to_thread(eventually, lambda: state(http) == (False, "undeliverable", [NUMBER]))
+    sending.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await sending
 
 
 async def test_a_bounce_that_support_has_lost_in_a_restore_stays_a_bounce(post, http):

@@ -145,9 +145,8 @@ def test_nothing_that_a_connection_does_stays_in_a_session_of_the_server(databas
             with write_transaction(engine) as connection:
                 assert connection.scalar(select(bindparam("n", number))) == number
         with read_transaction(engine) as connection:
-            connection.execute(select(1))
+            assert connection.scalar(text("SELECT count(*) FROM pg_prepared_statements")) == 0
     with write_transaction(database.engine(url)) as connection:
-        assert connection.scalar(text("SELECT count(*) FROM pg_prepared_statements")) == 0
         changed = "SELECT name FROM pg_settings WHERE source = 'session' AND setting <> reset_val"
         assert connection.execute(text(changed)).all() == []
 
