@@ -11,6 +11,7 @@ import asyncio
 import time
 import zlib
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -22,7 +23,7 @@ from msgspec import Struct
 from shared.cloudevents import event_headers
 from shared.kafka import send_record
 from shared.settings import KafkaSettings
-from shared.topic_reader import TopicReader, follow_partitions
+from shared.topic_reader import RecordsMissing, TopicReader, follow_partitions
 from shared.topics import Topic
 
 if TYPE_CHECKING:
@@ -181,8 +182,9 @@ async def _read_pieces(reader: TopicReader, partition: TopicPartition, manifest:
     offsets = [piece.offset for piece in manifest.pieces]
     values: dict[int, bytes | None] = {}
     if offsets:
-        async for record in reader.read_range(partition, min(offsets), max(offsets) + 1):
-            values[record.offset] = record.value
+        with suppress(RecordsMissing):  # such a piece is reported below
+            async for record in reader.read_range(partition, min(offsets), max(offsets) + 1):
+                values[record.offset] = record.value
     pieces = [values.get(offset) or b"" for offset in offsets]
     for number, (piece, data) in enumerate(zip(manifest.pieces, pieces, strict=True)):
         if sha256(data).digest() != piece.sha256:
