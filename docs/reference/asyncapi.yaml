@@ -760,6 +760,27 @@ operations:
           enum:
           - garant-support
         bindingVersion: 0.5.0
+  support.receive.sla.journal:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.journal'
+    summary: support (tickets, work and every email that we send) reads sla.journal
+    tags:
+    - name: support
+  support.receive.sla.rejected:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.rejected'
+    summary: support (tickets, work and every email that we send) reads sla.rejected
+    tags:
+    - name: support
+  support.receive.dead.letters:
+    action: receive
+    channel:
+      $ref: '#/channels/dead.letters'
+    summary: support (tickets, work and every email that we send) reads dead.letters
+    tags:
+    - name: support
   support.send.ticket.events:
     action: send
     channel:
@@ -800,6 +821,13 @@ operations:
     channel:
       $ref: '#/channels/terms.events'
     summary: status (the public status page, and what staff state about targets and terms) reads terms.events
+    tags:
+    - name: status
+  status.receive.sla.journal:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.journal'
+    summary: status (the public status page, and what staff state about targets and terms) reads sla.journal
     tags:
     - name: status
   status.send.probe.targets:
@@ -1996,7 +2024,8 @@ components:
     CreditSettled:
       title: CreditSettled
       description: The customer got `amount` of the credit, or gave it back (below zero). `document` is the number
-        of the invoice or credit note, or the reference of a payment.
+        of the invoice or credit note, or the reference of a payment. `by` says which of these it is; release 0.1.0
+        left it out. `settlement` is the id of the settlement, where that is not `document`.
       type: object
       properties:
         type:
@@ -2025,6 +2054,22 @@ components:
         document:
           type: string
           maxLength: 600
+        by:
+          anyOf:
+          - enum:
+            - credit-note
+            - hand
+            - invoice
+            - other-system
+            - void
+          - type: 'null'
+          default: null
+        settlement:
+          anyOf:
+          - type: string
+            maxLength: 600
+          - type: 'null'
+          default: null
       required:
       - type
       - account
@@ -2935,7 +2980,8 @@ components:
       - at
     Source:
       title: Source
-      description: The record that a journal entry came from.
+      description: The record that a journal entry came from. `repair` counts the times that skipped records were
+        added to the partition later, for the entries that were added so.
       type: object
       properties:
         topic:
@@ -2949,6 +2995,11 @@ components:
           type: integer
           minimum: 0
           maximum: 9223372036854775807
+        repair:
+          type: integer
+          minimum: 0
+          maximum: 2147483647
+          default: 0
       required:
       - topic
       - partition

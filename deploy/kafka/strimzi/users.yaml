@@ -304,12 +304,21 @@ spec:
         name: dead.letters
         patternType: literal
       operations:
+      - Read
       - Write
       host: '*'
     - type: allow
       resource:
         type: topic
         name: sla.deadlines
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: sla.journal
         patternType: literal
       operations:
       - Read
@@ -326,6 +335,14 @@ spec:
       resource:
         type: topic
         name: sla.quota
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: sla.rejected
         patternType: literal
       operations:
       - Read
@@ -391,6 +408,14 @@ spec:
       operations:
       - Read
       - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: sla.journal
+        patternType: literal
+      operations:
+      - Read
       host: '*'
     - type: allow
       resource:
