@@ -37,8 +37,8 @@ READER_OPTIONS: Mapping[str, Any] = {
 """What the consumer of a TopicReader is opened with."""
 _NO_PARTITION = TopicPartition("", -1)
 
-KafkaRecord: TypeAlias = "ConsumerRecord[bytes, bytes]"
-Batch: TypeAlias = "tuple[ConsumerRecord[bytes, bytes], ...]"
+KafkaRecord: TypeAlias = ConsumerRecord[bytes, bytes]
+Batch: TypeAlias = tuple[KafkaRecord, ...]
 
 
 class RecordsMissing(OperatorError):
