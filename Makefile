@@ -16,7 +16,7 @@ INSTALLED := tests/installed
 TESTS ?= $(filter-out $(PLATFORM) $(CLUSTER) $(INSTALLED) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
 # What asks most of Kafka and PostgreSQL themselves.
 CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
-  tests/sla/test_service.py tests/billing/test_service.py
+  tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
 # Most tests wait for processes: two workers at a time halve the time, on two cores too.
 WORKERS ?= 2
 

@@ -54,8 +54,8 @@ def test_tests_named_in_the_text_exist(page: Path) -> None:
 def test_no_page_names_a_setting_that_does_not_exist() -> None:
     known = {*settings_variables(), "GARANT_HOME"}
     known |= {"GARANT_COMPLETE", "GARANT_ORACLE_ALL"}  # of click, and of the tests
-    for file in (ROOT / "tests").rglob("*.py"):
-        known |= set(re.findall(r'"(GARANT_TEST_[A-Z_]+)"', file.read_text()))
+    for file in (ROOT / "tests").rglob("*.py"):  # what tests read themselves
+        known |= set(re.findall(r'(?:environ\.get|choose_image)\("(GARANT_[A-Z_]+)"', file.read_text()))
     for page in PAGES:
         for name in re.findall(r"GARANT_[A-Z0-9_]*[A-Z0-9]", page.read_text()):
             prefix = any(variable.startswith(f"{name}_") for variable in known)
