@@ -196,7 +196,8 @@ class _Comparison:
             return
         if not isinstance(event, TargetDeclared):
             self.result.results += len(event.results) if isinstance(event, ProbeResults) else 1
-        elif replay.refutes_policy(record.offset, event) and self._differences.pop(event.target, None):
+        elif replay.refutes_policy(record.offset, event) and event.target in self._differences:
+            del self._differences[event.target]
             for name in (_CHANGE, _HOUR):  # another policy may explain the differences
                 self.result.left_out[name] += self._compared.pop((event.target, name), 0)
         caused = replay.apply(record.offset, event, record.timestamp_ms)
