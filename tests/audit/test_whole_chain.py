@@ -18,14 +18,14 @@ from cli.archive.write_archive import write_archive
 from cli.main import app
 from services.billing.credit_ledger import book_credit
 from services.billing.settlements import settle_credit
-from services.billing.tables import CREDIT_OUTBOX
+from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX
 from services.sla.audit.credit_revisions import JournalledEvent
 from services.sla.audit.probe_evidence import Vote, find_evidence
 from services.sla.projections.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.uptime_projection import apply_probe_event
 from services.sla.state_store import StateStore
 from shared.codec import decode_probe_event, encode, encode_entry
-from shared.database import wall_clock, write_transaction
+from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events import ClockAdvanced, CreditSettled, Source, TargetStateChanged
 from shared.kafka import read_topic, service_broker
 from shared.money import Amount
@@ -51,10 +51,10 @@ from tests.audit.test_verify import (
     verify,
 )
 from tests.billing.helper import DEFAULT_LIMITS
-from tests.databases import SetClock
+from tests.databases import SetClock, empty_url
 from tests.faults.two_outages import delete_records
 from tests.librdkafka import Raw, produce
-from tests.upgrade.releases import unpack
+from tests.upgrade.releases import load_dump, unpack
 
 # ruff: noqa: S608 - the statements plant damage
 CREDIT = OUTAGE_CREDIT[0].credit
@@ -315,11 +315,15 @@ def test_a_journal_with_holes_is_replayed_alike_from_kafka_and_the_archive(topic
     assert len(replays[0].splitlines()) == len(EMITTED)
 
 
-def test_the_archive_of_release_0_1_0_is_verified(tmp_path, monkeypatch) -> None:
-    monkeypatch.setenv("GARANT_HOME", str(tmp_path / "empty"))
-    result = verify("--archive", str(unpack("0.1.0", "archive", tmp_path)))
+def test_the_backup_of_release_0_1_0_agrees(tmp_path, monkeypatch) -> None:
+    archive = "--archive", str(unpack("0.1.0", "archive", tmp_path))
+    with empty_url("postgresql", tmp_path) as url:
+        load_dump("0.1.0", "billing", url)
+        engine = open_engine(url, BILLING_DATABASE)
+        migrate(engine, BILLING_DATABASE)
+        engine.dispose()
+        monkeypatch.setenv("GARANT_BILLING_DATABASE_URL", url)
+        result = verify(*archive)
     assert result.exit_code == 0, result.output
-    assert re.search(
-        r"\n  [1-9][\d,]* changes of state .* replay of [1-9][\d,]* probe results\n", result.stderr
-    )
-    assert result.stdout.count("\n  The ledger, billing.credits and deductions") == 1
+    assert re.search(r"\n  [1-9]\d* changes of state .* of [1-9][\d,]* probe results\n", result.stderr)
+    assert re.search(r"\n  [1-9]\d* events on billing.credits with [1-9]\d* ledger entries\n", result.stderr)
