@@ -289,13 +289,30 @@ def _class_members(thing: str, kind: type) -> Things:
 def _arguments(function: Callable[..., Any]) -> Iterator[str]:
     """`name` can be given by its name, `0:name` in that place."""
     yield from ["async"] if inspect.iscoroutinefunction(function) else []
-    for place, one in enumerate(inspect.signature(function).parameters.values()):
+    for place, one in enumerate(_parameters(function)):
         if one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
             yield "*" if one.kind is one.VAR_POSITIONAL else "**"
         elif not one.name.startswith("_"):
             yield from [one.name] if one.kind is not one.POSITIONAL_ONLY else []
             yield from [f"{place}:{one.name}"] if one.kind is not one.KEYWORD_ONLY else []
             yield from [f"!{one.name}"] if one.default is one.empty else []
+
+
+def _parameters(function: Any) -> Iterator[inspect.Parameter]:
+    if not (inspect.isclass(function) and issubclass(function, msgspec.Struct)):
+        yield from inspect.signature(function).parameters.values()
+        return
+    # A struct's signature evaluates its annotations, and fails on what is imported for type checks only.
+    defaults = dict(
+        zip(reversed(function.__struct_fields__), reversed(function.__struct_defaults__), strict=False)
+    )
+    for name in function.__struct_fields__:
+        is_placed, default = name in function.__match_args__, defaults.get(name, msgspec.NODEFAULT)
+        yield inspect.Parameter(
+            name,
+            inspect.Parameter.POSITIONAL_OR_KEYWORD if is_placed else inspect.Parameter.KEYWORD_ONLY,
+            default=inspect.Parameter.empty if default is msgspec.NODEFAULT else default,
+        )
 
 
 if __name__ == "__main__":
