@@ -58,11 +58,9 @@ def parse_origin(text: str) -> Origin:
 
 def origin_of(headers: Iterable[tuple[str, bytes | None]]) -> Origin | None:
     """The origin in a record's headers; None where it has none. Raises ValueError for one that cannot be
-    read."""
-    for name, value in headers:
-        if name == ORIGIN:
-            return parse_origin((value or b"").decode())
-    return None
+    read. Of two such headers the last counts, as for every reader of `Record.headers`."""
+    values = [value for name, value in headers if name == ORIGIN]
+    return parse_origin((values[-1] or b"").decode()) if values else None
 
 
 def source_topic_of(headers: Iterable[tuple[str, bytes]]) -> str:

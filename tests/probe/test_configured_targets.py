@@ -12,14 +12,16 @@ from structlog.testing import capture_logs
 from cli.local.ports import free_port
 from cli.publish import publish_events
 from services.probe.config import Configuration, parse
-from services.probe.configured_targets import merge_targets
+from services.probe.configured_targets import TargetReader, merge_targets
 from services.probe.declarations import Declarations
 from shared.codec import Undecodable, decode_probe_event, decode_target, encode
 from shared.events import Check, CheckOutcome, ProbeResults, TargetConfigured, TargetDeclared
 from shared.kafka import read_topic
 from shared.settings import KafkaSettings
-from shared.topics import PROBE_RESULTS
+from shared.topics import PROBE_RESULTS, PROBE_TARGETS
+from tests.librdkafka import produce
 from tests.probe.test_publishing import agent, count, port, wait_for
+from tests.waiting import WITHIN_S
 
 __all__ = ["port"]
 GOLDEN = (
@@ -109,3 +111,15 @@ def test_an_agent_probes_what_is_configured_at_once_and_also_while_kafka_is_away
     with agent(config, health, topics.bootstrap):
         wait_for(lambda: len(results("app")) > before)
         wait_for(lambda: count(topics, TargetDeclared) == 2)  # each run that reached Kafka declared it
+
+
+async def test_an_agent_reads_the_committed_targets_of_another_producer(topics, tmp_path):
+    produce(topics, PROBE_TARGETS, [configured("kept", 443)], "zstd", "commit")
+    produce(topics, PROBE_TARGETS, [configured("taken-back", 443)], "lz4", "abort")
+    is_read = asyncio.Event()
+    reader = TargetReader(topics, tmp_path / "targets.jsonl", is_read.set, lambda _: None)
+    reading = asyncio.create_task(reader.run())
+    await asyncio.wait_for(is_read.wait(), WITHIN_S)
+    reading.cancel()
+    await asyncio.wait({reading})
+    assert list(reader.targets) == ["kept"]

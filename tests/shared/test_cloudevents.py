@@ -66,3 +66,7 @@ def test_the_origin_is_read_from_a_record_s_headers() -> None:
 def test_an_invalid_origin_header_is_an_error(value: bytes | None) -> None:
     with pytest.raises(ValueError):  # noqa: PT011
         origin_of([(ORIGIN, value)])
+
+
+def test_of_two_origins_the_last_counts():
+    assert origin_of([("origin", b"desk/0/1/0"), ("origin", b"desk/0/2/0")]) == Origin("desk", 0, 2)
