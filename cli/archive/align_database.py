@@ -18,6 +18,8 @@ from services.support.tables import SUPPORT_DATABASE
 from shared.database import (
     PUBLISHING,
     DatabaseConfig,
+    allow_long_transaction,
+    is_pooled,
     lock_database_file,
     migrate,
     open_engine,
@@ -63,7 +65,10 @@ def _open_database(url: str, database: DatabaseConfig) -> Iterator[Engine]:
                 raise NotAligned(
                     f"The {database.name} service still uses this database: stop all its instances."
                 )
-            connection.commit()
+            if is_pooled(connection):
+                allow_long_transaction(connection)  # there the lock ends with the transaction
+            else:
+                connection.commit()
             yield engine
     finally:
         engine.dispose()
