@@ -120,7 +120,8 @@ class _Consumer:
 
     async def handle_subscription_events(self, records: list[Any]) -> None:
         """Stores what another system has published about subscriptions."""
-        await asyncio.to_thread(store_published, self._engine, map(_to_record, records), self._clock)
+        published = map(_to_record, records)
+        await asyncio.to_thread(store_published, self._engine, published, self._clock, self._kafka)
 
     async def _handle(
         self,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import heapq
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 import structlog
 from sqlalchemy import Engine, select
@@ -18,9 +18,11 @@ from services.billing.tables import EVENT_OUTBOX, subscription_events
 from shared.cloudevents import ORIGIN, Origin, parse_origin
 from shared.codec import Undecodable, decode_event
 from shared.database import Clock, read_transaction
+from shared.earlier_events import read_earlier_events
 from shared.errors import InvalidRequest, NotFound
-from shared.events import SubscriptionEvent
+from shared.events import SubscriptionEvent, SubscriptionStarted
 from shared.kafka import Record
+from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS
 
 log = structlog.get_logger()
@@ -28,8 +30,14 @@ log = structlog.get_logger()
 _KEY_LENGTH = 200
 
 
-def store_published(engine: Engine, records: Iterable[Record], clock: Clock) -> None:
-    """Stores each event once. The SLA service reports what it rejects, so here that is only logged."""
+def store_published(
+    engine: Engine, records: Iterable[Record], clock: Clock, kafka: KafkaSettings | None = None
+) -> None:
+    """Stores each event once. The SLA service reports what it rejects, so here that is only logged.
+
+    Unless `records` are all that is unread, `kafka` is needed to look up a start that is not among them.
+    Raises like `read_topic`.
+    """
     # Where two producers' clocks differ, a change may seem older than the start that it follows.
     early: dict[str, list[tuple[Record, SubscriptionEvent]]] = defaultdict(list)
     for record in merge_by_time(records):
@@ -42,9 +50,31 @@ def store_published(engine: Engine, records: Iterable[Record], clock: Clock) -> 
         for other, change in early.pop(event.subscription, ()):
             if other.partition == record.partition or not _store(engine, other, change, clock):
                 _log_rejected(other, f"{event.subscription} had not started")
+    from_start = {} if kafka is None else _read_from_start(kafka, early)
     for subscription, waiting in early.items():
+        if subscription in from_start:
+            store_published(engine, from_start[subscription], clock)
+            continue
         for record, _ in waiting:
             _log_rejected(record, f"{subscription} was never started")
+
+
+def _read_from_start(
+    kafka: KafkaSettings, early: Mapping[str, list[tuple[Record, SubscriptionEvent]]]
+) -> dict[str, list[Record]]:
+    """For each subscription whose start is in another partition than its `early` events: these, the start,
+    and what was published in between, which must not be stored after them and undo them."""
+    until = {id: max(record.timestamp_ms for record, _ in waiting) for id, waiting in early.items()}
+    found, started_at = defaultdict[str, list[Record]](list), dict[str, int]()
+    for record, event in read_earlier_events(kafka, until):
+        id = event.subscription
+        found[id].append(record)
+        if isinstance(event, SubscriptionStarted) and any(
+            one.partition != record.partition for one, _ in early[id]
+        ):
+            started_at[id] = min(record.timestamp_ms, started_at.get(id, record.timestamp_ms))
+    since = {id: min(at, *(record.timestamp_ms for record, _ in early[id])) for id, at in started_at.items()}
+    return {id: [one for one in found[id] if one.timestamp_ms >= at] for id, at in since.items()}
 
 
 def merge_by_time(records: Iterable[Record]) -> Iterator[Record]:

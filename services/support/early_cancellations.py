@@ -8,12 +8,10 @@ from sqlalchemy import Engine, select
 
 from services.support.tables import subscriptions
 from services.support.tickets.apply_events import apply_subscription_event
-from shared.codec import Undecodable, decode_event
 from shared.database import read_transaction, write_transaction
+from shared.earlier_events import read_earlier_events
 from shared.events import SubscriptionCancelled, SubscriptionStarted
-from shared.kafka import read_topic
 from shared.settings import KafkaSettings
-from shared.topics import SUBSCRIPTION_EVENTS
 
 
 def store_missing_starts(engine: Engine, kafka: KafkaSettings, events: Sequence[tuple[object, int]]) -> None:
@@ -30,13 +28,7 @@ def store_missing_starts(engine: Engine, kafka: KafkaSettings, events: Sequence[
         with read_transaction(engine) as connection:
             for known in connection.scalars(select(name).where(name.in_(cancelled_at))):
                 del cancelled_at[known]
-    for record in read_topic(kafka, SUBSCRIPTION_EVENTS) if cancelled_at else ():
-        try:
-            event = decode_event(record.value or b"")
-        except Undecodable:
-            continue
-        if isinstance(event, SubscriptionStarted) and record.timestamp_ms <= cancelled_at.get(
-            event.subscription, -1
-        ):
+    for _, event in read_earlier_events(kafka, cancelled_at):
+        if isinstance(event, SubscriptionStarted):
             with write_transaction(engine) as connection:
                 apply_subscription_event(connection, event)

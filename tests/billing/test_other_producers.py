@@ -113,3 +113,31 @@ def test_our_event_behind_an_open_transaction_is_waited_for_not_missed(
         assert not wait([comparison], timeout=1.5).done
         producer.commit_transaction(WITHIN_S)
         comparison.result()
+
+
+def test_a_change_that_is_read_a_batch_before_its_start_is_not_lost(
+    topics: KafkaSettings, billing: Billing
+) -> None:
+    """S-2 was changed before it started, which the SLA service rejects too."""
+    cancelled = SubscriptionCancelled("A-1", "S-1", date(2026, 1, 1))
+    too_early = SubscriptionCancelled("A-1", "S-2", date(2026, 1, 1))
+    published = [
+        (started(), 1),
+        (price(900_00), 1),
+        (price(800_00), 0),
+        (too_early, 0),
+        (cancelled, 0),
+        (started("S-2"), 1),
+    ]
+    now = wall_clock()
+    raws = [
+        Raw(encode(event), b"A-1", partition=partition, timestamp=now + later_ms)
+        for later_ms, (event, partition) in enumerate(published)
+    ]
+    librdkafka.produce(topics, SUBSCRIPTION_EVENTS, raws)
+    expected = [started(), price(900_00), price(800_00), cancelled]
+    for partition in (0, 1):
+        batch = list(read_topic(topics, SUBSCRIPTION_EVENTS, {partition: 0}))
+        store_published(billing.engine, batch, billing.clock, topics)
+        assert billing.read(read_events, "S-1") == expected
+    assert billing.read(read_events, "S-2") == [started("S-2")]
