@@ -70,7 +70,7 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
     """Record that a credit was paid out, or deducted elsewhere.
 
     An amount below zero (write `--` before it) waives what cannot be taken back. With --document it opens the
-    credit again, because the document was voided.
+    credit again, because the document was voided; of a price rise it says that the document charged it.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
     BILLING.post(f"/subscriptions/{_subscription_of(credit)}/settlements", body)

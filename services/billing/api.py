@@ -73,7 +73,7 @@ def build_api(
         ledger_routes(engine, clock),
         credit_routes(engine, clock),
         customer_routes(engine, clock),
-        review_routes(engine, clock),
+        review_routes(engine, clock, credits_only=rules.credits_only),
         restore_routes(engine, rules, clock),
     ):
         api.include_router(routes, dependencies=needs_token)
@@ -313,7 +313,9 @@ def _final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -
         """Waives the price rises that a final invoice would charge. The same request again changes
         nothing."""
         seen = None if body.amount is None else parse_amount(body.amount)
-        waived = waive_price_rises(engine, subscription, body.author, body.reason, clock, seen)
+        waived = waive_price_rises(
+            engine, subscription, body.author, body.reason, clock, seen, credits_only=rules.credits_only
+        )
         return responses.WaivedResponse.model_validate({"waived": waived})
 
     @routes.get("/subscriptions/{subscription}/waivers", response_model=list[responses.LedgerEntryResponse])

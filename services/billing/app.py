@@ -168,7 +168,7 @@ def issue_and_update_gauges(
     metrics.INVOICES_BLOCKED.set(sum(is_unconfirmed or one.blocked_by is not None for one in pending))
     metrics.SUBSCRIPTIONS_TO_APPROVE.set(sum(one.needs_approval for one in pending))
     with read_transaction(engine) as connection:
-        update_ledger_gauges(connection, clock())
+        update_ledger_gauges(connection, clock(), credits_only=rules.credits_only)
     return numbers
 
 

@@ -159,6 +159,7 @@ UnsettledReason = Literal[
     "unknown-subscription",
     "incomplete",
     "other-account-or-currency",
+    "price-changed",
 ]
 
 
@@ -206,6 +207,11 @@ def find_unsettled(
         above_zero = [balance for balance in deductible if balance.open > 0]
         return unsettled + _spread(above_zero, net, "subscription-ended")
     return unsettled
+
+
+def as_price_change(balance: CreditBalance) -> UnsettledCredit:
+    """The open price change of a term that was invoiced here before another system took over."""
+    return _unsettled(balance, "price-changed", balance.open)
 
 
 def _unsettled(balance: CreditBalance, reason: UnsettledReason, amount: int) -> UnsettledCredit:

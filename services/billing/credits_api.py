@@ -209,7 +209,7 @@ def ledger_routes(engine: Engine, clock: Clock) -> APIRouter:
     return routes
 
 
-def review_routes(engine: Engine, clock: Clock) -> APIRouter:
+def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -> APIRouter:
     """Lists the credits that need a decision by staff."""
     routes = APIRouter(tags=["review"])
 
@@ -225,7 +225,8 @@ def review_routes(engine: Engine, clock: Clock) -> APIRouter:
         """Lists what no coming invoice settles, by subscription; held credits come first. `limit` counts
         subscriptions."""
         with read_transaction(engine) as connection:
-            next_ones = list(islice(list_unsettled(connection, page.after), page.limit + 1))
+            every = list_unsettled(connection, page.after, credits_only=credits_only)
+            next_ones = list(islice(every, page.limit + 1))
         shown = cut(next_ones, page, lambda one: one.subscription)
         credits = [credit for one in shown for credit in one.credits]
         return {

@@ -17,7 +17,7 @@ from shared.database import read_transaction
 from shared.time import Instant, seconds_since
 
 
-def update_ledger_gauges(connection: Connection, now: Instant) -> None:
+def update_ledger_gauges(connection: Connection, now: Instant, *, credits_only: bool = False) -> None:
     """Updates the gauges of credits; reads the whole ledger."""
     quarantined = list_quarantined(connection)
     metrics.QUARANTINED.set(len(quarantined))
@@ -32,9 +32,8 @@ def update_ledger_gauges(connection: Connection, now: Instant) -> None:
     metrics.HELD_AMOUNT.clear()
     for currency, amount in held_amounts.items():
         metrics.HELD_AMOUNT.labels(currency).set(amount)
-    metrics.UNSETTLED.set(
-        sum(len(one.credits) + len(one.invoices_after_end) for one in list_unsettled(connection))
-    )
+    unsettled = list_unsettled(connection, credits_only=credits_only)
+    metrics.UNSETTLED.set(sum(len(one.credits) + len(one.invoices_after_end) for one in unsettled))
     metrics.TRANSFER_PROBLEMS.set(count_problems(connection))
     metrics.INVOICES_UNDELIVERED.set(len(list_undelivered(connection)))
     _update_granted_gauges(connection)

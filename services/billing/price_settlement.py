@@ -33,9 +33,10 @@ class _Settled:
 
 
 def is_waiver(entry: LedgerEntry) -> bool:
-    """Whether the entry gives up something that a price settlement would charge. Only a credit note charges
-    through the ledger, where it takes off a refund."""
-    return entry.cause == PRICE and entry.amount > 0 and not (entry.note or "").startswith(CREDIT_NOTE)
+    """Whether the entry gives up something that a price settlement would charge. Only a credit note that
+    takes off a refund, and the document of another billing system, charge through the ledger."""
+    is_charged = entry.document is not None or (entry.note or "").startswith(CREDIT_NOTE)
+    return entry.cause == PRICE and entry.amount > 0 and not is_charged
 
 
 def read_price_changes(

@@ -16,10 +16,18 @@ from shared.money import Amount, format_amount
 
 
 def waive_price_rises(
-    engine: Engine, subscription: str, author: str, reason: str, clock: Clock, seen: Amount | None = None
+    engine: Engine,
+    subscription: str,
+    author: str,
+    reason: str,
+    clock: Clock,
+    seen: Amount | None = None,
+    *,
+    credits_only: bool = False,
 ) -> Amount:
     """Waives the rises that no next invoice settles, so that no final invoice is issued. Returns their sum in
-    hundredths without VAT; 0 where they were waived before.
+    hundredths without VAT; 0 where they were waived before. With `credits_only` another system issues the
+    invoices, so no next one comes from here.
 
     Raises NotFound, Conflict where the sum is not the one that the caller has `seen`, and InvalidRequest
     where a next invoice comes or there is nothing to waive.
@@ -27,7 +35,7 @@ def waive_price_rises(
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
         current = read_subscription(connection, subscription)
-        if (term := next_term(connection, current)) is not None:
+        if not credits_only and (term := next_term(connection, current)) is not None:
             raise InvalidRequest(
                 f"{subscription} still gets an invoice for the term from {term[0]}; "
                 "only what a final invoice would charge can be waived"

@@ -15,6 +15,7 @@ from services.billing.credit_balances import (
     CreditBalance,
     LedgerEntry,
     UnsettledCredit,
+    as_price_change,
     compute_balances,
     find_unsettled,
 )
@@ -42,9 +43,11 @@ class Unsettled(Struct, frozen=True):
     invoices_after_end: list[Invoice]
 
 
-def list_unsettled(connection: Connection, after: str = "") -> Iterator[Unsettled]:
+def list_unsettled(
+    connection: Connection, after: str = "", *, credits_only: bool = False
+) -> Iterator[Unsettled]:
     """Each subscription after `after` that has something to settle, in the order of their ids, also those
-    that were never started but have credits."""
+    that were never started but have credits. With `credits_only` another system issues the invoices."""
     ids = select(subscriptions.c.subscription).union(select(ledger_entries.c.subscription)).subquery()
     c = ids.c.subscription
     every_id = connection.execute(select(c).where(c > after).order_by(c)).scalars().all()
@@ -56,7 +59,7 @@ def list_unsettled(connection: Connection, after: str = "") -> Iterator[Unsettle
             ledgers[entry.subscription].append(entry)
         after_end = list_invoices_after_end(connection, declared)
         for id in some_ids:
-            credits = _unsettled_credits(connection, declared.get(id), ledgers[id])
+            credits = _unsettled_credits(connection, declared.get(id), ledgers[id], credits_only)
             if credits or after_end[id]:
                 yield Unsettled(id, credits, after_end[id])
 
@@ -67,20 +70,28 @@ def read_unsettled(connection: Connection, subscription: Subscription) -> list[U
 
 
 def _unsettled_credits(
-    connection: Connection, subscription: Subscription | None, ledger: list[LedgerEntry]
+    connection: Connection,
+    subscription: Subscription | None,
+    ledger: list[LedgerEntry],
+    credits_only: bool = False,
 ) -> list[UnsettledCredit]:
     balances = compute_balances(ledger)
     if subscription is None:
         return find_unsettled(balances, account=None, currency=None, ended=False)
     ended = subscription.ends_on is not None and next_term(connection, subscription) is None
-    if ended:
+    prices = []
+    if credits_only:
+        # The other system knows nothing of terms that were invoiced here, and no invoice follows from here.
+        changes = read_price_changes(connection, subscription, ledger) if subscription.changes else []
+        prices = [as_price_change(_price_credit(subscription, one)) for one in changes]
+    elif ended:
         # A refund after a lower price is like credit that is left over; one that was paid before its invoice
         # was voided is to be taken back. After a higher price a final invoice comes, which deducts credits.
         changes = read_price_changes(connection, subscription, ledger)
         balances += [_price_credit(subscription, one) for one in changes if not one.is_rise]
         ended = not any(one.is_rise for one in changes)
     started = subscription.started
-    return find_unsettled(balances, account=started.account, currency=started.currency, ended=ended)
+    return find_unsettled(balances, account=started.account, currency=started.currency, ended=ended) + prices
 
 
 def _price_credit(subscription: Subscription, change: PriceChange) -> CreditBalance:
@@ -114,10 +125,11 @@ def settle_credit(
     """Records that a credit was settled by hand: `amount` was paid out (above zero) or is waived (below).
 
     `document` is the number of another billing system's invoice or credit note that deducted the amount or,
-    below zero, that no longer counts. A refund after a lower price can be settled like a credit. Returns
-    False where the same was settled before. Raises NotFound for an unknown credit, Conflict where the key was
-    used for something else or the document's deduction is booked under another key, and InvalidRequest for
-    more than is open, or than a document can have deducted.
+    below zero, that no longer counts. A refund after a lower price can be settled like a credit, and a rise
+    like one below zero, which `document` then has charged. Returns False where the same was settled before.
+    Raises NotFound for an unknown credit, Conflict where the key was used for something else or the
+    document's deduction is booked under another key, and InvalidRequest for more than is open, or than a
+    document can have deducted.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, subscription)
@@ -139,7 +151,7 @@ def settle_credit(
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")
         if document is None and _is_on_lost_invoice(connection, balance, amount, key):
             return False
-        if document is not None:
+        if document is not None and balance.cause != PRICE:
             if _is_deducted(connection, balance, amount, key, document):
                 _close_transfer(connection, key, document, clock())
                 return False
