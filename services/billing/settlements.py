@@ -142,6 +142,14 @@ def settle_credit(
                 raise Conflict(f"settlement {key!r} was used for something else; choose a new id")
             return False
         ledger = read_entries(connection, subscription)
+        of_document = [
+            one for one in ledger if (one.cause, one.credit, one.document) == (PRICE, credit, document)
+        ]
+        if document is not None and amount and amount == sum(one.amount for one in of_document):
+            # The document was voided. What it settled is open again, even if nothing is open now.
+            voided = {"settlement_key": key, "note": reason, "document": document}
+            record_use(connection, clock(), document, of_document[0], -amount, kind="settlement", **voided)
+            return True
         balances = compute_balances(ledger)
         if (declared := find_subscription(connection, subscription)) is not None:
             changes = read_price_changes(connection, declared, ledger)

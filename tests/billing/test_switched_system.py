@@ -65,3 +65,15 @@ def test_a_fall_is_listed_until_the_other_system_has_refunded_it(switched):
     assert unsettled() == [(PRICE, "351.78", "price-changed")]
     garant(f"credit settle {PRICE} 300.00 --key P-1 --document INV-7")
     assert unsettled() == [(PRICE, "51.78", "price-changed")]
+
+
+@pytest.mark.parametrize(
+    ("price", "amount", "undone"), [("600.00", "351.78", "-351.78"), ("1800.00", "-351.78", "351.78")]
+)
+def test_it_is_open_again_when_the_document_is_voided(switched, price, amount, undone):
+    switched.start()
+    switched.issue("2025-01-01")
+    switched.change_price("2025-06-01", price)
+    garant(f"credit settle {PRICE} --key P-1 --document INV-7 -- {amount}")
+    garant(f"credit settle {PRICE} --key VOID-1 --document INV-7 -- {undone}")
+    assert unsettled() == [(PRICE, amount, "price-changed")]
