@@ -34,7 +34,8 @@ from shared.consumer_offsets import advance_offsets, consume_topics, partition_n
 from shared.database import Clock, write_transaction
 from shared.events import Credit
 from shared.failpoints import failpoint
-from shared.kafka import Batch, Record, send_to_dead_letters
+from shared.kafka import Batch, send_to_dead_letters
+from shared.read_topic import to_record
 from shared.service_runner import KafkaConnection
 from shared.topics import CREDITS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from shared.tracing import spans
@@ -120,7 +121,7 @@ class _Consumer:
 
     async def handle_subscription_events(self, records: list[Any]) -> None:
         """Stores what another system has published about subscriptions."""
-        published = map(_to_record, records)
+        published = map(to_record, records)
         await asyncio.to_thread(store_published, self._engine, published, self._clock, self._kafka)
 
     async def _handle(
@@ -175,11 +176,6 @@ class _Consumer:
             credits_partition = partition_name(CREDITS.name, partition)
             await asyncio.to_thread(store_closed_months, self._engine, closed, credits_partition, end - 1)
             log.info("billing.months.closed", partition=partition, months=len(closed))
-
-
-def _to_record(one: Any) -> Record:
-    headers = {name: (value or b"").decode("utf-8", "replace") for name, value in one.headers}
-    return Record(one.partition, one.offset, one.timestamp, one.key, one.value, headers)
 
 
 async def _read_end(consumer: Any, partition: TopicPartition) -> int:
