@@ -12,15 +12,14 @@ from collections.abc import Callable, Mapping, Sequence
 
 import structlog
 from aiokafka import TopicPartition
-from aiokafka.errors import KafkaError
+from aiokafka.errors import KafkaConnectionError, KafkaError
 
 from shared.database import Clock
 from shared.errors import OperatorError
-from shared.kafka import partition_offsets
-from shared.kafka_permissions import explain_error
+from shared.kafka_permissions import explain_error, permission_missing
 from shared.settings import KafkaSettings
 from shared.time import format_instant
-from shared.topic_reader import KafkaRecord, TopicReader, follow_partitions
+from shared.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
 from shared.topics import Topic
 
 log = structlog.get_logger()
@@ -66,6 +65,8 @@ class TopicFollower:
                 await self._consume(handle, on_progress, check_every_s)
             except OperatorError as error:
                 self._report_problem(str(error))
+            except KafkaConnectionError as error:
+                self._report_problem(f"No Kafka broker answered at {self._kafka.bootstrap}: {error}")
             except (KafkaError, OSError, TimeoutError) as error:
                 why = str(explain_error(self._kafka, error)) or type(error).__name__
                 self._report_problem(f"Kafka at {self._kafka.bootstrap} does not answer: {why}")
@@ -104,9 +105,10 @@ class TopicFollower:
     async def _consume(
         self, handle: Callable[[Records], None], on_progress: Callable[[], None], check_every_s: float
     ) -> None:
-        self._ends = await self._end_offsets()
-        starts = {partition: self._position(partition) for partition in self._ends}
-        async with follow_partitions(self._kafka, self._client_id, starts) as reader:
+        async with follow_partitions(self._kafka, self._client_id) as reader:
+            # Not with the blocking client: it waits for ever for a broker that goes away while it is asked.
+            self._ends = await self._end_offsets(reader)
+            reader.assign({partition: self._position(partition) for partition in self._ends})
             # After a failure an answer is not enough: the records that wait may be what could not be read.
             is_recovering = self.problem is not None
             if not is_recovering:
@@ -139,34 +141,32 @@ class TopicFollower:
             self._check_position(partition, end)
         return True
 
-    async def _end_offsets(self) -> dict[TopicPartition, int]:
+    async def _end_offsets(self, reader: TopicReader) -> dict[TopicPartition, int]:
         """Every partition with the offset up to which it can be read. Raises TopicReplaced; OperatorError
         where a topic does not exist yet."""
-        try:
-            offsets = await asyncio.to_thread(partition_offsets, self._kafka, *self._topics.values())
-        except ValueError as error:  # what that client makes of a socket that closes while it waits
-            raise OSError(str(error)) from None
-        ends = dict[TopicPartition, int]()
-        for topic, partitions in offsets.items():
-            name = self._kafka.topic(topic)
-            if not partitions:
+        partitions = await list_partitions(reader.consumer, self._topics)
+        for name, topic in self._topics.items():
+            if count := sum(one.topic == name for one in partitions):
+                self.partitions[topic] = count
+            elif self._kafka.secured:  # the broker does not show topics that we may not read
+                raise permission_missing(self._kafka, f"read {name}, or there is no such topic")
+            else:
                 raise OperatorError(
                     f"topic {name} does not exist yet; `garant platform topics apply` makes it"
                 )
-            self.partitions[topic] = len(partitions)
-            for number, (first, end) in partitions.items():
-                partition = TopicPartition(name, number)
-                self._check_position(partition, end)
-                if first > self._position(partition):
-                    log.error(
-                        "status.events.missing",
-                        partition=f"{name}/{number}",
-                        wanted=self._position(partition),
-                        kept_from=first,
-                        next="restore the topic from its backup; until then the page lacks those events",
-                    )
-                    self._positions[self._name(partition)] = first
-                ends[partition] = end
+        firsts = await reader.consumer.beginning_offsets(partitions)
+        ends: dict[TopicPartition, int] = await reader.consumer.end_offsets(partitions)
+        for partition, end in ends.items():
+            self._check_position(partition, end)
+            if firsts[partition] > self._position(partition):
+                log.error(
+                    "status.events.missing",
+                    partition=f"{partition.topic}/{partition.partition}",
+                    wanted=self._position(partition),
+                    kept_from=firsts[partition],
+                    next="restore the topic from its backup; until then the page lacks those events",
+                )
+                self._positions[self._name(partition)] = firsts[partition]
         return ends
 
     def _check_position(self, partition: TopicPartition, end: int) -> None:

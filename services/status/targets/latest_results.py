@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Mapping
 
 import structlog
-from aiokafka import TopicPartition
+from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec import Struct
 
@@ -18,12 +18,11 @@ from shared.codec import Undecodable, decode_probe_event
 from shared.database import Clock
 from shared.errors import OperatorError
 from shared.events import ProbeOutcome, ProbeResults, TargetDeclared
-from shared.kafka import offsets_since, open_reader, partition_offsets
 from shared.kafka_permissions import explain_error
 from shared.probe_checks import TRIAL_PREFIX
 from shared.settings import KafkaSettings
 from shared.time import MINUTE
-from shared.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions
+from shared.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
 from shared.topics import PROBE_RESULTS
 
 log = structlog.get_logger()
@@ -84,21 +83,23 @@ class LatestResults:
             await asyncio.sleep(_RETRY_S)
 
     async def _consume(self) -> None:
-        starts = await asyncio.to_thread(self._find_starts)
-        async with follow_partitions(self._kafka, "garant-status-results", starts) as reader:
+        async with follow_partitions(self._kafka, "garant-status-results") as reader:
+            if starts := await self._find_starts(reader.consumer):
+                reader.assign(starts)
             while starts:
                 for record in await reader.fetch(max_records=_RECORDS_AT_ONCE):
                     self._apply(record)
                     await asyncio.sleep(0)
 
-    def _find_starts(self) -> dict[TopicPartition, int]:
+    async def _find_starts(self, consumer: AIOKafkaConsumer) -> dict[TopicPartition, int]:
         """The offset in each partition from which to read; none where the topic does not exist yet."""
-        name = self._kafka.topic(PROBE_RESULTS)
-        with open_reader(self._kafka) as reader:
-            offsets = partition_offsets(self._kafka, PROBE_RESULTS, reader=reader)[PROBE_RESULTS]
-            self.read_from = self._clock() - _READ_BACK_MS
-            recent = offsets_since(self._kafka, PROBE_RESULTS, self.read_from, reader)
-        return {TopicPartition(name, one): recent.get(one, end) for one, (_, end) in offsets.items()}
+        partitions = await list_partitions(consumer, [self._kafka.topic(PROBE_RESULTS)])
+        if not partitions:
+            return {}
+        ends = await consumer.end_offsets(partitions)
+        self.read_from = self._clock() - _READ_BACK_MS
+        recent = await consumer.offsets_for_times(dict.fromkeys(partitions, self.read_from))
+        return {one: first.offset if (first := recent.get(one)) else end for one, end in ends.items()}
 
     def _apply(self, record: KafkaRecord) -> None:
         try:
