@@ -155,11 +155,12 @@ def _held_credits(request: StaffRequest, credits: Sequence[dict[str, Any]]) -> I
 
 
 def _read_final_invoices(request: StaffRequest) -> list[dict[str, Any]]:
-    """During an upgrade billing may not know final invoices yet: it refuses the filter, or ignores it."""
+    """A billing that does not know final invoices yet takes nothing else off the screen: it refuses the
+    request, or ignores its filter."""
     try:
         drafts = request.billing.get("/drafts", only_final=True, limit=_SHOWN_MOST)
     except RequestRefused as refusal:
-        if refusal.status != 422:
+        if refusal.status not in (404, 422):
             raise
         return []
     return [one for one in drafts if one.get("is_final")]
