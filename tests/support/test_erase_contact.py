@@ -338,6 +338,8 @@ NOT_PERSONAL = {
     "subscriptions": "subscription account language",
     "notifications": "notification kind account ticket event state reason",
     "terms": "version document",
+    "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",
+    "rejection_offsets": "topic digest",
 }
 """Columns of text that hold ids, or words and names of our own."""
 
