@@ -63,7 +63,7 @@ def publish_terms(file: Path) -> None:
 @app.command("list")
 @json_option
 def list_terms(as_json: bool) -> None:
-    """List every version of the terms, with the journal's verdict on it."""
+    """List the versions of the terms, with the journal's verdict."""
     columns = ("version", "effective_on", "state", "verdict")
     print_rows(STATUS.get("/terms", rejected=True), columns, as_json, verdict=_describe_verdict)
 
