@@ -23,7 +23,7 @@ topic_option = click.option("--topic", help="Only events of this topic, such as 
 @topic_option
 @json_option
 def list_rejections(resolved: bool, topic: str | None, as_json: bool) -> None:
-    """List events that had no effect and that nobody has resolved, the oldest first."""
+    """List unresolved events that had no effect, the oldest first."""
     rows = SUPPORT.get_all("/rejections", state="resolved" if resolved else "open", topic=topic)
     by_whom = ("resolved_at", "resolved_by") if resolved else ()
     columns = ("rejection", "rejected_at", "kind", "type", "about", "record", *by_whom, "reason")
