@@ -72,10 +72,11 @@ def _rolling(one: dict[str, Any]) -> str:
 
 
 def memory_of(summary: dict[str, Any], namespace: str) -> dict[str, int]:
-    """Working set in bytes of each pod of a namespace, from a kubelet's /stats/summary."""
+    """The own memory in bytes of each pod of a namespace, from a kubelet's /stats/summary. Not its working
+    set: that has the image's libraries, which all pods share, if it was the first to read them."""
     return {
         pod["podRef"]["name"]: sum(
-            container.get("memory", {}).get("workingSetBytes", 0) for container in pod.get("containers", [])
+            container.get("memory", {}).get("rssBytes", 0) for container in pod.get("containers", [])
         )
         for pod in summary.get("pods", [])
         if pod["podRef"]["namespace"] == namespace

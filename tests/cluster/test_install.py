@@ -40,4 +40,5 @@ def test_every_service_at_rest_needs_less_than_120_mb(trial: Installation, found
     of_pods = {pod.name: measured[pod.name] for pod in trial.kube.pods()}
     found.figures["memory at rest, MB"] = {name: round(used / MB) for name, used in of_pods.items()}
     services = {pod.name for name in SERVICES for pod in trial.kube.pods(name)}
+    assert all(of_pods[name] > 0 for name in services)
     assert {name: used for name, used in of_pods.items() if name in services and used >= AT_REST} == {}
