@@ -1,7 +1,8 @@
 """Merges the partitions of several topics into the order in which their events should be applied.
 
 Kafka keeps the order within one partition only, and after a pause it delivers partitions in any order. So a
-record waits until everything has been read that was published before it arrived here, in all partitions.
+record waits until everything has been read that was published before it arrived here, in all partitions. It
+never waits for what was published later: a steady flow of state changes would keep tickets out for good.
 """
 
 from __future__ import annotations
@@ -43,22 +44,30 @@ class RecordMerge:
     def take(self, most: int) -> list[KafkaRecord]:
         """Returns the next records before which no other can come any more."""
         taken: list[KafkaRecord] = []
-        rivals: list[TopicPartition] = []
+        earlier: list[TopicPartition] = []
         for partitions in self._by_topic:
-            rivals += partitions
-            heads = [(self._time(each), each) for each in partitions if self._waiting[each]]
+            heads = [self._rank(each) for each in partitions if self._waiting[each]]
             heapq.heapify(heads)
-            while heads:
+            while heads and len(taken) < most:
                 _, partition = heapq.heappop(heads)
-                record, ends = self._waiting[partition][0]
-                is_early = any(self._read[each] < ends[each] and not self._waiting[each] for each in rivals)
-                if is_early or len(taken) == most:
-                    return taken
-                taken.append(record)
-                self._waiting[partition].popleft()
-                if self._waiting[partition]:
-                    heapq.heappush(heads, (self._time(partition), partition))
+                if self._is_due(partition, earlier, partitions):
+                    taken.append(self._waiting[partition].popleft()[0])
+                    if self._waiting[partition]:
+                        heapq.heappush(heads, self._rank(partition))
+            earlier += partitions
         return taken
 
-    def _time(self, partition: TopicPartition) -> int:
-        return int(self._waiting[partition][0][0].timestamp or 0)
+    def _is_due(
+        self, partition: TopicPartition, earlier: list[TopicPartition], same_topic: list[TopicPartition]
+    ) -> bool:
+        """Whether the partition's next record can be given out. Of what had been published when it arrived,
+        nothing may be left in `earlier` topics, and nothing older in its own."""
+        _, ends = self._waiting[partition][0]
+        rank = self._rank(partition)
+        return all(self.position(each) >= ends[each] for each in earlier) and all(
+            self.position(each) >= ends[each] or (self._waiting[each] and self._rank(each) >= rank)
+            for each in same_topic
+        )
+
+    def _rank(self, partition: TopicPartition) -> tuple[int, TopicPartition]:
+        return int(self._waiting[partition][0][0].timestamp or 0), partition
