@@ -40,6 +40,8 @@ async def test_one_trace_leads_from_the_probe_result_to_the_ledger_entry(
         run_service(topics, f"sqlite:///{tmp_path / 'billing.db'}", tmp_path),
         sla_service(topics) as sla,
     ):
+        # A subscription that reaches the journal after the outage is itself the cause of the credit.
+        await sla.until(lambda: collector.find("publish entry SubscriptionStarted"))
         await publish_events(topics, list(october()), "/test")
         (booked, *_) = await sla.until(
             lambda: collector.find("consume CreditGranted", credit=CREDIT, revision=1)
