@@ -41,7 +41,7 @@ from shared.time import MINUTE, Instant
 
 log = structlog.get_logger()
 
-_CHECK_EVERY_MS = 15 * MINUTE
+CHECK_EVERY_MS = 15 * MINUTE
 """How long after a transfer the other system is asked whether its invoice was issued."""
 NO_CONNECTOR = "api"
 """The `system` of a transfer that no connector has: only a call of the API settles it."""
@@ -221,13 +221,15 @@ def _plan_subscription(
 
 
 def _new_reference(connection: Connection, balance: CreditBalance) -> str:
-    """The credit's id and revision. What an invoice had no room for gets a number of its own."""
-    reference = f"{balance.credit}#{max(balance.revisions)}"
     c = credit_transfers.c
-    same = or_(c.reference == reference, c.reference.startswith(f"{reference}.", autoescape=True))
-    earlier = connection.execute(
-        select(func.count()).where(c.subscription == balance.subscription, same)
-    ).scalar_one()
+    used = select(c.reference).where(c.subscription == balance.subscription, c.credit == balance.credit)
+    return next_reference(balance.credit, max(balance.revisions), connection.scalars(used))
+
+
+def next_reference(credit: str, revision: int, used: Iterable[str]) -> str:
+    """The credit's id and revision. What an invoice had no room for gets a number of its own."""
+    reference = f"{credit}#{revision}"
+    earlier = sum(one == reference or one.startswith(f"{reference}.") for one in used)
     return f"{reference}.{earlier + 1}" if earlier else reference
 
 
@@ -254,7 +256,7 @@ def transfer_credits(
         except SystemUnreachable as error:
             _update(engine, c.number.in_([one.number for one in transfers]), problem=str(error))
             # It may fail at this credit only, so the next round begins with another.
-            _update(engine, *is_unchanged, next_attempt_at=clock() + _CHECK_EVERY_MS)
+            _update(engine, *is_unchanged, next_attempt_at=clock() + CHECK_EVERY_MS)
             log.warning("billing.transfers.waiting", reason=str(error))
             return
         except SystemFailed as error:
@@ -265,7 +267,7 @@ def transfer_credits(
             # Whatever another system answers must not keep credits from being booked.
             log.exception("billing.transfer.failed", reference=transfer.reference)
             problem = f"there was an answer that nobody expected ({type(error).__name__}); see the log"
-        _update(engine, *is_unchanged, problem=problem, next_attempt_at=clock() + _CHECK_EVERY_MS, **told)
+        _update(engine, *is_unchanged, problem=problem, next_attempt_at=clock() + CHECK_EVERY_MS, **told)
 
 
 def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) -> Iterator[Row[Any]]:
