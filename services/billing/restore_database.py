@@ -70,8 +70,7 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSett
         with write_transaction(engine) as connection:
             restore_subscription_events(connection, of_subscriptions, settings.rules)
             lost = restore_credit_events(connection, of_credits, settings.rules)
-            has_voids = unbooked_events.select().where(unbooked_events.c.settled_by == "void")
-            ask_for_confirmation(connection, settings.rules, clock(), bool(connection.scalar(has_voids)))
+            ask_for_confirmation(connection, settings.rules, clock())
         log.warning("billing.database.restored", credit_events=lost)
         for outbox in _OUTBOXES:
             compare_with_log(kafka, engine, outbox, clock)

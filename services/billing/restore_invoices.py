@@ -21,6 +21,7 @@ from services.billing.subscription_state import fold_events
 from services.billing.subscriptions import find_held_subscriptions, find_subscription, read_events
 from services.billing.tables import (
     counters,
+    credit_events,
     invoice_starts,
     invoices,
     ledger_entries,
@@ -28,6 +29,7 @@ from services.billing.tables import (
     voids,
 )
 from shared.calendar import local_date
+from shared.codec import decode_billing_event
 from shared.database import insert_missing
 from shared.errors import InvalidRequest
 from shared.events import CreditSettled
@@ -140,13 +142,24 @@ def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
     advance_counter(connection, counters, f"invoices/{number['year']}", [int(number["number"])])
 
 
-def ask_for_confirmation(
-    connection: Connection, rules: InvoicingRules, now: Instant, has_voids: bool
-) -> None:
+def ask_for_confirmation(connection: Connection, rules: InvoicingRules, now: Instant) -> None:
     """Stops all documents where Kafka cannot have told of every one: an invoice is due, which may have been
     issued without a credit, or a void may have had its credit note."""
-    if not rules.credits_only and (has_voids or list_pending_invoices(connection, rules, now, limit=1)):
+    if rules.credits_only:
+        return
+    if _has_lost_void(connection) or list_pending_invoices(connection, rules, now, limit=1):
         insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
+
+
+def _has_lost_void(connection: Connection) -> bool:
+    """A void that opened no credit again may still show: only its credit note takes a refund back."""
+    c = unbooked_events.c
+    same = credit_events.c.sequence == c.sequence
+    settled = select(c.settled_by, credit_events.c.event).join_from(unbooked_events, credit_events, same)
+    return any(
+        by == "void" or decode_billing_event(event.encode()).amount < 0
+        for by, event in connection.execute(settled.where(c.settled_by.in_(["void", "credit-note"]))).all()
+    )
 
 
 def is_restore_unconfirmed(connection: Connection) -> bool:

@@ -21,9 +21,10 @@ from shared.topics import BILLING_CREDITS, CREDITS
 from tests.archive.test_align_database import publish as publish_outboxes
 from tests.billing.helper import CREDIT, billing_database, credit
 from tests.billing.restores import Restorable
-from tests.billing.seller import close_month, move_to, rules_with_seller
+from tests.billing.seller import close_month, issue_credit_note, move_to, rules_with_seller
 from tests.billing.service import Service, run_service, wait_for
 from tests.billing.test_service import publish
+from tests.waiting import WITHIN_S
 
 PAYOUT = {"settlement": "PAY-2", "credit": CREDIT, "amount": "20.00", "reason": "by transfer"}
 
@@ -46,11 +47,12 @@ def lose_database(it: Restorable, kafka: KafkaSettings) -> None:
 
 async def first_answer(service: Service, method: str, path: str, body: Any = None) -> Any:
     """Asks as soon as the service listens."""
-    while True:
-        try:
-            return await service.request(method, path, body)
-        except OSError:
-            await asyncio.sleep(0.01)
+    async with asyncio.timeout(WITHIN_S):
+        while True:
+            try:
+                return await service.request(method, path, body)
+            except OSError:
+                await asyncio.sleep(0.01)
 
 
 async def test_nothing_is_paid_issued_held_or_published_twice(
@@ -104,11 +106,28 @@ async def test_where_an_invoice_may_be_lost_none_is_issued_until_somebody_gives_
     assert answer["issued"][0] > lost.number
 
 
+async def test_a_refund_that_a_lost_void_took_back_is_not_paid_again(
+    topics: KafkaSettings, it: Restorable, tmp_path: Path
+) -> None:
+    """The void opened no credit again, so Kafka has no event that says "void"."""
+    (invoice,) = it.issue("2025-01-01", it.rules)
+    it.change_price("2025-06-01", "600.00")
+    it.cancel("2026-01-01")
+    refund = issue_credit_note(it, it.rules, "2025-12")
+    it.dump()
+    it.void(invoice.number, rules=it.rules)
+    await asyncio.to_thread(lose_database, it, topics)
+    async with run_service(topics, str(it.engine.url), tmp_path, issue_invoices=False) as service:
+        await wait_for(service.is_ready)
+    issue_and_update_gauges(it.engine, it.rules, it.clock)
+    assert [one.number for one in it.read(list_credit_notes)] == [refund.number]
+
+
 async def test_no_money_moves_before_kafka_has_answered_once(
     topics: KafkaSettings, it: Restorable, tmp_path: Path
 ) -> None:
     it.book(credit("20.00"))
-    away = topics.model_copy(update={"bootstrap": f"127.0.0.1:{free_port()}", "wait_s": 3})
+    away = topics.model_copy(update={"bootstrap": f"127.0.0.1:{free_port()}", "wait_s": 15})
     async with run_service(away, str(it.engine.url), tmp_path) as service:
         with pytest.raises(AssertionError, match="try again once Kafka answers"):
             await first_answer(service, "POST", "/subscriptions/S-1/settlements", PAYOUT)
