@@ -7,7 +7,7 @@ has a line for the difference, counted by the day. Where none follows, a rise go
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from datetime import date
 from fractions import Fraction
 from itertools import pairwise
@@ -108,8 +108,16 @@ def _open_change(
         amount = price_difference(subscription, invoiced.term, invoiced.fee) - settled.amount
         days, is_void = _changed_days(subscription, invoiced.term, invoiced.fee), False
         by_rate.subtract(settled.by_rate)
-    if amount > 0:
-        # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
+    # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
+    if (
+        invoiced is not None
+        and not is_void
+        and settled.waived
+        and min(settled.amount, amount + settled.amount) <= 0
+    ):
+        # No rise stays charged, so days at a lower price are given back whatever was waived.
+        amount -= min(settled.waived, _rise(subscription, invoiced))
+    elif amount > 0:
         amount = max(0, amount - settled.waived)
     return PriceChange(start, Amount(amount), *days, is_void, tuple(by_rate.items()))
 
@@ -146,11 +154,19 @@ def price_difference(subscription: Subscription, term: Term, fee: Amount, until:
     That is the sum of (price on the day - fee) / days of the term, over the term's days before `until`. Days
     after the end of the subscription do not count, since a term that has begun is not refunded.
     """
+    return round_half_up(sum(_differences(subscription, term, fee, until), Fraction()))
+
+
+def _rise(subscription: Subscription, invoiced: InvoicedTerm) -> Amount:
+    """The term's `price_difference` without the days on which the price was lower."""
+    differences = _differences(subscription, invoiced.term, invoiced.fee, date.max)
+    return round_half_up(sum((one for one in differences if one > 0), Fraction()))
+
+
+def _differences(subscription: Subscription, term: Term, fee: Amount, until: date) -> Iterator[Fraction]:
+    """The exact difference to `fee` for each run of days at one price."""
     start, term_end = term
     end = min(until, _last_charged(subscription, term))
     changes = sorted({start, *(change.effective_on for change in subscription.changes)} | {end})
-    inside = [day for day in changes if start <= day <= end]
-    beyond_fee = sum(
-        (subscription.price_on(day) - fee) * (next_day - day).days for day, next_day in pairwise(inside)
-    )
-    return round_half_up(Fraction(beyond_fee, (term_end - start).days))
+    for day, next_day in pairwise(day for day in changes if start <= day <= end):
+        yield Fraction((subscription.price_on(day) - fee) * (next_day - day).days, (term_end - start).days)

@@ -274,6 +274,16 @@ def test_waived_days_stay_waived_where_the_subscription_runs_on(billing: Billing
         billing.waive()
 
 
+def test_a_waiver_does_not_swallow_a_later_discount(billing: Billing) -> None:
+    raise_and_cancel(billing, ends_on="2025-10-01")
+    assert billing.waive() == "200.55"
+    billing.cancel(None)
+    billing.change_price("2025-10-01", "600.00")
+    first, second = billing.issue("2027-01-01")
+    assert lines(first)[1:] == [("price-settlement", "-151.23")]
+    assert lines(second) == [("fee", "600.00")]
+
+
 def test_the_api_shows_issues_and_waives_it(billing: Billing, http: TestClient) -> None:
     raise_and_cancel(billing)
     billing.start("S-2", starts_on="2026-01-16")
