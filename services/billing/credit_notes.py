@@ -29,7 +29,7 @@ from services.billing.invoice_document import (
     take_off_refund,
     write_invoice,
 )
-from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, PriceChange, credit_day
+from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, PriceChange, credit_rate
 from services.billing.invoice_emails import queue_email
 from services.billing.invoice_schedule import is_last_month_closed
 from services.billing.invoiced_terms import read_charged_rates, with_vat_number
@@ -40,7 +40,7 @@ from services.billing.settlements import list_unsettled, read_unsettled
 from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import read_subscription
 from services.billing.tables import credit_notes, values_of
-from services.billing.vat import VatRate, rate_on
+from services.billing.vat import VatRate
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import NotFound
@@ -121,7 +121,7 @@ def _credit_lines(
         if credit.cause == PRICE:
             yield from changes[period].lines(amount, rates)
         else:
-            percent = rate_on(rates, credit_day(period, zone) or date.max)
+            percent = credit_rate(rates, period, zone, date.max)
             yield InvoiceLine("deduction", amount, credit.credit, credit.cause, period, percent)
 
 

@@ -8,9 +8,11 @@ database.
 from __future__ import annotations
 
 from bisect import bisect_left
+from calendar import monthrange
 from collections.abc import Callable, Iterator, Sequence
 from datetime import date
 from fractions import Fraction
+from statistics import mode
 from typing import Literal
 
 from msgspec import Struct
@@ -167,8 +169,18 @@ def _credit_line(
         balance.credit,
         balance.cause,
         balance.period,
-        rate_on(vat_rates, credit_day(balance.period, zone) or term_start),
+        credit_rate(vat_rates, balance.period, zone, term_start),
     )
+
+
+def credit_rate(vat_rates: Sequence[VatRate], period: str, zone: str, otherwise: date) -> str | None:
+    """The rate of VAT of a credit: that of the day on which its outage began, or of most days of its month.
+    For any other `period` it is the rate on the date `otherwise`."""
+    first = credit_day(period, zone)
+    if first is None or len(period) != 7:
+        return rate_on(vat_rates, first or otherwise)
+    days = range(1, monthrange(first.year, first.month)[1] + 1)
+    return mode(rate_on(vat_rates, first.replace(day=day)) for day in days)
 
 
 def credit_day(period: str, zone: str) -> date | None:

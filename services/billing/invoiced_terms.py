@@ -70,10 +70,11 @@ def read_charged_rates(
         start, end = invoiced.term
         percents = {day: percent for day, percent in percents.items() if not start <= day < end}
         percents |= {one.since: one.percent for one in invoiced.rates} | {end: rate_on(current, end)}
-    # The credit for the first month is dated the 1st, also where the subscription started later.
-    starts_on = subscription.started.starts_on
+    # The credits for the first and the last month are only about the days in service.
+    starts_on, ends_on = subscription.started.starts_on, subscription.ends_on or date.max
     rates = [VatRate(day, percent) for day, percent in sorted(percents.items())]
-    return VatRate(starts_on, rate_on(rates, starts_on)), *(one for one in rates if one.since > starts_on)
+    later = (one for one in rates if starts_on < one.since < ends_on)
+    return VatRate(starts_on, rate_on(rates, starts_on)), *later
 
 
 def with_vat_number(connection: Connection, seller: Seller, draft: InvoiceDraft) -> Seller:

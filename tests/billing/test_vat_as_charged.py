@@ -172,3 +172,29 @@ def test_a_replacement_corrects_a_wrong_country(billing: Billing, tmp_path: Path
     assert taxed(billing.void(first.number, replace=True, rules=rules)) == [("1200.00", "0"), ("-30.00", "0")]
     billing.book(credit("5.00", period="2025-12"))
     assert taxed(*billing.issue("2026-01-01", rules))[1:] == [("-5.00", "0")]
+
+
+@MOVES
+@pytest.mark.parametrize(("renews", "is_old"), [("11-02", False), ("11-29", True)])
+def test_a_month_in_two_terms_has_the_rate_of_most_of_its_days(
+    billing: Billing, tmp_path: Path, before, after, charged, now, renews, is_old
+) -> None:
+    rules = rules_with_seller(tmp_path)
+    move_to(billing, before)
+    billing.start(starts_on=f"2024-{renews}")
+    billing.issue(f"2024-{renews}", rules)
+    move_to(billing, after)
+    billing.issue(f"2025-{renews}", rules)
+    billing.book(credit("33.27"))
+    assert taxed(*billing.issue(f"2026-{renews}", rules))[-1] == ("-33.27", charged if is_old else now)
+
+
+def test_days_after_the_end_do_not_decide_the_last_months_rate(billing: Billing, tmp_path: Path) -> None:
+    rules = rules_with_seller(tmp_path)
+    move_to(billing, "CH")
+    billing.start(starts_on="2024-11-05")
+    billing.issue("2024-11-05", rules)
+    billing.cancel("2025-11-05")
+    move_to(billing, "FR")
+    billing.book(credit("3.00"))
+    assert taxed(issue_credit_note(billing, rules, "2025-11")) == [("3.00", "8.1")]
