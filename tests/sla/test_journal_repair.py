@@ -14,13 +14,25 @@ from cli.publish import publish_events
 from services.sla.audit.missing_entries import compare_inputs
 from services.sla.journal_repair import apply_repair, plan_repair
 from services.sla.journal_writer import now_ms
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
 from shared.codec import encode
 from shared.events import WorkLogged
 from shared.kafka import read_partition
 from shared.time import HOUR, Instant
-from shared.topics import QUOTA, REJECTED, SUBSCRIPTION_EVENTS, TICKET_EVENTS
+from shared.topics import (
+    DEAD_LETTERS,
+    JOURNAL,
+    QUOTA,
+    REJECTED,
+    SUBSCRIPTION_EVENTS,
+    TERMS_EVENTS,
+    TICKET_EVENTS,
+)
 from tests.librdkafka import Raw, produce
 from tests.sla.service import published, replayed, sla_service, values
+from tests.sla.story import published as terms_published
+from tests.sla.story import terms_with
 from tests.sla.test_other_producers import (
     answered,
     deadlines,
@@ -120,3 +132,26 @@ async def test_a_repeat_is_not_missing_but_another_event_with_its_origin_is(topi
     written = produce(topics, TICKET_EVENTS, [first, first, other])
     await write_as_0_1_0(topics, TICKET_EVENTS, written[:1])
     assert [(one.offset, one.skipped) for one in compare(topics).missing] == [(2, True)]
+
+
+async def test_skipped_terms_do_not_replace_later_ones_for_their_date(topics):
+    versions = [
+        terms_published(terms_with(target_percent=percent), name, "2099-01-01")
+        for name, percent in (("draft", "99"), ("final", "99.9"))
+    ]
+    written = produce(topics, TERMS_EVENTS, [Raw(encode(one), partition=0) for one in versions])
+    await write_as_0_1_0(topics, TERMS_EVENTS, written[1:])
+    await run_repair()
+    history = History(partition=0)
+    projection = SlaProjection(history)
+    for entry in read_partition(topics, JOURNAL, 0):
+        projection.apply(entry.offset, entry.value)
+    assert [one.version for one in history.terms.accepted] == ["final", "draft", "final"]
+
+
+async def test_the_dead_letter_of_an_origin_in_another_encoding_is_no_difference(topics):
+    origin = [("origin", "zürich/0/1/0".encode("latin-1"))]
+    produce(topics, SUBSCRIPTION_EVENTS, [Raw(encode(started("A-1")), b"A-1", origin)])
+    async with sla_service(topics) as service:
+        await service.until(lambda: values(topics, DEAD_LETTERS) and values(topics, JOURNAL))
+    assert compare(topics).missing == compare(topics).unexpected == []

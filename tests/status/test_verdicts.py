@@ -87,6 +87,16 @@ def test_a_page_that_was_made_changes_with_the_last_verdict(repair):
     assert (promised(projection), len(projection.judged_terms())) == ("99.9", 2)
 
 
+def test_terms_that_a_repair_has_added_again_stay_in_force():
+    projection = with_terms(None)
+    skipped = published(terms_with(target_percent="95"), "draft", "2026-12-01")
+    for number, (event, offset, repair) in enumerate(((DECEMBER, 2, 0), (skipped, 1, 1), (DECEMBER, 2, 1))):
+        entry = encode_entry(instant(IN_TIME), encode(event), Source(TERMS_EVENTS.name, 0, offset, repair))
+        projection.note_entry(0, 12 + number, entry)
+    projection.accept_terms(projection.judged_terms())
+    assert promised(projection) == "99.9"
+
+
 def test_an_event_that_was_taken_for_a_repeat_is_shown_once_a_repair_has_added_it():
     projection, headers = new_projection(), [("origin", str(Origin("monitor", 0, 0)).encode())]
     down = encode(state("2026-12-20 11:30", "down"))

@@ -143,6 +143,8 @@ def _summarize(record: Record, topic: Topic) -> InputRecord:
         origin = parse_origin(record.headers[ORIGIN]) if ORIGIN in record.headers else None
     except ValueError:
         is_event = False
+    if origin is not None and "\N{REPLACEMENT CHARACTER}" in origin.stream:  # it was not UTF-8
+        origin, is_event = None, False
     digest = _digest(compact(data) if is_event else CLOCK_ADVANCED)
     account = account_of(data) if topic in ACCOUNT_TOPICS else None
     return InputRecord(digest, (is_event and type_name) or "", account, origin, record.timestamp_ms or 0)

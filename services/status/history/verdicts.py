@@ -80,6 +80,8 @@ def judge_terms(records: TermsRecords) -> list[JudgedTerms]:
             terms = judged.setdefault(key, JudgedTerms(entry.event, len(records.entries)))
             if len(history.terms.accepted) > known:
                 terms.accepted[partition] = history.recorded_at
+                if entry.source is not None and entry.source.repair:  # of two for one date the later counts
+                    judged[key] = judged.pop(key)
             for event, _ in emitted:
                 if isinstance(event, EventRejected) and partition not in terms.accepted:
                     terms.rejected[partition] = event.reason
