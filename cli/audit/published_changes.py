@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from cli.audit.findings import Difference
 from services.sla.projections.uptime_projection import UptimeEvent
-from shared.cloudevents import ORIGIN, Origin, parse_origin, remember_origin
+from shared.cloudevents import ORIGIN, Origin, parse_origin
 from shared.codec import Undecodable, decode_event
 from shared.events import DowntimeCorrected, Event, TargetsObserved, TargetStateChanged
 from shared.kafka import Record
@@ -41,7 +41,7 @@ class PublishedChanges(Struct):
 def read_changes(records: Iterable[Record]) -> PublishedChanges:
     """Sorts the records of one partition."""
     changes = PublishedChanges()
-    highest: dict[str, tuple[int, int]] = {}
+    stated: set[tuple[Origin, bytes | None]] = set()
     target_lists: dict[tuple[str, ...], tuple[str, ...]] = {}
     for record in records:
         try:
@@ -55,7 +55,10 @@ def read_changes(records: Iterable[Record]) -> PublishedChanges:
             event = TargetsObserved(target_lists.setdefault(event.targets, event.targets), event.through)
         if origin is not None and origin.stream == PROBE_RESULTS.name:
             _add_caused(changes, record, origin, event)
-        elif origin is None or remember_origin(highest, UPTIME_CHANGES.name, origin):
+        elif origin is None:
+            _add_stated(changes, record, event)
+        elif (origin, record.value) not in stated:  # a low origin is not enough: a repair journals those
+            stated.add((origin, record.value))
             _add_stated(changes, record, event)
     return changes
 

@@ -147,6 +147,15 @@ def test_what_was_stated_is_listed_and_no_difference() -> None:
     ]
 
 
+def test_a_stated_change_with_too_low_an_origin_is_listed_and_a_repeat_is_not() -> None:
+    partition = Partition(probed(two_outages))
+    places = [
+        partition.publish(TargetStateChanged("erp", BEGAN, state, BEGAN, ()), origin=f"crm/0/{number}/0")
+        for state, number in (("up", 5), ("down", 4), ("up", 5))
+    ]
+    assert [line.split(":")[0] for line in compare_states(partition, LATER).stated] == places[:2]
+
+
 def test_after_deleted_results_it_says_since_when_it_compares() -> None:
     partition = Partition(probed(two_outages))
     by_days = compare_states(partition, LATER, since_ms=BEGAN + 2 * HOUR)
