@@ -7,14 +7,10 @@ silently drop what it publishes under them.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
-from contextlib import closing
 from typing import Any
 
 import structlog
-from kafka import KafkaConsumer, TopicPartition
-from kafka.errors import KafkaError
 from msgspec import Struct
 from sqlalchemy import Engine, select
 
@@ -24,8 +20,8 @@ from shared.database import Clock, read_transaction
 from shared.errors import OperatorError
 from shared.event_outbox import EventOutbox
 from shared.events import BillingEvent, Event
-from shared.kafka import BrokerUnreachable, offsets_since, open_reader, partition_offsets, read_topic
-from shared.kafka_security import blocking_arguments
+from shared.kafka import BrokerUnreachable, offsets_since, open_reader, read_topic
+from shared.open_transactions import find_open_transactions
 from shared.settings import KafkaSettings
 from shared.time import DAY, parse_instant
 from shared.topics import Topic
@@ -34,7 +30,7 @@ log = structlog.get_logger()
 
 _CLOCKS_DIFFER_BY = DAY
 """How much the clocks of service and broker may differ."""
-_RETRY_S, _WAIT_S = 0.2, 10.0
+_WAIT_S = 10.0
 
 
 class DatabaseOutOfSync(OperatorError):
@@ -78,22 +74,12 @@ def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: Any) -> N
     """Returns once all that is on `topic` now can be read. An open transaction hides every later record of
     its partition, also ours; the broker aborts it after its `transaction.timeout.ms` at the latest. Raises
     BrokerUnreachable after some seconds, upon which a service that starts tries again."""
-    readable = partition_offsets(kafka, topic, reader=reader)[topic]
-    try:
-        with closing(KafkaConsumer(**blocking_arguments(kafka))) as consumer:  # it sees beyond transactions
-            ends = consumer.end_offsets([TopicPartition(kafka.topic(topic), number) for number in readable])
-    except KafkaError as error:
-        raise BrokerUnreachable(f"No Kafka broker answered at {kafka.bootstrap}: {error}") from error
-    deadline = time.monotonic() + _WAIT_S
-    while any(readable[one.partition][1] < end for one, end in ends.items()):
-        if time.monotonic() >= deadline:
-            log.warning("outbox.waits_for_transaction", topic=topic.name)
-            raise BrokerUnreachable(
-                f"Another producer has a transaction open on {topic.name}, which hides the records after it. "
-                "Try again when it has ended."
-            )
-        time.sleep(_RETRY_S)
-        readable = partition_offsets(kafka, topic, reader=reader)[topic]
+    if find_open_transactions(kafka, [topic], _WAIT_S, reader):
+        log.warning("outbox.waits_for_transaction", topic=topic.name)
+        raise BrokerUnreachable(
+            f"Another producer has a transaction open on {topic.name}, which hides the records after it. "
+            "Try again when it has ended."
+        )
 
 
 def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, clock: Clock) -> None:

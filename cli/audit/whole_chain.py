@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
+from functools import partial
 
 from msgspec import Struct
 from sqlalchemy import Engine
@@ -20,13 +21,17 @@ from cli.audit.verification import compare_replay
 from cli.local.find_broker import connect_kafka
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE
+from services.sla.journal_routing import INPUT_TOPICS
 from shared.database import DatabaseUnusable, open_read_only
 from shared.kafka_permissions import PermissionMissing
+from shared.open_transactions import find_open_transactions
 from shared.settings import HomeSettings
 from shared.time import DAY
+from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, Topic
 
 _INPUTS = "The input topics with the journal"
 _STATES = "Changes of state with the probe results"
+_TRANSACTION_WAIT_S = 5.0
 
 
 class ChainOptions(Struct, frozen=True):
@@ -51,6 +56,7 @@ def check_chain(options: ChainOptions, progress: ReplayProgress) -> Findings:
         source = _open_source(options.archive)
         now_ms = time.time_ns() // 1_000_000 if source.archived_at is None else source.archived_at
         settled_ms = now_ms - int(options.settle_s * 1000)
+        blocked = _note_open_transactions(findings, source)
         findings.add(
             compare_replay(source, billing, settled_ms, progress, options.from_snapshot, options.processes)
         )
@@ -62,9 +68,11 @@ def check_chain(options: ChainOptions, progress: ReplayProgress) -> Findings:
         else:
             since_ms = None if options.probe_days is None else max(now_ms - options.probe_days * DAY, 0)
             findings.add(_if_allowed(_INPUTS, lambda: compare_input_events(source, settled_ms)))
-            findings.add(
-                _if_allowed(_STATES, lambda: compare_states(source, settled_ms, since_ms, options.processes))
-            )
+            if UPTIME_CHANGES in blocked:  # what the transaction hides would seem to be missing
+                findings.left_out.append(f"{_STATES}: {UPTIME_CHANGES.name} cannot be read to its end.")
+            else:
+                compare = partial(compare_states, source, settled_ms, since_ms, options.processes)
+                findings.add(_if_allowed(_STATES, compare))
         if billing is not None:
             findings.add(
                 _if_allowed(
@@ -82,6 +90,21 @@ def _open_source(archive: str | None) -> TopicSource:
     from cli.archive.archived_topics import ArchivedTopics  # only the archive needs pyarrow
 
     return ArchivedTopics(archive)
+
+
+def _note_open_transactions(findings: Findings, source: TopicSource) -> set[Topic]:
+    """Says where a transaction that stays open hides records, and returns those topics."""
+    blocked: dict[tuple[Topic, int], int] = {}
+    if isinstance(source, KafkaTopics):
+        for topics in (INPUT_TOPICS, (PROBE_RESULTS,)):
+            with suppress(PermissionMissing):  # the check that reads them says so
+                blocked |= find_open_transactions(source.settings, topics, _TRANSACTION_WAIT_S)
+    findings.left_out += [
+        f"{topic.name}/{partition} from offset {offset} on: a producer has a transaction open there. "
+        "Verify again when it has ended."
+        for (topic, partition), offset in blocked.items()
+    ]
+    return {topic for topic, _ in blocked}
 
 
 def _open_billing(findings: Findings, is_needed: bool) -> Engine | None:

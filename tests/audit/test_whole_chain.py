@@ -53,8 +53,9 @@ from tests.audit.test_verify import (
 from tests.billing.helper import DEFAULT_LIMITS
 from tests.databases import SetClock, empty_url
 from tests.faults.two_outages import delete_records
-from tests.librdkafka import Raw, produce
+from tests.librdkafka import Raw, open_producer, produce, send
 from tests.upgrade.releases import load_dump, unpack
+from tests.waiting import WITHIN_S
 
 # ruff: noqa: S608 - the statements plant damage
 CREDIT = OUTAGE_CREDIT[0].credit
@@ -291,6 +292,19 @@ def test_states_are_compared_with_committed_results_and_the_archive_has_the_dele
     assert "Kafka keeps probe results for 35 days" in result.stdout
     assert "sla.uptime.state" not in result.stdout
     assert state_differences(*archived()) == expected
+
+
+@pytest.mark.usefixtures("billing")
+def test_what_an_open_transaction_hides_neither_agrees_nor_is_missing(topics, publish) -> None:
+    producer = open_producer(topics, transactional=True)
+    ((_, offset),) = send(producer, topics.topic(UPTIME_CHANGES), [Raw(b"{}", partition=2)])
+    for event, origin in publish_results(topics)[1]:
+        publish(UPTIME_CHANGES, encode(event), 2, {"origin": origin})
+    result = verify()
+    producer.abort_transaction(WITHIN_S)
+    assert result.exit_code == 0, result.stdout
+    assert f"uptime.changes/2 from offset {offset} on: a producer has a transaction open" in result.stdout
+    assert "Everything agrees" not in result.stdout
 
 
 def test_evidence_has_only_committed_results(topics, archived) -> None:
