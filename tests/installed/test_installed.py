@@ -112,7 +112,8 @@ def test_an_outage_becomes_a_deduction_and_a_subscription_from_librdkafka_earns_
         eventually(lambda: f"demo-app/outage/{since}" in garant("invoice", "next", "demo-app"))
         coming = next_month(month_of(local_date(wall_clock(), BUILT_IN.zone)))
         garant("invoice", "issue", "--through", str(coming), "--subscription", "demo-app")
-        (invoice,) = BILLING.get("/invoices", subscription="demo-app")
+        # There are two if a month has ended meanwhile.
+        invoice = min(BILLING.get("/invoices", subscription="demo-app"), key=lambda one: one["number"])
         (deduction,) = (line for line in invoice["lines"] if line["kind"] == "deduction")
         assert deduction["credit"] == f"demo-app/outage/{since}"
         assert parse_amount(deduction["amount"].removeprefix("-")) > 0

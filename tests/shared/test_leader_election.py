@@ -16,7 +16,7 @@ from shared import leader_election
 from shared.database import PUBLISHING, SENDING, open_engine
 from shared.leader_election import leadership
 from tests.databases import KINDS, empty_url
-from tests.waiting import WITHIN_S
+from tests.waiting import WITHIN_S, until
 
 RETRY_S = 0.02
 
@@ -68,11 +68,11 @@ async def test_instances_lead_one_after_another(instances: list[Engine]) -> None
             assert leaders == 1
             turns.append(number)
             await asyncio.sleep(5 * RETRY_S)
+            await until(lambda: waited >= 2)
             leaders -= 1
 
     await asyncio.gather(*(lead(number) for number in range(3)))
     assert sorted(turns) == [0, 1, 2]
-    assert waited >= 2
 
 
 async def test_a_leader_that_loses_its_connection_is_no_longer_the_leader(

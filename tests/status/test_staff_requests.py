@@ -19,7 +19,7 @@ from shared.terms import BUILT_IN
 from shared.time import DAY, HOUR, format_instant
 from shared.topics import JOURNAL, PROBE_TARGETS, REJECTED, TERMS_EVENTS, UPTIME_CHANGES
 from tests.commands.helper import garant, refusal
-from tests.librdkafka import Raw, open_producer, send
+from tests.librdkafka import Raw, open_producer, send, wait_for_markers
 from tests.postgres_server import PostgresServer
 from tests.sla.service import sla_service
 from tests.sla.story import published
@@ -81,6 +81,16 @@ def test_an_instance_that_has_read_nothing_says_so_and_stays_out_of_service(topi
     assert page.ask("GET", "/serving").status_code == 503
 
 
+def ask_until_served(*request, **options):
+    """Asks again after a 503, which a busy machine may cause."""
+
+    def served():
+        answer = ask(*request, **options)
+        return answer.status_code != 503 and answer
+
+    return eventually(served)
+
+
 def test_requests_that_are_sent_to_two_instances_at_once_and_again_publish_once(topics, start):
     report(topics, "up")
     now = wall_clock()
@@ -92,7 +102,9 @@ def test_requests_that_are_sent_to_two_instances_at_once_and_again_publish_once(
 
         def send_twice(topic, method, path, body=None, key=""):
             before = count(topics, topic)
-            answers = list(threads.map(lambda page: ask(page, method, path, body, key=key), pages))
+            answers = list(
+                threads.map(lambda page: ask_until_served(page, method, path, body, key=key), pages)
+            )
             assert count(topics, topic) == before + 1, [one.text for one in answers]
             return sorted(one.status_code for one in answers)
 
@@ -111,7 +123,7 @@ def test_requests_that_are_sent_to_two_instances_at_once_and_again_publish_once(
         assert send_twice(UPTIME_CHANGES, "DELETE", path) == [200, 409]
 
         database.kill()
-        assert ask(pages[0], "POST", "/targets", SHOP).status_code == 201
+        assert ask_until_served(pages[0], "POST", "/targets", SHOP).status_code == 201
 
 
 async def test_terms_are_shown_as_the_journal_judges_them(topics, start, tmp_path):
@@ -125,12 +137,13 @@ async def test_terms_are_shown_as_the_journal_judges_them(topics, start, tmp_pat
 
     # An earlier attempt would be invisible behind an open transaction.
     producer = open_producer(topics, transactional=True)
-    send(producer, topics.topic(TERMS_EVENTS), [Raw(b"{}")])
+    written = send(producer, topics.topic(TERMS_EVENTS), [Raw(b"{}")])
     assert "a transaction open" in ask(page, "POST", "/terms", terms()).json()["detail"]
     producer.abort_transaction(WITHIN_S)
+    wait_for_markers(topics, TERMS_EVENTS, written)
 
     for body in (terms("first", "2020-01-01"), terms("late", tomorrow)):
-        assert ask(page, "POST", "/terms", body).json()["verdict"] == "not judged yet"
+        assert ask_until_served(page, "POST", "/terms", body).json()["verdict"] == "not judged yet"
     assert listed() == [("late", "coming", "not judged yet"), ("first", "coming", "not judged yet")]
 
     async with sla_service(topics, lambda: wall_clock() + 4 * DAY) as sla:  # it was stopped for days

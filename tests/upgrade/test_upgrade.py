@@ -16,6 +16,8 @@ from shared.calendar import local_date, month_of, next_month
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from shared.terms import BUILT_IN
+from shared.topic_admin import change_topic_settings, describe_topic_settings
+from shared.topics import PROBE_RESULTS
 from tests.garant_up import GARANT, Garant, garant_in, new_environment, running
 from tests.upgrade.answers import Answers, find_losses, read_answers
 from tests.upgrade.installation import digest_replay, in_environment
@@ -61,6 +63,10 @@ def test_the_backup_of_a_release_is_restored_and_goes_on(
     release: str, tmp_path: Path, topics: KafkaSettings
 ) -> None:
     before, archive = recorded_answers(release)["backup"], str(unpack(release, "archive", tmp_path))
+    # The fixture ages. Kafka would delete its last probe results before they are read.
+    results = topics.topic(PROBE_RESULTS)
+    own = describe_topic_settings(topics, [results], only_own=True)[results]
+    change_topic_settings(topics, {results: own | {"retention.ms": "-1"}})
     with empty_databases(tmp_path) as urls:
         environment = new_environment(tmp_path / "home") | _SETTINGS | database_settings(urls)
         garant = garant_in(environment)
