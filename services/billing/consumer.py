@@ -1,9 +1,9 @@
 """Consumes the SLA service's credits, quota warnings and closed months and, where another system issues the
 invoices, what that system publishes about subscriptions.
 
-Each record is stored in the database first, then the topic's offset. After a crash between the two the record
-comes again and is recognised as a repeat. An exception ends the process, because a record that is skipped is
-money that is lost. Only bytes that are no event of their topic go to dead.letters.
+A credit is booked together with its offset. Other records are stored first, then the topic's offset: after a
+crash between the two they come again and are recognised as repeats. An exception ends the process, because a
+record that is skipped is money that is lost. Only bytes that are no event of their topic go to dead.letters.
 """
 
 from __future__ import annotations
@@ -108,9 +108,10 @@ class _Consumer:
     async def handle_credit(self, record: Any) -> None:
         """Books a credit in the ledger."""
         origin = str(Origin(CREDITS.name, record.partition, record.offset))
+        offsets = {partition_name(CREDITS.name, record.partition): record.offset}
 
         def book(credit: Credit) -> str:
-            return book_credit(self._engine, credit, record.value, origin, self._clock, self._limits)
+            return book_credit(self._engine, credit, record.value, origin, self._clock, self._limits, offsets)
 
         await self._handle(record, CREDITS, "credit", decode_credit, book, metrics.CREDITS)
 

@@ -8,6 +8,7 @@ is still recognised.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import date
 from typing import Any, Literal
 
@@ -23,8 +24,9 @@ from services.billing.credit_limits import (
 )
 from services.billing.quarantine import quarantine_credit
 from services.billing.restored_events import book_restored_events
-from services.billing.tables import ledger_entries, limit_checks, releases, values_of
+from services.billing.tables import ledger_entries, limit_checks, positions, releases, values_of
 from shared.calendar import local_date
+from shared.consumer_offsets import advance_offsets
 from shared.database import Clock, lock_name, write_transaction
 from shared.events import Credit
 from shared.failpoints import failpoint
@@ -85,9 +87,11 @@ def book_credit(
     origin: str,
     clock: Clock,
     limits: CreditLimits,
+    offsets: Mapping[str, int] | None = None,
 ) -> BookingResult:
     """Books `credit`. `record` are the bytes that it was decoded from, and `origin` is where they are on
-    Kafka."""
+    Kafka. A consumer's `offsets` are stored with the entry: by them a restore knows that a database has
+    credits which Kafka lacks."""
     content = record.decode("utf-8", "replace")  # a field that we do not know may hold any bytes
     with write_transaction(engine) as connection:
         lock_name(connection, credit.subscription)
@@ -107,6 +111,7 @@ def book_credit(
         _store_credit(connection, credit, content, now, day, check)
         is_approved = book_restored_events(connection, credit.subscription, credit.credit)
         publish_credit(connection, credit.subscription, credit.credit, clock)
+        advance_offsets(connection, positions, offsets or {})
         failpoint("billing.credit.booking")
         return "held" if check.hold_reason and credit.amount > 0 and not is_approved else "booked"
 

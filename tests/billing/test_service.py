@@ -24,9 +24,10 @@ from services.billing import metrics
 from services.billing.app import serve
 from services.billing.invoices import list_invoices
 from services.billing.subscriptions import record_event
-from services.billing.tables import BILLING_DATABASE
+from services.billing.tables import BILLING_DATABASE, positions
 from shared.cloudevents import DEAD_LETTER_REASON, ORIGIN
 from shared.codec import decode_billing_event, encode
+from shared.consumer_offsets import read_offsets
 from shared.database import (
     DatabaseUnusable,
     migrate,
@@ -267,6 +268,9 @@ async def test_a_service_that_is_killed_between_two_steps_books_and_publishes_ev
             subprocess.run, command, env=environment | {"GARANT_FAILPOINTS": failpoint}, timeout=WITHIN_S
         )
         assert killed.returncode == -signal.SIGKILL, failpoint
+    with read_transaction(engine) as connection:  # by this a restore tells a database that is too new
+        assert list(read_offsets(connection, positions).values()) == [0]
+    engine.dispose()
     async with run_service(topics, url, tmp_path) as service:
         await wait_until_consumed(topics)
         entries = await service.request("GET", "/subscriptions/S-1/ledger")
