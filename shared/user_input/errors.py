@@ -1,0 +1,22 @@
+"""What the readers of values raise."""
+
+from __future__ import annotations
+
+_SHOWN_MOST = 60
+
+
+class UnreadableValue(ValueError):
+    """`typed` is not a value of this `kind`, such as "amount". The message says what to write instead."""
+
+    def __init__(self, kind: str, typed: str, problem: str) -> None:
+        shown = typed if len(typed) <= _SHOWN_MOST else f"{typed[:_SHOWN_MOST]}…"
+        super().__init__(f"{shown!r} {problem}")
+        self.kind, self.typed = kind, shown
+
+
+class AmbiguousValue(UnreadableValue):
+    """`typed` means different things to different people. Each of the `readings` can be typed instead."""
+
+    def __init__(self, kind: str, typed: str, readings: tuple[str, str]) -> None:
+        super().__init__(kind, typed, f"can mean {readings[0]} or {readings[1]}; write the one that you mean")
+        self.readings = readings

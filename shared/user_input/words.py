@@ -1,0 +1,81 @@
+"""Words as people type them: in any case, with or without accents, in any of our languages."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterable, Mapping
+from difflib import get_close_matches
+from functools import lru_cache
+from typing import TypeVar
+
+from shared.user_input.errors import UnreadableValue
+
+Choice = TypeVar("Choice", bound=str)
+
+_INVISIBLE = dict.fromkeys(map(ord, "\u00ad\u200b\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\ufeff"))
+"""What comes along when people copy from a web page or an email."""
+_PLAIN_LETTERS = str.maketrans(
+    {"æ": "ae", "œ": "oe", "ø": "o", "đ": "d", "ð": "d", "ł": "l", "ı": "i", "þ": "th", "’": "'", "‘": "'"}
+)
+_SPELLED_UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
+_ACCENTS = re.compile("[\u0300-\u036f]")
+_LANGUAGES = {
+    "de": ("d", "deu", "ger", "German", "Deutsch", "allemand", "tedesco"),
+    "fr": ("f", "fra", "fre", "French", "Französisch", "français", "francese"),
+    "it": ("i", "ita", "Italian", "Italienisch", "italien", "italiano"),
+    "en": ("e", "eng", "English", "Englisch", "anglais", "inglese"),
+}
+
+
+def clean_text(text: str) -> str:
+    """`text` without invisible characters and surrounding spaces, its accents joined to their letters."""
+    return (
+        text.strip() if text.isascii() else unicodedata.normalize("NFC", text.translate(_INVISIBLE)).strip()
+    )
+
+
+def fold_text(text: str) -> str:
+    """`text` in lower case, without accents, and with single spaces: "Bäckerei" is "backerei"."""
+    if not text.isascii():
+        decomposed = unicodedata.normalize("NFKD", text.translate(_INVISIBLE)).casefold()
+        text = _ACCENTS.sub("", decomposed).translate(_PLAIN_LETTERS)
+    return " ".join(text.lower().split())
+
+
+def spellings(text: str) -> set[str]:
+    """`text` as people type it without accents: "Müller" is "muller" and "mueller"."""
+    return {fold_text(text), fold_text(clean_text(text).lower().translate(_SPELLED_UMLAUTS))}
+
+
+@lru_cache(maxsize=4_096)
+def word_keys(text: str) -> frozenset[str]:
+    """The `spellings` without spaces and punctuation. Two texts that share a key are the same word."""
+    return frozenset(re.sub(r"[\W_]+", "", one) for one in spellings(text))
+
+
+def matches(query: str, text: str) -> bool:
+    """Whether a search for `query` finds `text`."""
+    return any(wanted in found for wanted in spellings(query) for found in spellings(text))
+
+
+def nearest(word: str, candidates: Iterable[str]) -> str | None:
+    """The candidate that `word` is most likely a slip for; None if none is close."""
+    folded = {fold_text(one): one for one in candidates}
+    close = get_close_matches(fold_text(word[:200]), folded, n=1)
+    return folded[close[0]] if close else None
+
+
+def read_choice(text: str, choices: Mapping[Choice, Iterable[str]]) -> Choice:
+    """The choice that `text` names, by itself or by one of its other words. Raises UnreadableValue."""
+    keys = word_keys(text)
+    for choice, words in choices.items():
+        if any(not keys.isdisjoint(word_keys(word)) for word in (choice, *words)):
+            return choice
+    raise UnreadableValue("choice", text, f"is none of {', '.join(choices)}; write one of these")
+
+
+def read_language(text: str) -> str:
+    """One of our languages, from "de", "de-CH", "Deutsch" or "allemand". Raises UnreadableValue."""
+    tag = re.fullmatch(r"([A-Za-z]{2})[-_][A-Za-z]{2}", clean_text(text))
+    return read_choice(tag[1] if tag else text, _LANGUAGES)
