@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Iterable
-from functools import partial
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import cast
 from urllib.parse import quote
@@ -26,7 +25,8 @@ from starlette.types import Scope
 from services.console.browser_security import BrowserSecurity
 from services.console.credit_explanations import CreditExplanations
 from services.console.live_updates import LiveUpdates
-from services.console.screen import Match, RoleMissing, Search, SignInNeeded, find_screens
+from services.console.palette import search_screens
+from services.console.screen import RoleMissing, SignInNeeded, find_screens
 from services.console.service_health import read_counters
 from services.console.sessions import Sessions
 from services.console.settings import SESSION_KEY, ConsoleSettings
@@ -47,8 +47,6 @@ log = structlog.get_logger()
 
 _REPLY_BYTES = 30_000_000
 """A reply, a note or a new ticket with the largest attachments that support can be set to accept."""
-_FOUND_MOST = 8
-"""How many matches of a kind the command palette shows."""
 
 
 async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> None:
@@ -122,32 +120,8 @@ def _add_common_routes(app: FastAPI, live: LiveUpdates) -> None:
     @app.get("/search")
     def search(request: StaffRequest, q: str = "") -> Response:
         """What the command palette shows for the text `q`: screens, and what they find."""
-        text = q.strip()[:100]
-        groups: dict[str, Iterable[Match]] = {"": _matching_screens(request, text)}
-        if text:
-            searches = {
-                f"{link['name']} {number}": (link["name"], one)
-                for link, screen in zip(request.links(), find_screens(), strict=True)
-                for number, one in enumerate(screen.searches)
-            }
-            found = request.call_all(
-                {key: partial(_find, one, request, text) for key, (_, one) in searches.items()}
-            )
-            for key, (name, _) in searches.items():
-                groups[name] = [*groups.get(name, ()), *(found[key] or ())][:_FOUND_MOST]
-        return request.render("layout/matches.html", groups=groups, text=q)
-
-
-def _find(search: Search, request: RequestContext, text: str) -> list[Match]:
-    return list(search(request, text))
-
-
-def _matching_screens(request: RequestContext, text: str) -> list[Match]:
-    return [
-        Match(link["name"], link["url"], f"g {link['shortcut']}")
-        for link in request.links()
-        if text.casefold() in link["name"].casefold()
-    ]
+        found = search_screens(request, q.strip()[:100])
+        return request.render("layout/matches.html", groups=found.groups, missing=found.missing, text=q)
 
 
 def _add_error_pages(app: FastAPI, console: Console) -> None:

@@ -4,6 +4,7 @@ with."""
 from __future__ import annotations
 
 import base64
+import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date
@@ -21,7 +22,7 @@ from services.console.customers import Customers
 from services.console.forms import Form
 from services.console.page_renderer import read_locale, render_page
 from services.console.people import Person
-from services.console.screen import SignInNeeded, find_screens
+from services.console.screen import Screen, SignInNeeded, find_screens
 from services.console.sessions import Session, Sessions
 from services.console.settings import ConsoleSettings
 from shared.api_client import BILLING, SLA, STATUS, SUPPORT, RequestRefused, ServiceAway, ServiceClient
@@ -120,6 +121,13 @@ class RequestContext:
             return client._replace(timeout_s=_TIMEOUT_S)
         return client  # a form waits as long as any program: it has its effect also where nobody waits
 
+    def on_screen(self, screen: Screen) -> RequestContext:
+        """This request with the texts of another screen, and an `away` of its own."""
+        other = copy.copy(self)
+        other.screen, other.locale = screen.name, read_locale(self.locale.language, screen.name)
+        other.customers, other.away = self.customers, []
+        return other
+
     def call_all(self, calls: Mapping[str, Callable[[], Any]]) -> dict[str, Any]:
         """The results of several calls that run at the same time. Where a service is away, or refuses the
         console's token, the result is None, and the page says that this part is missing."""
@@ -127,7 +135,9 @@ class RequestContext:
         results: dict[str, Any] = {}
         for name, call in running.items():
             try:
-                results[name] = call.result()
+                # Waiting only for calls that have a thread: else calls that make calls could take every
+                # thread of the pool, and wait for ever.
+                results[name] = calls[name]() if call.cancel() else call.result()
             except RequestRefused as problem:
                 if not isinstance(problem, ServiceAway) and problem.status != 401:
                     raise

@@ -7,7 +7,6 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.page_renderer import read_locale
 from services.console.people import Role
 from services.console.screen import Match
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices
@@ -77,8 +76,7 @@ def open_ticket(request: StaffRequest) -> Response:
 @SCREEN.search
 def find_form(request: RequestContext, text: str) -> Iterator[Match]:
     """The form itself, by its name."""
-    locale = read_locale(request.locale.language, SCREEN.name)
-    title, detail = locale.text("new_ticket"), locale.text("new_ticket_text")
+    title, detail = request.locale.text("new_ticket"), request.locale.text("new_ticket_text")
     if request.person.has(Role.SUPPORT) and text.casefold() in f"{title} {detail}".casefold():
         yield Match(title, _ADDRESS, detail)
 

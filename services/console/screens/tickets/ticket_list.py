@@ -9,7 +9,6 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.page_renderer import read_locale
 from services.console.screen import Match
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices
 from services.console.staff_request import RequestContext, StaffRequest
@@ -88,8 +87,7 @@ def _find_customers(request: RequestContext, typed: dict[str, str]) -> list[str]
 @SCREEN.search
 def find_ticket(request: RequestContext, text: str) -> Iterator[Match]:
     """Tickets by number, and by the words of their emails and notes and of those who wrote them."""
-    locale = read_locale(request.locale.language, SCREEN.name)
     for ticket in request.support.get("/tickets", q=text, limit=8):
         title = ticket["subject"] or ticket["ticket"]
-        status = locale.text(f"ticket_{ticket['status']}")
+        status = request.locale.text(f"ticket_{ticket['status']}")
         yield Match(title, f"/tickets/{quote_path(ticket['ticket'])}", f"{ticket['ticket']} · {status}")
