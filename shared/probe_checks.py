@@ -13,11 +13,12 @@ TARGET = r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}"
 TRIAL_PREFIX = "trial/"
 """Ids of trials begin with it, so that no target of a file has one."""
 _USUAL_PORTS = {"http": 80, "https": 443}
-_CHECK = re.compile(r"icmp|(tcp):(\d{1,5})|(https?):(\d{1,5})?(/[!->@-~]{0,149})")
+_CHECK = re.compile(r"icmp|(tcp):(\d{1,5})|(https?):(\d{1,5})?(/[!-~]{0,149})")
 
 
 class ParsedCheck(NamedTuple):
-    """What the name of a check says. `port` is None where it is the usual one, and for a ping."""
+    """What the name of a check says. `port` is None where it is the usual one, and for a ping. `path`
+    includes the query string."""
 
     kind: Literal["icmp", "tcp", "http", "https"]
     port: int | None = None
@@ -30,7 +31,7 @@ class ParsedCheck(NamedTuple):
 
 
 def parse_check(name: str) -> ParsedCheck:
-    """Reads the name of a check: "icmp", "tcp:443", "https:/health" or "http:8080/". Raises ValueError."""
+    """Reads a check's name: "icmp", "tcp:443", "https:/health" or "http:8080/?a=1". Raises ValueError."""
     match = _CHECK.fullmatch(name)
     port = match and (match[2] or match[4])
     if match is None or (port and not 1 <= int(port) <= 65_535):

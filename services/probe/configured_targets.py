@@ -12,7 +12,7 @@ from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec.structs import replace
 
-from services.probe.config import Configuration, Target
+from services.probe.config import Configuration, Http, Target
 from shared.codec import Undecodable, decode_target, encode
 from shared.errors import OperatorError
 from shared.events import Check, TargetConfigured
@@ -26,6 +26,16 @@ from shared.topics import PROBE_TARGETS
 log = structlog.get_logger()
 
 _RETRY_S = 2.0
+
+
+class _ConfiguredHttp(Http):
+    """Unlike a check of the file it keeps its query string in its name: the status service finds its results
+    under the name that it was configured with."""
+
+    @property
+    def check(self) -> str:
+        _, mark, query = self.path.partition("?")
+        return super().check + mark + query
 
 
 def merge_targets(configuration: Configuration, configured: Iterable[TargetConfigured]) -> Configuration:
@@ -64,7 +74,7 @@ def read_target(event: TargetConfigured) -> Target | None:
         return None
 
 
-def _read_check(check: Check) -> dict[str, object]:
+def _read_check(check: Check) -> Http | dict[str, object]:
     parsed = parse_check(check.check)
     values = {
         "kind": parsed.kind,
@@ -72,7 +82,8 @@ def _read_check(check: Check) -> dict[str, object]:
         "path": parsed.path or None,
         "required": check.required,
     }
-    return {name: value for name, value in values.items() if value is not None}
+    given = {name: value for name, value in values.items() if value is not None}
+    return _ConfiguredHttp.model_validate(given) if parsed.path else given
 
 
 class TargetReader:

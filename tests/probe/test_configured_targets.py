@@ -11,6 +11,7 @@ from structlog.testing import capture_logs
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
+from services.probe.check_runner import check_once
 from services.probe.config import Configuration, parse
 from services.probe.configured_targets import TargetReader, merge_targets
 from services.probe.declarations import Declarations
@@ -55,6 +56,26 @@ def test_the_file_wins_and_the_file_alone_allows_addresses() -> None:
     assert [entry["event"] for entry in logs] == ["target.configured_twice", "target.unusable"]
     assert merged.allow == ()
     assert merge_targets(Configuration(locations=("geneva",)), []).targets == ()
+
+
+async def test_pages_are_requested_and_named_with_their_scheme_port_and_query_string() -> None:
+    requests = []
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        requests.append(await reader.readline())
+        writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
+        writer.close()
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        paths = ["/health?x=1", "/health?x=2&next=/my%20page?"]
+        checks = tuple(Check(f"http:{port}{path}", True) for path in paths)
+        file = Configuration(locations=("geneva",), allow=("loopback",))
+        merged = merge_targets(file, [configured("app", port, checks=checks, interval_s=60)])
+        results = await check_once(merged, "geneva")
+    assert sorted(requests) == [f"GET {path} HTTP/1.1\r\n".encode() for path in paths]
+    assert [(probe.check, result.outcome) for probe, result in results] == [(c.check, "up") for c in checks]
+    assert Declarations().update(merged, "geneva", 0)[0].checks == checks
 
 
 def test_a_target_that_is_moved_away_and_back_is_expected_where_it_is_probed() -> None:
