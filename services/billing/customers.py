@@ -14,6 +14,7 @@ from services.billing.tables import customers
 from shared.author import current_author
 from shared.database import Clock, upsert
 from shared.errors import NotFound
+from shared.text_search import contains_text
 
 
 def put_customer(connection: Connection, account: str, details: Customer, clock: Clock) -> None:
@@ -59,7 +60,7 @@ def list_names(
 
 def has_name(account: ColumnElement[str], text: str) -> ColumnElement[bool]:
     """The condition that the customer with this account has `text` in its name."""
-    return account.in_(select(customers.c.account).where(customers.c.name.icontains(text, autoescape=True)))
+    return account.in_(select(customers.c.account).where(contains_text(text, customers.c.name)))
 
 
 class Parties(NamedTuple):

@@ -11,6 +11,7 @@ from msgspec import Struct
 from services.console.screen import Match, Search, find_screens
 from services.console.staff_request import RequestContext
 from shared.api_client import ServiceAway
+from shared.user_input.words import matches
 
 log = structlog.get_logger()
 
@@ -32,7 +33,7 @@ def search_screens(request: RequestContext, text: str) -> SearchResults:
     screens = [
         Match(link["name"], link["url"], f"g {link['shortcut']}")
         for link in links
-        if text.casefold() in link["name"].casefold()
+        if matches(text, link["name"])
     ]
     names, searches = {}, {}
     for link, screen in zip(links, find_screens(), strict=True):

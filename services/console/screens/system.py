@@ -12,6 +12,7 @@ from services.console.screen import Match, Screen
 from services.console.service_health import SERVICES, Metric, ServiceHealth, read_health, read_metrics
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.time import SECOND
+from shared.user_input.words import matches
 
 SCREEN = Screen("system", position=8, shortcut="y")
 
@@ -129,5 +130,5 @@ def find_service(request: RequestContext, text: str) -> Iterator[Match]:
     """The services by name."""
     for service in SERVICES:
         name = request.locale.text(f"service_{service.name}")
-        if text.casefold() in name.casefold():
+        if matches(text, name):
             yield Match(name, f"/system#{service.name}")

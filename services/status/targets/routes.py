@@ -38,6 +38,7 @@ from shared.paging import PAGED, CutPage
 from shared.probe_checks import TRIAL_PREFIX
 from shared.time import MINUTE, Instant, format_instant
 from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
+from shared.user_input.words import matches
 
 _TargetId = Annotated[str, Path(min_length=1, max_length=200)]
 _TrialId = Annotated[str, Path(pattern="^[0-9a-f]{1,40}$")]
@@ -96,14 +97,13 @@ def target_routes(
     @routes.get("/targets", responses=PAGED)
     async def list_(page: Annotated[TargetPage, Query()], cut: CutPage) -> list[TargetResponse]:
         """The targets that are probed: those that are down first."""
-        text = page.q.casefold()
         found = [
             view
             for view in views.list_targets(clock())
             if (page.state is None or view.condition == page.state)
             and (
-                not text
-                or text in f"{view.name} {view.target} {getattr(view.settings, 'host', '')}".casefold()
+                not page.q
+                or matches(page.q, f"{view.name} {view.target} {getattr(view.settings, 'host', '')}")
             )
         ]
         rows = list(enumerate(found, 1))[page.after : page.after + page.limit + 1]

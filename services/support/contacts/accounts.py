@@ -7,11 +7,12 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from pydantic import BaseModel, Field
-from sqlalchemy import Connection, Select, func, or_, select, union
+from sqlalchemy import Connection, Select, func, select, union
 
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.tables import addresses, contacts, subscriptions, tickets
 from shared.calendar import local_date
+from shared.text_search import contains_text
 
 
 class Account(BaseModel):
@@ -38,11 +39,11 @@ def find_accounts(
     of_contacts = select(contacts.c.account).outerjoin(addresses).where(IS_CONTACT)
     if search:
         of_subscriptions = of_subscriptions.where(
-            _contains(search, subscriptions.c.account, subscriptions.c.subscription)
+            contains_text(search, subscriptions.c.account, subscriptions.c.subscription)
             | subscriptions.c.account.in_(also)
         )
         of_contacts = of_contacts.where(
-            _contains(search, contacts.c.account, contacts.c.name, addresses.c.address)
+            contains_text(search, contacts.c.account, contacts.c.name, addresses.c.address)
             | contacts.c.account.in_(also)
         )
     found = union(of_subscriptions, of_contacts).subquery()
@@ -50,10 +51,6 @@ def find_accounts(
         select(found.c.account).where(found.c.account > after).order_by(found.c.account).limit(limit)
     ).scalars()
     return _read_accounts(connection, list(ids), now)
-
-
-def _contains(text: str, *columns: Any) -> Any:
-    return or_(*(column.icontains(text, autoescape=True) for column in columns))
 
 
 def _read_accounts(connection: Connection, ids: list[str], now: int) -> list[Account]:

@@ -20,6 +20,7 @@ from sqlalchemy import (
     func,
     insert,
     null,
+    or_,
     select,
     union_all,
 )
@@ -36,9 +37,12 @@ from services.support.tables import (
     tickets,
 )
 from shared.database import lock_name
+from shared.user_input.words import fold_text, spellings
 
 _WORD = re.compile(r"[^\W_]{1,60}")
 _ACCENTS = re.compile("[\u0300-\u036f]+")
+_SPELLED_UMLAUT = re.compile("(?<=[ao])e|(?<=(?<![aeq])u)e")
+"""The e in "baeckerei" and "mueller", but not that in "bauer", "neue" and "quelle"."""
 _INDEXED_MOST = 8_000
 """How many different words of a ticket are indexed."""
 _EMAILS_MOST = 200
@@ -80,7 +84,9 @@ def index_ticket(connection: Connection, ticket: str) -> None:
 
 def join_words(text: str) -> str:
     """The different words of a text as `ticket_words` has them, with a blank on each side."""
-    return f" {' '.join(_split_words(text)[:_INDEXED_MOST])} "
+    words = _split_words(text)[:_INDEXED_MOST]
+    words += [fold_text(word) for word in words if not word.isascii()]  # "soren" beside "søren"
+    return f" {' '.join(dict.fromkeys(words))} "
 
 
 def has_words(text: str) -> ColumnElement[bool]:
@@ -90,7 +96,20 @@ def has_words(text: str) -> ColumnElement[bool]:
     letter, and two letters must begin a word: the index needs three characters, blanks included.
     """
     words = _split_words(text)[:_SEARCHED_MOST]
-    return and_(*(ticket_words.c.words.like(_pattern(word)) for word in words)) if words else false()
+    spelled = {word for spelling in spellings(text) for word in _split_words(spelling)}
+    conditions = (
+        or_(*(ticket_words.c.words.like(_pattern(form)) for form in _list_forms(word, spelled)))
+        for word in words
+    )
+    return and_(*conditions) if words else false()
+
+
+def _list_forms(word: str, spelled: set[str]) -> list[str]:
+    """How the index may have a word. It has "Bäckerei" as "backerei", so "baeckerei" must look for that, too;
+    and "Müller" looks for "mueller", which is among the `spelled` words of the query."""
+    shorter = _SPELLED_UMLAUT.sub("", word)
+    forms = {word, word.replace("oe", "œ"), *([shorter] if len(shorter) > 3 else [])}
+    return sorted(forms | {one for one in spelled if _SPELLED_UMLAUT.sub("", one) == shorter})
 
 
 def _pattern(word: str) -> str:

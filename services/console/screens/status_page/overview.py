@@ -14,6 +14,7 @@ from services.console.screens.status_page.screen import SCREEN, name_components,
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import quote_path
 from shared.time import parse_instant
+from shared.user_input.words import matches
 
 _PAST_MOST = 50
 
@@ -46,7 +47,7 @@ def show(request: StaffRequest) -> Response:
 def find_texts(request: RequestContext, text: str) -> Iterator[Match]:
     """Incidents and maintenance by title."""
     for entry in _read_entries(request, {}):
-        if text.casefold() in entry.title.casefold():
+        if matches(text, entry.title):
             yield Match(entry.title, entry.url, entry.state)
 
 

@@ -13,6 +13,7 @@ from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, n
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import quote_path
 from shared.time import Instant, format_instant
+from shared.user_input.words import matches
 
 _ADDRESS = "/tickets/new"
 _FOUND_MOST = 6
@@ -77,7 +78,7 @@ def open_ticket(request: StaffRequest) -> Response:
 def find_form(request: RequestContext, text: str) -> Iterator[Match]:
     """The form itself, by its name."""
     title, detail = request.locale.text("new_ticket"), request.locale.text("new_ticket_text")
-    if request.person.has(Role.SUPPORT) and text.casefold() in f"{title} {detail}".casefold():
+    if request.person.has(Role.SUPPORT) and matches(text, f"{title} {detail}"):
         yield Match(title, _ADDRESS, detail)
 
 
@@ -99,6 +100,6 @@ def _guess_caller(people: list[dict[str, Any]], typed: str) -> str:
     named = [
         one["contact"]
         for one in people
-        if typed and typed.casefold() in " ".join((one["name"], *one["addresses"])).casefold()
+        if typed and matches(typed, " ".join((one["name"], *one["addresses"])))
     ]
     return next(iter(named), people[0]["contact"] if len(people) == 1 else "")

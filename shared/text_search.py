@@ -1,0 +1,65 @@
+"""Searches a database's texts whatever their case and accents, as `words.matches` does in memory.
+
+Neither SQLite nor PostgreSQL without an extension can take accents off, and a second, folded column would be
+empty in rows that an earlier release writes. So the query becomes a regular expression that both understand,
+in which each letter stands for all its forms.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from functools import cache
+
+from sqlalchemy import ColumnElement, or_
+
+from shared.user_input.words import spellings
+
+_LETTERS = (range(0x41, 0x530), range(0x1E00, 0x2000), (0x2018, 0x2019))
+"""Latin, Greek and Cyrillic, and apostrophes."""
+_ACCENTS = "[\u0300-\u036f]*"
+"""Some systems store an accent as a character of its own, after its letter."""
+_PARTS = re.compile("ae|oe|ue|ss|th|.")
+_LONGEST = 200
+"""A longer query is searched as it is: PostgreSQL refuses an expression that is too complex."""
+
+
+def contains_text(query: str, *columns: ColumnElement[str]) -> ColumnElement[bool]:
+    """The condition that one of the columns contains `query`: "backerei" and "BAECKEREI" find "Bäckerei"."""
+    conditions = [column.icontains(query, autoescape=True) for column in columns]
+    pattern = "|".join(_build_pattern(one) for one in sorted(spellings(query)) if 0 < len(one) <= _LONGEST)
+    if pattern:
+        conditions += [column.regexp_match(pattern) for column in columns]
+    return or_(*conditions)
+
+
+def _build_pattern(folded: str) -> str:
+    parts = _PARTS.findall(folded)
+    return "".join(_match_part(part, number == len(parts)) for number, part in enumerate(parts, 1))
+
+
+def _match_part(part: str, is_last: bool) -> str:
+    """The expression for one letter, or for two that may be written as one."""
+    forms = _forms_by_spelling()
+    if part == " ":
+        return "[ \t\n\u00a0\u202f]+"
+    if len(part) == 2:
+        first, second = (_match_part(letter, False) for letter in part)
+        umlaut = f"|[{part[0]}{part[0].upper()}]\u0308" if part[1] == "e" else ""
+        return f"(?:{first}{second}|[{forms[part]}]{umlaut})"
+    if part not in forms:
+        return re.escape(part)
+    # Somebody who has typed "stras" is on the way to "Straße".
+    begun = "".join(forms[one] for one in forms if len(one) == 2 and one[0] == part) if is_last else ""
+    return f"[{forms[part]}{begun}]{_ACCENTS}"
+
+
+@cache
+def _forms_by_spelling() -> dict[str, str]:
+    """The characters that are typed as "a", as "ae" and so on."""
+    forms: dict[str, str] = defaultdict(str, {"'": "'"})
+    for character in (chr(code) for codes in _LETTERS for code in codes):
+        if character.isalpha() or character in "‘’":
+            for spelling in spellings(character):
+                forms[spelling] += character
+    return dict(forms)
