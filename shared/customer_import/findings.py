@@ -1,0 +1,74 @@
+"""What an import has to say about a row or a file: why it is refused, or what is not applied."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+MESSAGES = {
+    # Why a row is refused
+    "unreadable": "{reason} (column {column})",
+    "ambiguous": "{typed!r} can mean {first} or {second}; write the one that you mean (column {column})",
+    "invalid": "{column}: {reason}",
+    "malformed_row": "{reason}",
+    "missing_column": "the column {column!r} is missing",
+    "empty_cell": "the column {column!r} is empty; fill it in",
+    "duplicate": "{subscription} is also in line {line}, with other values; keep one of the rows",
+    "account_disagrees": "line {line} has another {column} for account {account}; make the rows agree",
+    "currency_disagrees": "the price is in {price_currency}, but the currency is {currency}; correct one",
+    "cannot_change": (
+        "the {column} of {subscription} is {current} and cannot change to {wanted}; correct the row, or "
+        "end this subscription and start one with a new ID"
+    ),
+    "restored": (
+        "{subscription} was restored from Kafka, and may have invoices that billing has lost; set the date "
+        "with `garant subscription invoice-from`"
+    ),
+    "ambiguous_target": "several targets are named {target!r}; write one of their IDs: {targets}",
+    "contact_taken": "{address} belongs to a contact of account {account}; remove it there or here",
+    # A warning, or a reason where only known targets are allowed
+    "unknown_target": "no target {target!r} is monitored; add it, or correct the name",
+    "misspelled_target": "no target {target!r} is monitored; did you mean {nearest!r}?",
+    # Warnings about a row
+    "repeated_row": "it repeats line {line}",
+    "incomplete_address": "the billing address ({columns}) is not stored, because it lacks: {missing}",
+    "value_kept": "{column} is empty, but stays as it is; clear it with `garant customer put {account}`",
+    "language_kept": (
+        "the invoices of {subscription} stay in {current}; to change that, give account {account} a billing "
+        "address, and the same language in all its rows"
+    ),
+    "ends_a_day_early": (
+        "{subscription} ends at 00:00 on {ends_on}, a day before its billing period does; write {next_day} "
+        "to include that day"
+    ),
+    "contact_removed": "{address} was removed from the contacts, and is not added again",
+    "contacts_kept": "account {account} keeps its contacts that are not in the file: {count}",
+    # Warnings about the file
+    "ignored_column": "the column {header!r} is unknown, and is not imported",
+    "misspelled_column": "the column {header!r} is unknown, and is not imported; did you mean {nearest!r}?",
+    "targets_unchecked": "the targets were not checked: {reason}",
+    "country_assumed": "billing addresses without a country are taken to be in Switzerland: {count}",
+    "credits_may_follow": (
+        "subscriptions that cover days in the past: {count}. Outages that are recorded for their targets on "
+        "those days earn credits at once. These lower the invoices, or come as an emailed credit note where "
+        "the subscription has ended"
+    ),
+    "contacts_follow": "support does not answer; billing hands it the contacts as soon as it does",
+}
+"""The English text of each code. It may name the finding's `column`, and its `values`."""
+
+
+class Finding(Struct, frozen=True):
+    """A problem or a warning. `code` is a key of `MESSAGES`, and `column` our name of the column, or ""."""
+
+    code: str
+    column: str = ""
+    values: dict[str, str] = {}
+
+    @property
+    def message(self) -> str:
+        return MESSAGES[self.code].format(column=self.column, **self.values)
+
+
+def finding(code: str, column: str = "", /, **values: object) -> Finding:
+    """A finding, with its `values` as text."""
+    return Finding(code, column, {name: str(value) for name, value in values.items()})

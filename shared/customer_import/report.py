@@ -1,0 +1,105 @@
+"""What an import did, or would do. Amounts are text with two decimals, and include VAT."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from datetime import date
+from hashlib import sha256
+from typing import Literal
+
+from msgspec import Struct, json
+
+from shared.customer_import.findings import Finding
+from shared.money import format_amount, parse_amount
+
+InvoiceState = Literal["due", "waiting", "approval", "blocked", "later"]
+"""due: issued automatically, within a day. waiting: its billing periods began before the import, so a person
+decides. approval: more than two are due at once. blocked: something is missing. later: the next regular
+invoice, or a document that follows the subscription's end."""
+
+
+class Change(Struct, frozen=True):
+    """A value that changes. `column` is a column of the sheet; `before` is "" where there was none."""
+
+    column: str
+    before: str
+    after: str
+
+
+class RowResult(Struct):
+    """What becomes of one row. A row that has `problems` is refused as a whole, and has no `changes`."""
+
+    line: int
+    subscription: str
+    account: str = ""
+    is_new: bool = False
+    changes: list[Change] = []
+    """Of a new subscription only its end, the billing address and the contacts."""
+    problems: list[Finding] = []
+    warnings: list[Finding] = []
+
+    @property
+    def outcome(self) -> Literal["refused", "started", "changed", "unchanged"]:
+        if self.problems:
+            return "refused"
+        return "started" if self.is_new else "changed" if self.changes else "unchanged"
+
+
+class PlannedInvoice(Struct, frozen=True):
+    """A document that follows from the import. One that is `waiting` or needs `approval` stands for `count`
+    invoices from `term_start` to `term_end` (exclusive), and `total` is their sum."""
+
+    subscription: str
+    account: str
+    kind: Literal["invoice", "final-invoice", "credit-note"]
+    state: InvoiceState
+    term_start: date
+    term_end: date
+    currency: str
+    total: str
+    count: int = 1
+    price_settlement: str = "0.00"
+    """What it charges (above zero) or refunds for price changes, without VAT."""
+    blocked_by: str | None = None
+    email: str | None = None
+    """Where it is sent once it is issued."""
+
+
+class PlannedEmail(Struct, frozen=True):
+    """An email that follows from the import without anybody's doing. terms and quota are notifications that
+    have been waiting for the account to have a contact."""
+
+    kind: Literal["invoice", "terms", "quota"]
+    account: str
+    to: str
+    subscription: str | None = None
+
+
+class Report(Struct):
+    """The result of an import or its preview. `rows` are in the order of the file, and `warnings` are about
+    the file as a whole. Only a preview has `invoices` and `emails`."""
+
+    rows: list[RowResult]
+    warnings: list[Finding] = []
+    invoices: list[PlannedInvoice] = []
+    emails: list[PlannedEmail] = []
+    is_applied: bool = False
+
+    @property
+    def counts(self) -> Counter[str]:
+        """The number of rows by outcome."""
+        return Counter(row.outcome for row in self.rows)
+
+    @property
+    def digest(self) -> str:
+        """Of a preview: differs as soon as anything that it shows does."""
+        return sha256(json.encode([self.rows, self.invoices, self.emails])).hexdigest()
+
+
+def sum_totals(invoices: Iterable[PlannedInvoice]) -> dict[str, str]:
+    """The sum of the totals in each currency."""
+    sums = Counter[str]()
+    for one in invoices:
+        sums[one.currency] += parse_amount(one.total)
+    return {currency: format_amount(sums[currency]) for currency in sorted(sums)}
