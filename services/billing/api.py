@@ -41,7 +41,9 @@ from services.billing.subscriptions import (
     record_event,
     set_invoice_from,
 )
+from services.billing.taken_ids import taken_id_routes
 from services.billing.target_dependents import find_dependents
+from services.billing.vat_api import vat_routes
 from shared.calendar import add_months, local_date
 from shared.database import Clock, read_transaction
 from shared.errors import InvalidRequest
@@ -73,6 +75,8 @@ def build_api(
         ledger_routes(engine, clock),
         credit_routes(engine, clock),
         customer_routes(engine, clock),
+        taken_id_routes(engine),
+        vat_routes(rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only),
         restore_routes(engine, rules, clock),
     ):

@@ -1,0 +1,51 @@
+"""Finds the targets that people mean by what they type: an id or a name, whatever its case and accents."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from shared.user_input.words import clean_text, nearest, spellings
+
+
+class TargetNames:
+    """`names` has the name of each known target by its id."""
+
+    def __init__(self, names: Mapping[str, str]) -> None:
+        self.names = names
+        self._ids: dict[str, set[str]] = {}
+        for id, name in names.items():
+            for spelling in spellings(id) | spellings(name):
+                self._ids.setdefault(spelling, set()).add(id)
+
+    def find(self, typed: str) -> str | None:
+        """The id of the one target that `typed` names; None where there is none, or there are several.
+        Punctuation counts: web-1-1 is not web-11."""
+        if typed in self.names:
+            return typed
+        found = self.candidates(typed)
+        return found[0] if len(found) == 1 else None
+
+    def candidates(self, typed: str) -> list[str]:
+        """The ids of all targets that have `typed` as their name or id."""
+        return sorted({id for spelling in spellings(typed) for id in self._ids.get(spelling, ())})
+
+    def nearest(self, typed: str) -> str | None:
+        """The id of the target that `typed` is most likely a slip for."""
+        close = nearest(typed, self._ids)
+        return None if close is None else min(self._ids[close])
+
+    def split(self, text: str) -> list[str]:
+        """What `text` lists, separated by commas, semicolons, lines or spaces. A name keeps its spaces, also
+        where it is misspelled."""
+        if self.candidates(text):
+            return [clean_text(text)]
+        listed = []
+        for part in filter(None, map(clean_text, re.split(r"[,;\n]", text))):
+            words = part.split()
+            is_name = self.candidates(part) or (not any(map(self.find, words)) and self._is_like_name(part))
+            listed += [part] if is_name else words
+        return list(dict.fromkeys(listed))
+
+    def _is_like_name(self, typed: str) -> bool:
+        return " " in typed and nearest(typed, (one for one in self._ids if " " in one)) is not None
