@@ -168,11 +168,13 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
     @routes.get("/dependents")
     def dependents(
         target: Annotated[list[AnyId], Query(min_length=1, max_length=100)],
+        or_later: Annotated[bool, Query(description="Also those that will on a later day")] = False,
+        limit: Annotated[int, Query(ge=1, le=1_000, description="How many to name for each target")] = 20,
     ) -> list[responses.TargetDependentsResponse]:
         """Lists the subscriptions that depend on each target today. `target` may be repeated."""
         with read_transaction(engine) as connection:
-            found = find_dependents(connection, list(dict.fromkeys(target)), today())
-        return [responses.TargetDependentsResponse.of(*one) for one in found.items()]
+            found = find_dependents(connection, list(dict.fromkeys(target)), today(), or_later=or_later)
+        return [responses.TargetDependentsResponse.of(*one, limit) for one in found.items()]
 
     @routes.get(
         "/subscription-events", responses=PAGED, response_model=list[responses.SubscriptionEventResponse]

@@ -31,12 +31,12 @@ class DependentResponse(BaseModel):
 class TargetDependentsResponse(BaseModel):
     target: str
     count: int
-    subscriptions: list[DependentResponse] = Field(description="The first 20, by id")
+    subscriptions: list[DependentResponse] = Field(description="The first 20, or `limit`, by id")
 
     @classmethod
-    def of(cls, target: str, dependents: list[Subscription]) -> TargetDependentsResponse:
+    def of(cls, target: str, dependents: list[Subscription], limit: int = 20) -> TargetDependentsResponse:
         first = [
-            DependentResponse(subscription=one.id, account=one.started.account) for one in dependents[:20]
+            DependentResponse(subscription=one.id, account=one.started.account) for one in dependents[:limit]
         ]
         return cls(target=target, count=len(dependents), subscriptions=first)
 

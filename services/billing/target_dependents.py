@@ -18,9 +18,10 @@ class _Targets(Struct):
 
 
 def find_dependents(
-    connection: Connection, targets: Collection[str], day: date
+    connection: Connection, targets: Collection[str], day: date, *, or_later: bool = False
 ) -> dict[str, list[Subscription]]:
-    """The subscriptions that run on `day` and depend on each of `targets` then, by id."""
+    """The subscriptions that run on `day` and depend on each of `targets` then, by id. With `or_later` also
+    those that will on a later day."""
     c = subscription_events.c
     with_targets = select(c.subscription, c.event).where(c.event.contains('"targets":["'))
     decoder, wanted = json.Decoder(_Targets), set(targets)
@@ -31,7 +32,9 @@ def find_dependents(
     }
     found: dict[str, list[Subscription]] = {target: [] for target in targets}
     for _, subscription in sorted(read_subscriptions(connection, sorted(candidates)).items()):
-        if subscription.runs_on(day):
-            for target in wanted.intersection(subscription.targets_on(day)):
-                found[target].append(subscription)
+        changes = (subscription.started.starts_on, *(one.effective_on for one in subscription.changes))
+        days = [day, *(one for one in changes if or_later and one > day)]
+        promised = (subscription.targets_on(one) for one in days if subscription.runs_on(one))
+        for target in wanted & set().union(*promised):
+            found[target].append(subscription)
     return found

@@ -29,3 +29,21 @@ def test_a_target_has_the_subscriptions_that_depend_on_it_today(tmp_path: Path) 
         "b": ["s-1"],
         "c": [],
     }
+
+
+def test_subscriptions_that_will_depend_on_a_target_are_listed_on_request(http: TestClient) -> None:
+    for name, targets, day in (
+        ("s-1", ["a"], "2027-01-01"),
+        ("s-2", [], "2026-01-01"),
+        ("s-3", [], "2026-01-01"),
+    ):
+        body = {"account": name, "subscription": name, "deployment": "cloud", "targets": targets}
+        more = {"price": "100.00", "term": "year", "starts_on": day, "language": "de"}
+        http.post("/subscriptions", json=body | more).raise_for_status()
+    for name in ("s-2", "s-3"):
+        change = {"effective_on": "2026-06-01", "targets": ["a"]}
+        http.post(f"/subscriptions/{name}/changes", json=change).raise_for_status()
+    http.post("/subscriptions/s-3/cancellation", json={"ends_on": "2026-05-01"}).raise_for_status()
+    assert http.get("/dependents?target=a").json()[0]["count"] == 0
+    (found,) = http.get("/dependents?target=a&or_later=true&limit=1").json()
+    assert (found["count"], [one["subscription"] for one in found["subscriptions"]]) == (2, ["s-1"])
