@@ -299,8 +299,6 @@ def _explain(mistake: Any) -> str:
         return str(context["error"])
     if kind == "missing":
         return "is missing"
-    if kind == "extra_forbidden":
-        return f"is not known here; allowed: {', '.join(_fields(mistake['loc']))}"
     if kind == "literal_error":
         return f"{shown} is not allowed; use {context['expected']}"
     if kind == "union_tag_invalid":
@@ -311,16 +309,3 @@ def _explain(mistake: Any) -> str:
     if isinstance(value, float) and not math.isfinite(value):
         allowed = "a number"
     return f"{shown} is not allowed; use {allowed}"
-
-
-def _fields(loc: tuple[str | int, ...]) -> list[str]:
-    models: dict[str, type[BaseModel]] = {
-        "icmp": Icmp, "tcp": Tcp, "http": Http, "https": Http,
-        "endpoints": Endpoint, "references": References, "spool": SpoolLimits, "targets": Target,
-    }  # fmt: skip
-    names = [step for step in loc[:-1] if isinstance(step, str)]
-    return (
-        sorted(models.get(names[-1], Configuration).model_fields)
-        if names
-        else sorted(Configuration.model_fields)
-    )

@@ -73,7 +73,8 @@ def test_the_shipped_examples_are_valid() -> None:
         (
             "port: 443}",
             "port: 443, prot: tcp}",
-            "14: targets[0].checks[1].prot: is not known here; allowed: kind, port, required, timeout_s",
+            "14: targets[0].checks[1].prot: is not known here; did you mean `port`? "
+            "Allowed: kind, port, required, timeout_s",
         ),
         (
             "kind: tcp, port: 443",
@@ -93,7 +94,8 @@ def test_the_shipped_examples_are_valid() -> None:
         (
             "interval_s: 10",
             "interval: 10",
-            "11: targets[0].interval: is not known here; allowed: checks, confirm_down, "
+            "11: targets[0].interval: is not known here; did you mean `interval_s`? "
+            "Allowed: checks, confirm_down, "
             "confirm_up, host, interval_s, locations, name, target",
         ),
         (

@@ -1,0 +1,148 @@
+"""Reads a configuration file into a pydantic model, and reports all of its mistakes with their lines.
+
+The model says what a value is, not YAML's guess: `012345`, `no` and `17:00` stay text where text is expected.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import cache
+from typing import Any, TypeVar
+
+import yaml
+from pydantic import BaseModel, ValidationError
+from yaml.constructor import SafeConstructor
+
+from shared.user_input.yaml_document import (
+    TAG,
+    Document,
+    KeyPath,
+    explain_unknown_key,
+    find_line,
+    parse_document,
+)
+
+Model = TypeVar("Model", bound=BaseModel)
+_Schema = dict[str, Any]
+
+_LEADING_ZERO = re.compile("[-+]?0[0-9]{1,30}")
+_NO_TEXT = {"integer", "number", "boolean"}
+_MISTAKES_LOCATED = 1_000
+_CONSTRUCTOR = SafeConstructor()
+
+
+def explain_mistake(mistake: Any) -> str:
+    """What is wrong, from one of pydantic's errors."""
+    kind, value, reason = mistake["type"], mistake["input"], str(mistake["msg"])
+    if kind == "value_error":
+        return str(mistake["ctx"]["error"])
+    if kind == "string_type" and value is None:
+        return 'has no value; write one, or "" for none'
+    is_shown = kind not in ("missing", "extra_forbidden") and not isinstance(value, dict | list)
+    return f"{reason}, not {value!r}" if is_shown and len(repr(value)) < 80 else reason
+
+
+def parse_model(
+    model: type[Model],
+    text: str,
+    name: str,
+    expected: str,
+    explain: Callable[[Any], str] = explain_mistake,
+) -> Model:
+    """The `model` written in `text`, a file called `name`; `expected` says which fields it has.
+
+    Raises ConfigurationInvalid with every mistake: its line, its path and what `explain` says. An unknown key
+    is reported with the nearest one.
+    """
+    document, schema = parse_document(text, name, expected), _schema_of(model)
+    reader = _Reader(document, schema.get("$defs", {}))
+    try:
+        found = model.model_validate(reader.read(document.root, schema, ()))
+    except ValidationError as error:
+        for one in error.errors()[:_MISTAKES_LOCATED]:
+            at = one["loc"]
+            known = reader.find_known_keys(at) if one["type"] == "extra_forbidden" else None
+            reason = explain_unknown_key(str(at[-1]), known) if known else explain(one)
+            document.refuse(at, reason, missing=one["type"] == "missing")
+    document.check()
+    return found
+
+
+def read_untyped(document: Document) -> dict[str, Any]:
+    """The values of a document with the types that YAML guesses."""
+    values: dict[str, Any] = _Reader(document, {}).read(document.root, {}, ())
+    return values
+
+
+@cache
+def _schema_of(model: type[BaseModel]) -> _Schema:
+    return model.model_json_schema()
+
+
+class _Reader:
+    """Turns nodes into the values that a JSON schema expects. The empty schema leaves that to YAML."""
+
+    def __init__(self, document: Document, definitions: dict[str, _Schema]) -> None:
+        self._document, self._definitions = document, definitions
+        self._known_keys: dict[KeyPath, list[str]] = {}
+
+    def read(self, node: yaml.Node, schema: _Schema, at: KeyPath) -> Any:
+        options = self._options(schema, node)
+        if isinstance(node, yaml.ScalarNode):
+            return _read_scalar(node, options)
+        if isinstance(node, yaml.SequenceNode):
+            array = next((one for one in options if one.get("type") == "array"), {})
+            schemas = [*array.get("prefixItems", ()), *[array.get("items", {})] * len(node.value)]
+            return [self.read(one, schemas[index], (*at, index)) for index, one in enumerate(node.value)]
+        mapping = next((one for one in options if one.get("type") == "object"), {})
+        fields = mapping.get("properties", {})
+        others = next(
+            iter(mapping.get("patternProperties", {}).values()), mapping.get("additionalProperties")
+        )
+        values = {}
+        for key, value in node.value:
+            if fields and key.value not in fields:
+                if not at and self._document.only_holds_anchors(key.value, fields):
+                    continue
+                self._known_keys[at] = list(fields)
+            inner = fields.get(key.value, others if isinstance(others, dict) else {})
+            values[key.value] = self.read(value, inner, (*at, key.value))
+        return values
+
+    def find_known_keys(self, at: KeyPath) -> list[str] | None:
+        """The keys that are allowed beside the unknown one at pydantic's path `at`."""
+        return self._known_keys.get(tuple(find_line(self._document.root, at)[1][:-1]))
+
+    def _options(self, schema: _Schema, node: yaml.Node) -> list[_Schema]:
+        """What the node may be: the members of a union, or the one that the node's tag names."""
+        if "$ref" in schema:
+            return self._options(self._definitions[schema["$ref"].rpartition("/")[2]], node)
+        if "discriminator" in schema and isinstance(node, yaml.MappingNode):
+            field, members = schema["discriminator"]["propertyName"], schema["discriminator"]["mapping"]
+            tags = [value.value for key, value in node.value if key.value == field]
+            if tags and isinstance(tags[0], str) and isinstance(members.get(tags[0]), str):
+                return self._options({"$ref": members[tags[0]]}, node)
+        union = schema.get("anyOf") or schema.get("oneOf")
+        return [option for one in union for option in self._options(one, node)] if union else [schema]
+
+
+def _read_scalar(node: yaml.ScalarNode, options: list[_Schema]) -> Any:
+    types = {one.get("type") for one in options if one.get("type") != "string" or "enum" not in one}
+    if node.tag == f"{TAG}null":
+        return [] if types == {"array"} else None
+    if None not in types and ("string" in types or types.isdisjoint(_NO_TEXT)):
+        return node.value
+    if not node.style and _LEADING_ZERO.fullmatch(node.value):
+        return int(node.value)  # YAML would take it for octal
+    return read_yaml_value(node)
+
+
+def read_yaml_value(node: yaml.ScalarNode) -> Any:
+    """The number, boolean or date that YAML makes of a scalar; its text where there is none."""
+    if len(node.value) > 100:
+        return node.value
+    try:
+        return SafeConstructor.yaml_constructors[node.tag](_CONSTRUCTOR, node)
+    except (ValueError, LookupError, AttributeError):  # what PyYAML raises for `!!int x` and its like
+        return node.value

@@ -1,0 +1,96 @@
+"""The text of a configuration file, as editors save it: any usual encoding, tabs, non-breaking spaces."""
+
+from __future__ import annotations
+
+import codecs
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from shared.errors import OperatorError
+
+MAX_FILE_BYTES = 5_000_000
+MAX_LINE_LENGTH = 1_000_000
+"""In characters. Programs write a whole JSON document on one line."""
+
+_CONTROL = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
+ODD_SPACES = "\u00a0\u2007\u2009\u202f"
+_ODD_SPACE = re.compile(f"[{ODD_SPACES}]")
+_ODD_SEPARATOR = re.compile(rf"""^[ \t-]*(?:[\w"'<-]+:)? *[{ODD_SPACES}]|^[^"']*[{ODD_SPACES}]# """)
+"""Where YAML needs a space: in the indentation, after a dash or a key, and before a comment."""
+_TAB_INDENT = re.compile(r"^ *\t[ \t]*[^\s#]", re.MULTILINE)
+_SPACE_INDENT = re.compile(r"^ [ \t]*[^\s#]", re.MULTILINE)
+
+
+class ConfigurationInvalid(OperatorError):
+    """The file cannot be used; `mistakes` has a line for each: "file:line: path: what is allowed"."""
+
+    def __init__(self, mistakes: Sequence[str]) -> None:
+        super().__init__("\n".join(mistakes))
+        self.mistakes = tuple(mistakes)
+
+
+def read_file(path: Path, hint: str = "") -> str:
+    """Reads a file in UTF-8, UTF-16 or Windows-1252. Raises ConfigurationInvalid, whose message ends with
+    `hint` where the file cannot be read."""
+    try:
+        with path.open("rb") as file:
+            data = file.read(MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise ConfigurationInvalid([f"{path}: cannot be read: {error.strerror}{hint}"]) from None
+    _check_size(len(data), str(path))
+    try:
+        return _decode(data)
+    except UnicodeDecodeError:
+        raise ConfigurationInvalid([f"{path}: cannot be read: save it as plain text in UTF-8"]) from None
+
+
+def _decode(data: bytes) -> str:
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return data.decode("utf-16")
+    if b"\0" in data[:2]:
+        return data.decode("utf-16-be" if data[0] == 0 else "utf-16-le")
+    try:
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        if not data.decode("utf-8", "ignore").isascii():
+            raise  # partly UTF-8: as Windows-1252, that part would be garbled
+        return data.decode("cp1252")
+
+
+def _check_size(size: int, name: str) -> None:
+    if size > MAX_FILE_BYTES:
+        raise ConfigurationInvalid([f"{name}: is larger than the limit of {MAX_FILE_BYTES // 10**6} MB"])
+
+
+def normalize_text(text: str, name: str) -> str:
+    """`text` with Unix line ends, and plain spaces where YAML needs them. Raises ConfigurationInvalid."""
+    _check_size(len(text), name)
+    text = text.removeprefix("\ufeff").rstrip("\x1a").replace("\r\n", "\n").replace("\r", "\n")
+    if found := _CONTROL.search(text):
+        problem = f"has the control character U+{ord(found[0]):04X}; remove it, or save it as plain text"
+        raise ConfigurationInvalid([f"{name}:{_line_of(found)}: {problem}"])
+    lines = text.split("\n")
+    if len(longest := max(lines, key=len)) > MAX_LINE_LENGTH:
+        problem = f"is longer than the limit of {MAX_LINE_LENGTH:,} characters; break it into lines"
+        raise ConfigurationInvalid([f"{name}:{lines.index(longest) + 1}: {problem}"])
+    if not _ODD_SPACE.search(text):
+        return text
+    lines = [line.rstrip(f" {ODD_SPACES}") for line in lines]
+    return "\n".join(
+        _ODD_SPACE.sub(" ", line) if _ODD_SEPARATOR.match(line[:200]) else line for line in lines
+    )
+
+
+def replace_tabs(text: str, name: str) -> str:
+    """`text` with spaces for its tabs. Raises ConfigurationInvalid where some lines are indented with tabs
+    and others with spaces: what belongs to what would depend on the editor's tab width."""
+    is_json = text.lstrip().startswith("{")
+    if not is_json and (tab := _TAB_INDENT.search(text)) and _SPACE_INDENT.search(text):
+        problem = "is indented with a tab, and other lines with spaces; use spaces throughout"
+        raise ConfigurationInvalid([f"{name}:{_line_of(tab)}: {problem}"])
+    return text.replace("-\t", "- ").replace("\t", "  ")
+
+
+def _line_of(found: re.Match[str]) -> int:
+    return found.string.count("\n", 0, found.start()) + 1
