@@ -1,4 +1,4 @@
-"""What the readers of values raise."""
+"""What the readers of values and tables raise."""
 
 from __future__ import annotations
 
@@ -20,3 +20,7 @@ class AmbiguousValue(UnreadableValue):
     def __init__(self, kind: str, typed: str, readings: tuple[str, str]) -> None:
         super().__init__(kind, typed, f"can mean {readings[0]} or {readings[1]}; write the one that you mean")
         self.readings = readings
+
+
+class TableUnreadable(ValueError):
+    """The file is not the expected table. The message follows the file's name, and says what to do."""

@@ -18,6 +18,11 @@ _INVISIBLE = dict.fromkeys(map(ord, "\u00ad\u200b\u200e\u200f\u202a\u202b\u202c\
 _PLAIN_LETTERS = str.maketrans(
     {"æ": "ae", "œ": "oe", "ø": "o", "đ": "d", "ð": "d", "ł": "l", "ı": "i", "þ": "th", "’": "'", "‘": "'"}
 )
+_PLAIN_SIGNS = {
+    **{code: code - 0xFEE0 for code in range(0xFF01, 0xFF5F)},  # full-width forms
+    **dict.fromkeys(map(ord, "−–—‐‑"), ord("-")),
+    **dict.fromkeys(map(ord, "’‘ʼ´`"), ord("'")),
+}
 _SPELLED_UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
 _ACCENTS = re.compile("[\u0300-\u036f]")
 _LANGUAGES = {
@@ -33,6 +38,12 @@ def clean_text(text: str) -> str:
     return (
         text.strip() if text.isascii() else unicodedata.normalize("NFC", text.translate(_INVISIBLE)).strip()
     )
+
+
+def plain_text(text: str) -> str:
+    """A value with the dashes, apostrophes and spaces of a keyboard. Unicode's own NFKC would not do: it
+    turns 1½ into 11⁄2, and 10² into 102."""
+    return " ".join(clean_text(text).translate(_PLAIN_SIGNS).split())
 
 
 def fold_text(text: str) -> str:

@@ -1,0 +1,69 @@
+"""Countries by their ISO 3166 codes, and by their names in our languages."""
+
+from __future__ import annotations
+
+from functools import cache
+
+from shared.locale import LANGUAGES
+from shared.user_input.errors import UnreadableValue
+from shared.user_input.words import fold_text, nearest, word_keys
+
+_NO_COUNTRIES = {"AC", "CP", "CQ", "DG", "EA", "EU", "EZ", "IC", "QO", "TA", "UN", "XA", "XB", "ZZ"}
+"""Regions to which Unicode's CLDR gives a code, but which no invoice may name."""
+_OTHER_NAMES = {
+    "AT": ("A",),
+    "CH": ("Svizra", "Swiss"),
+    "CZ": ("Czech Republic", "Tschechische Republik", "République tchèque", "Repubblica Ceca"),
+    "DE": ("D",),
+    "FR": ("F",),
+    "GB": ("UK", "Great Britain", "England", "Grossbritannien", "Grande-Bretagne", "Gran Bretagna"),
+    "HK": ("Hong Kong",),
+    "IT": ("I",),
+    "LI": ("FL", "Fürstentum Liechtenstein"),
+    "NL": ("Holland", "The Netherlands", "Nederland"),
+    "TR": ("Turkey",),
+    "US": ("United States of America",),
+}
+"""What stands in addresses although it is no official name, such as the D of D-10115 Berlin."""
+
+
+@cache
+def country_names(language: str) -> dict[str, str]:
+    """The name of every country by its code, in the order of the names."""
+    from babel import Locale
+
+    territories: dict[str, str] = dict(Locale(language).territories)
+    codes = [code for code in territories if code.isalpha() and code not in _NO_COUNTRIES]
+    return {code: territories[code] for code in sorted(codes, key=lambda code: fold_text(territories[code]))}
+
+
+def read_country(text: str) -> str:
+    """The code of "ch", "CHE", "Schweiz" or "Suisse". Raises UnreadableValue: a part of a name is never
+    enough."""
+    if (code := text.strip().upper()) in country_names("en"):
+        return code
+    if found := next(filter(None, map(_codes_by_name().get, word_keys(text))), None):
+        return found
+    close = nearest(text, (name for language in LANGUAGES for name in country_names(language).values()))
+    hint = f"did you mean {close}?" if close else "write its name or its code, like CH"
+    raise UnreadableValue("country", text, f"is not a country; {hint}")
+
+
+@cache
+def _codes_by_name() -> dict[str, str]:
+    from babel.core import get_global
+
+    countries = country_names("en")
+    names = [(code, code) for code in countries]
+    names += [
+        (alias, codes[0])
+        for alias, codes in get_global("territory_aliases").items()
+        if len(alias) == 3 and alias.isalpha() and len(codes) == 1 and codes[0] in countries
+    ]
+    names += [(name, code) for language in LANGUAGES for code, name in country_names(language).items()]
+    names += [(name, code) for code, others in _OTHER_NAMES.items() for name in others]
+    codes: dict[str, set[str]] = {}
+    for name, code in names:
+        for key in word_keys(name):
+            codes.setdefault(key, set()).add(code)
+    return {key: found.pop() for key, found in codes.items() if len(found) == 1}

@@ -1,0 +1,187 @@
+"""Dates and times as people write them: 2027-02-01, 1.2.2027, 1er février 2027, Feb 1, 2027 3:04 PM."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
+from functools import cache
+from typing import Literal
+
+from shared.calendar import zone
+from shared.locale import LANGUAGES
+from shared.time import FIRST_YEAR, LAST_YEAR, SECOND, Instant
+from shared.user_input.errors import AmbiguousValue, UnreadableValue
+from shared.user_input.words import fold_text, plain_text
+
+DateOrder = Literal["day-first", "month-first"]
+
+_LONGEST = 100
+_YEAR_FIRST = re.compile(r"(\d{4})([-/. ])(\d\d?)\2(\d\d?)|(\d{4})(\d\d)(\d\d)", re.ASCII)
+_DOTTED = re.compile(r"(\d\d?)\. ?(\d\d?)\. ?(\d{4}|\d\d)\.?", re.ASCII)
+"""With points the day always comes first."""
+_EITHER_ORDER = re.compile(r"(\d\d?)(?:/(\d\d?)/(\d{4}|\d\d)|[- ](\d\d?)[- ](\d{4}))", re.ASCII)
+"""Dashes need the whole year: 27-02-01 may begin with it."""
+_FILLERS = {"st", "nd", "rd", "th", "er", "o", "of", "the", "le", "il", "den", "der"}
+_TIME = re.compile(
+    r"(?P<day>.*?\d)(?:t|,? (?:(?:at|um|a|alle|ore|alle ore|-) )?)"
+    r"(?P<hour>\d\d?)(?:(?: ?h ?|[:.])(?P<minute>\d\d)(?:[:.](?P<second>\d\d)(?:[.,](?P<fraction>\d+))?)?"
+    r"|(?= ?(?:h|uhr|[ap]\.?m)))"
+    r"(?: ?(?:(?P<half>[ap])\.?m\.?|uhr|h))?"
+    r" ?(?:(?P<name>z|utc|gmt|ces?t|mes?z)?"
+    r"(?: ?(?P<sign>[+-])(?P<hours>[01]?\d)(?::?(?P<minutes>[0-5]\d))?)?)",
+    re.ASCII,
+)
+_CENTRAL_EUROPE = {"cet": 1, "mez": 1, "cest": 2, "mesz": 2}
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_SERIAL_ZERO = date(1899, 12, 30)
+"""From where spreadsheets count days."""
+
+
+def find_date_order(texts: Iterable[str]) -> DateOrder | None:
+    """How a column writes 03/04/2027; None unless some cell shows it and no cell shows the other order."""
+    orders: set[DateOrder] = set()
+    for text in texts:
+        if found := _EITHER_ORDER.fullmatch(_split_time(text)[0]):
+            first, second, _ = (int(one) for one in found.groups() if one)
+            if first > 12 >= second:
+                orders.add("day-first")
+            elif second > 12 >= first:
+                orders.add("month-first")
+    return orders.pop() if len(orders) == 1 else None
+
+
+def read_date(text: str, *, order: DateOrder | None = None) -> date:
+    """Raises UnreadableValue; AmbiguousValue for 03/04/2027 without an `order`."""
+    day, clock = _split_time(text)
+    if clock is not None and _read_clock(clock) != time():
+        raise UnreadableValue("date", text, "has a time of day; write the date alone, like 2027-02-01")
+    return _read_day(day, text, order)
+
+
+def read_moment(
+    text: str, zone_name: str, *, order: DateOrder | None = None, earlier_if_repeated: bool = False
+) -> Instant:
+    """An instant, in the zone `zone_name` unless the text has an offset; a date alone is its midnight.
+
+    Raises UnreadableValue, also for a time that the clocks skip, and AmbiguousValue for one that they repeat.
+    """
+    day, clock = _split_time(text)
+    if clock is None and re.fullmatch(r"1\d{9}(\d{3})?", day, re.ASCII):  # Unix time, in s or ms
+        return Instant(int(day.ljust(13, "0")))
+    time_of_day = time() if clock is None else _read_clock(clock)
+    try:
+        if time_of_day is None:
+            raise UnreadableValue("date", text, "")
+        local = datetime.combine(_read_day(day, text, order), time_of_day)
+    except AmbiguousValue as unclear:
+        first, second = (f"{one} {time_of_day:%H:%M}" for one in unclear.readings)
+        raise AmbiguousValue("moment", text, (first, second)) from None
+    except UnreadableValue:
+        raise UnreadableValue(
+            "moment", text, "is not a date and time; write it like 2027-02-01 14:30"
+        ) from None
+    stated = clock and _stated_zone(clock, local, text)
+    earlier, later = (local.replace(tzinfo=stated or zone(zone_name), fold=fold) for fold in (0, 1))
+    if clock is not None and earlier.timestamp() > later.timestamp():
+        raise UnreadableValue("moment", text, f"does not exist in {zone_name}, where the clocks skip it")
+    if clock is not None and earlier.timestamp() < later.timestamp() and not earlier_if_repeated:
+        raise AmbiguousValue("moment", text, (_with_offset(earlier), _with_offset(later)))
+    return Instant((earlier - _EPOCH) // timedelta(seconds=1 / SECOND))
+
+
+def _split_time(text: str) -> tuple[str, re.Match[str] | None]:
+    folded = fold_text(plain_text(text)) if len(text) <= _LONGEST else ""
+    found = _TIME.fullmatch(folded)
+    return (found["day"], found) if found else (folded, None)
+
+
+def _read_clock(found: re.Match[str]) -> time | None:
+    hour, minute, second = (int(found[name] or 0) for name in ("hour", "minute", "second"))
+    if found["half"]:
+        if not 1 <= hour <= 12:
+            return None
+        hour = hour % 12 + (12 if found["half"] == "p" else 0)
+    try:
+        return time(hour, minute, second, int((found["fraction"] or "")[:6].ljust(6, "0")))
+    except ValueError:
+        return None
+
+
+def _stated_zone(found: re.Match[str], local: datetime, text: str) -> tzinfo | None:
+    if found["sign"]:
+        offset = timedelta(hours=int(found["hours"]), minutes=int(found["minutes"] or 0))
+        return timezone(-offset if found["sign"] == "-" else offset)
+    if found["name"] not in _CENTRAL_EUROPE:
+        return UTC if found["name"] else None
+    stated = local.replace(tzinfo=timezone(timedelta(hours=_CENTRAL_EUROPE[found["name"]])))
+    actual = [local.replace(tzinfo=zone("Europe/Zurich"), fold=fold) for fold in (0, 1)]
+    if all(one.utcoffset() != stated.utcoffset() for one in actual):  # many write CET in summer, too
+        raise AmbiguousValue("moment", text, (_with_offset(stated), _with_offset(actual[0])))
+    return stated.tzinfo
+
+
+def _with_offset(moment: datetime) -> str:
+    return moment.isoformat(" ", "seconds" if moment.second else "minutes")
+
+
+def _read_day(folded: str, text: str, order: DateOrder | None) -> date:
+    readings = sorted(set(_existing_days(_readings(folded, order))))
+    if len(readings) > 1:
+        raise AmbiguousValue("date", text, (str(readings[0]), str(readings[-1])))
+    if not readings:
+        if re.fullmatch(r"[3-6]\d{4}", folded, re.ASCII):
+            day = _SERIAL_ZERO + timedelta(int(folded))
+            raise UnreadableValue("date", text, f"is a number; if it stands for {day}, format it as a date")
+        raise UnreadableValue("date", text, "is not a date; write it like 2027-02-01")
+    if not FIRST_YEAR <= readings[0].year <= LAST_YEAR:
+        raise UnreadableValue("date", text, f"is outside {FIRST_YEAR} to {LAST_YEAR}; correct the year")
+    return readings[0]
+
+
+def _readings(folded: str, order: DateOrder | None) -> list[tuple[str, int, int]]:
+    """Year, month and day for each way in which the text can be read."""
+    if found := _YEAR_FIRST.fullmatch(folded):
+        year, month, day = (one for one in found.groups() if one and one.isdigit())
+        return [(year, int(month), int(day))]
+    if found := _DOTTED.fullmatch(folded):
+        return [(found[3], int(found[2]), int(found[1]))]
+    if found := _EITHER_ORDER.fullmatch(folded):
+        first, second, year = (one for one in found.groups() if one)
+        both = {"day-first": (year, int(second), int(first)), "month-first": (year, int(first), int(second))}
+        return [both[order]] if order else list(both.values())
+    return _readings_in_words(folded)
+
+
+def _readings_in_words(folded: str) -> list[tuple[str, int, int]]:
+    words = [word for word in re.findall(r"[^\W\d]+", folded) if word not in _FILLERS]
+    numbers = re.findall(r"[0-9]+", folded)
+    if len(numbers) != 2 or not 1 <= len(words) <= 2:
+        return []
+    months, weekdays = _read_names()
+    day, year = sorted(numbers, key=len) if len(numbers[0]) == 4 else numbers
+    if words[-1] not in months or not weekdays.issuperset(words[:-1]) or len(year) not in (2, 4):
+        return []
+    return [(year, months[words[-1]], int(day))]
+
+
+def _existing_days(readings: Iterable[tuple[str, int, int]]) -> Iterable[date]:
+    for year, month, day in readings:
+        for century in (0,) if len(year) == 4 else (2000,) if int(year) < FIRST_YEAR % 100 else (1900, 2000):
+            with suppress(ValueError, OverflowError):
+                yield date(century + int(year), month, day)
+
+
+@cache
+def _read_names() -> tuple[dict[str, int], frozenset[str]]:
+    """The months by each of their names, and the names of weekdays, whole and abbreviated."""
+    from babel.dates import get_day_names, get_month_names
+
+    months, weekdays = {"mrz": 3, "maerz": 3, "fev": 2, "avr": 4}, set[str]()
+    for language in (*LANGUAGES, "de_AT"):
+        for width in ("wide", "abbreviated"):
+            for number, name in get_month_names(width, locale=language).items():
+                months[fold_text(name).rstrip(".")] = number
+            weekdays |= {fold_text(one).rstrip(".") for one in get_day_names(width, locale=language).values()}
+    return months, frozenset(weekdays)

@@ -1,0 +1,69 @@
+"""Hosts and URLs as people type them, or paste them from a browser."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from ipaddress import IPv6Address
+from typing import Literal, NamedTuple
+from urllib.parse import quote
+
+from shared.user_input.errors import UnreadableValue
+from shared.user_input.words import clean_text
+
+_URL = re.compile(
+    r"(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*)://)?(?P<authority>[^/?#]*)(?P<path>[^#]*)(?:#.*)?", re.DOTALL
+)
+_AUTHORITY = re.compile(r"(?:\[(?P<address>[^\]]+)\]|(?P<host>[^:]+))(?::(?P<port>[0-9]{1,5}))?")
+_HOST = re.compile(r"(?=.{1,253}$)[a-z0-9_][a-z0-9_-]{0,62}(\.[a-z0-9_][a-z0-9_-]{0,62})*\.?")
+_KEPT = "%/?:@!$&'()*+,;=[]|"
+"""What a browser, too, sends as it is."""
+
+
+class WebAddress(NamedTuple):
+    """`scheme` and `port` are None, and `path` is empty, where they were not typed. The path has its query,
+    and is percent-encoded."""
+
+    scheme: Literal["http", "https"] | None
+    host: str
+    port: int | None
+    path: str
+
+
+def read_url(text: str) -> WebAddress:
+    """Reads "shop.example", "[::1]:8080" or "https://müller.example/my page?x=1". Raises UnreadableValue."""
+    typed = clean_text(text)
+    if typed[:1] + typed[-1:] in ("<>", '""'):
+        typed = typed[1:-1]
+    with suppress(ValueError):
+        return WebAddress(None, str(IPv6Address(typed)), None, "")
+    url = _URL.fullmatch(typed)
+    if url is None or (url["scheme"] or "http").lower() not in ("http", "https"):
+        raise UnreadableValue("url", text, "is not a web address; begin it with http:// or https://")
+    if "@" in url["authority"]:
+        shown = typed.replace(url["authority"].rpartition("@")[0], "…", 1)  # it may be a password
+        raise UnreadableValue("url", shown, "has a user name; leave it out")
+    authority = _AUTHORITY.fullmatch(url["authority"])
+    host = authority and _read_host(authority)
+    port = int(authority["port"]) if authority and authority["port"] else None
+    if not host or not (port is None or 1 <= port <= 65_535) or re.search("[\0-\x1f\ud800-\udfff]", typed):
+        raise UnreadableValue(
+            "url", text, "is not a host or URL; write it like shop.example.com or https://shop.example.com/up"
+        )
+    path = quote(url["path"], safe=_KEPT)
+    scheme = url["scheme"] and url["scheme"].lower()
+    return WebAddress(scheme, host, port, f"/{path}" if path.startswith("?") else path)  # type: ignore[arg-type]
+
+
+def _read_host(authority: re.Match[str]) -> str | None:
+    try:
+        if authority["address"]:
+            return str(IPv6Address(authority["address"]))
+        host = authority["host"].lower()
+        if not host.isascii():
+            import idna  # Python's own codec is of 2003, and takes straße.example for strasse.example
+
+            host = idna.encode(host, uts46=True).decode()
+    except ValueError:
+        return None
+    return host if _HOST.fullmatch(host) else None
