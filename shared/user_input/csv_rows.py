@@ -1,0 +1,66 @@
+"""The rows of a CSV file, whichever its separator and whatever stands above its header."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import Callable, Sequence
+
+from msgspec import Struct
+
+from shared.user_input.errors import TableUnreadable
+
+MAX_TITLE_ROWS = 100
+"""How far down a header is looked for."""
+_DELIMITERS = ";,\t|"
+
+
+class CsvRow(Struct, frozen=True):
+    """A row, the `line` on which it begins, and its `text` in the file."""
+
+    line: int
+    cells: Sequence[str]
+    text: str
+
+
+def split_lines(text: str) -> list[str]:
+    """The lines with their ends. Unlike `str.splitlines`, it knows only those of Unix, Windows and Mac."""
+    return io.StringIO(text, newline="").readlines()
+
+
+def find_header(
+    lines: Sequence[str],
+    count_known: Callable[[Sequence[str]], int],
+    within: int = MAX_TITLE_ROWS,
+    enough: int | None = None,
+) -> tuple[int, str] | None:
+    """The index of the first line that names the most known columns, and its delimiter; None if no line names
+    any. The search ends at a line with `enough` of them."""
+    best, most = None, 0
+    for index in range(min(within, len(lines))):
+        for delimiter in _DELIMITERS:
+            following = lines[index : index + MAX_TITLE_ROWS]  # a header may have line breaks
+            try:
+                known = count_known(next(csv.reader(following, delimiter=delimiter, skipinitialspace=True)))
+            except csv.Error:
+                continue
+            if known == enough:
+                return index, delimiter
+            if known > most:
+                best, most = (index, delimiter), known
+    return best
+
+
+def split_rows(lines: Sequence[str], start: int, delimiter: str) -> list[CsvRow]:
+    """The rows from the line with the index `start` on. Raises TableUnreadable."""
+    # Unless it is strict, a quote that is never closed swallows all rows after it.
+    reader = csv.reader(lines[start:], delimiter=delimiter, strict=True, skipinitialspace=True)
+    rows: list[CsvRow] = []
+    first = start
+    try:
+        for cells in reader:
+            rows.append(CsvRow(first + 1, cells, "".join(lines[first : start + reader.line_num])))
+            first = start + reader.line_num
+    except csv.Error as error:
+        raise TableUnreadable(f"is no CSV file: {error}; correct the row on line {first + 1}") from error
+    return rows

@@ -1,0 +1,72 @@
+"""Which of our columns a table's header names."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from shared.user_input.durations import UNITS
+from shared.user_input.errors import TableUnreadable, UnreadableValue
+from shared.user_input.numbers import read_currency
+from shared.user_input.words import fold_text, word_keys
+
+_LONGEST = 100
+_WITH_UNIT = re.compile(r"(.+?)(?: ?[(\[](?:in |en )?([^()\[\]]+)[)\]]| (?:in |en )?(\S+))")
+
+
+class Column(NamedTuple):
+    """One of our columns at `place` in the header. `unit` is the EUR of "Price (EUR)". Where two headers name
+    it, the lower `rank` counts: its own name comes before its other names."""
+
+    name: str
+    place: int
+    rank: int
+    unit: str = ""
+
+
+class KnownColumns:
+    """`columns` has the other headers by which each of our columns goes."""
+
+    def __init__(self, columns: Mapping[str, Sequence[str]]) -> None:
+        names = [(rank, name, one) for name in columns for rank, one in enumerate((name, *columns[name]))]
+        self._by_key = {
+            key: (name, rank) for rank, name, one in sorted(names)[::-1] for key in word_keys(one)
+        }
+
+    def count(self, header: Sequence[str]) -> int:
+        """How many of our columns it names."""
+        return len({column.name for column in self._match_all(header)})
+
+    def find(self, header: Sequence[str]) -> dict[str, Column]:
+        """Our columns by name. Raises TableUnreadable where one is there twice."""
+        found: dict[str, Column] = {}
+        for column in sorted(self._match_all(header), key=lambda one: one.rank):
+            if (first := found.setdefault(column.name, column)) != column and first.rank == column.rank:
+                raise TableUnreadable(f"has 2 columns {column.name}; give one of them another name")
+        return dict(sorted(found.items(), key=lambda item: item[1].place))
+
+    def _match_all(self, header: Sequence[str]) -> list[Column]:
+        matched = (self._match(cell, place) for place, cell in enumerate(header) if 0 < len(cell) <= _LONGEST)
+        return [column for column in matched if column is not None]
+
+    def _match(self, cell: str, place: int) -> Column | None:
+        if known := self._look_up(cell):
+            return Column(known[0], place, known[1])
+        found = _WITH_UNIT.fullmatch(" ".join(cell.split()))
+        if found and (known := self._look_up(found[1])) and _is_unit(unit := found[2] or found[3]):
+            return Column(known[0], place, known[1], unit)
+        return None
+
+    def _look_up(self, text: str) -> tuple[str, int] | None:
+        return next(filter(None, map(self._by_key.get, sorted(word_keys(text)))), None)
+
+
+def _is_unit(text: str) -> bool:
+    """Any other addition, such as "Price (gross)", may change what the column means."""
+    if fold_text(text).removesuffix(".") in (*UNITS, "%", "utc"):
+        return True
+    try:
+        return read_currency(text) == text or not text.isalpha()
+    except UnreadableValue:
+        return False

@@ -1,0 +1,208 @@
+"""A table that somebody has saved as CSV or xlsx, as rows with the cells of the columns that we know."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from shared.user_input.csv_rows import MAX_TITLE_ROWS, find_header, split_lines, split_rows
+from shared.user_input.errors import TableUnreadable
+from shared.user_input.headers import Column, KnownColumns
+from shared.user_input.numbers import ExactNumber
+from shared.user_input.spreadsheet_output import from_text_cell
+from shared.user_input.text_files import TextUnreadable, decode_text
+from shared.user_input.words import clean_text, fold_text, nearest
+
+__all__ = ["MAX_TABLE_BYTES", "Row", "Table", "TableUnreadable", "read_table"]
+
+MAX_TABLE_BYTES = 10_000_000
+MAX_ROWS = 50_000
+MAX_COLUMNS = 256
+MAX_LINE = 20_000
+"""In characters."""
+
+_OTHER_FORMATS = {b"\xd0\xcf\x11\xe0": "an old or encrypted Excel workbook", b"%PDF": "a PDF"}
+_TOTALS = re.compile(r"(grand |sub)?total[e]?|sum|summe|somme|somma|gesamt(summe)?|total general")
+_SPREADSHEET_ERROR = re.compile(r"#(?:N/[AD]|NV|[A-Z]+(?:/0)?[!?])|#{3,}|Err:\d{3}")
+_CONTROL = re.compile("[\0-\x08\x0e-\x1f\x7f-\x9f\ufffd]")
+
+
+class Row(Struct, frozen=True):
+    """`line` is where it begins, and `cells` has every column of the table. Those in `missing` are empty only
+    because the line ended before them. A row with a `problem` must be refused: its cells may have moved."""
+
+    line: int
+    cells: dict[str, str]
+    problem: str | None = None
+    missing: frozenset[str] = frozenset()
+
+
+class Table(Struct, frozen=True):
+    """`columns` are those of ours that the file has; `ignored_columns` are its others, as it names them."""
+
+    columns: tuple[str, ...]
+    ignored_columns: tuple[str, ...]
+    rows: Sequence[Row]
+
+    def column(self, name: str) -> list[str]:
+        """The cells of a column that are not empty, from the rows without a problem."""
+        return [row.cells[name] for row in self.rows if row.problem is None and row.cells.get(name)]
+
+
+class _Grid(NamedTuple):
+    """A header and the rows below it, each with its line. A workbook has no `delimiter`."""
+
+    header: Sequence[str]
+    rows: Sequence[tuple[int, Sequence[str]]]
+    delimiter: str | None = None
+
+
+def read_table(data: bytes, columns: Mapping[str, Sequence[str]], *, required: Collection[str] = ()) -> Table:
+    """The table in a file. `columns` has the other headers by which each of our columns goes.
+
+    Titles, empty rows, a repeated header and a last row of totals are left out. Raises TableUnreadable.
+    """
+    if len(data) > MAX_TABLE_BYTES:
+        raise TableUnreadable(f"is larger than {MAX_TABLE_BYTES // 1_000_000} MB; split it")
+    if kind := next((kind for start, kind in _OTHER_FORMATS.items() if data.startswith(start)), None):
+        raise TableUnreadable(f"is {kind}; save the table as xlsx or CSV, without a password")
+    known = KnownColumns(columns)
+    grid = _read_xlsx(data, known, required) if data.startswith(b"PK\x03\x04") else _read_csv(data, known)
+    if grid is None:
+        names = ", ".join(required or columns)
+        raise TableUnreadable(f"has no header; name the columns in a row above the data: {names}")
+    header = [_clean_cell(cell) for cell in grid.header]
+    found = known.find(header)
+    lines = [(line, [_clean_cell(cell) for cell in cells]) for line, cells in grid.rows]
+    lines = [(line, cells) for line, cells in lines if any(cells) and cells != header]
+    rows = [_read_row(line, cells, header, found, grid.delimiter) for line, cells in lines]
+    if rows and _is_total(lines[-1][1], rows[-1]):
+        del rows[-1], lines[-1]
+    ignored = _find_ignored(
+        header, found, [cells for (_, cells), row in zip(lines, rows, strict=True) if not row.problem]
+    )
+    for name in required:
+        if name not in found:
+            close = nearest(name, ignored)
+            raise TableUnreadable(
+                f"has no column {name}; " + (f"is it {close!r}? Rename it" if close else "add it")
+            )
+    return Table(tuple(found), ignored, rows)
+
+
+def _read_csv(data: bytes, known: KnownColumns) -> _Grid | None:
+    try:
+        lines = split_lines(decode_text(data))
+    except TextUnreadable as error:
+        raise TableUnreadable(str(error)) from None
+    if not any(line.strip() for line in lines):
+        raise TableUnreadable("is empty; export the table again")
+    if too_long := next((number for number, line in enumerate(lines, 1) if len(line) > MAX_LINE), None):
+        raise TableUnreadable(f"has more than {MAX_LINE:,} characters on line {too_long}; save it as CSV")
+    while lines and re.fullmatch(r'[\s;,|"`\x1a]*', lines[-1]) and lines[-1].count('"') % 2 == 0:
+        lines.pop()  # spreadsheets save every row that once had a format
+    if len(lines) > MAX_ROWS + MAX_TITLE_ROWS:
+        raise TableUnreadable(f"has more than {MAX_ROWS:,} rows; split it")
+    found = find_header(lines, lambda cells: known.count(cells[:MAX_COLUMNS]))
+    if found is None:
+        return None
+    header, *rows = split_rows(lines, *found)
+    if any(header.cells[MAX_COLUMNS:]):
+        raise TableUnreadable(f"has more than {MAX_COLUMNS} columns; delete those that are not needed")
+    return _Grid(header.cells, [(row.line, row.cells) for row in rows], found[1])
+
+
+def _read_xlsx(data: bytes, known: KnownColumns, required: Collection[str]) -> _Grid | None:
+    from shared.user_input.xlsx_rows import read_sheets
+
+    grids = {}
+    for title, rows in read_sheets(data, MAX_ROWS + MAX_TITLE_ROWS, MAX_COLUMNS).items():
+        counts = [known.count(cells) for _, cells in rows[:MAX_TITLE_ROWS]]
+        if any(counts):
+            start = counts.index(max(counts))
+            grids[title] = _Grid(rows[start][1], rows[start + 1 :])
+    best = max(grids.values(), key=lambda grid: (bool(grid.rows), known.count(grid.header)), default=None)
+    if best is None:
+        return None
+    # A second sheet of the same kind holds rows that their owner expects to be read.
+    needed = max(len(required), 2, known.count(best.header) // 2)
+    tables = [title for title, grid in grids.items() if grid.rows and known.count(grid.header) >= needed]
+    if len(tables) > 1:
+        raise TableUnreadable(f"has such a table on several sheets ({', '.join(tables)}); hide all but one")
+    return best
+
+
+def _clean_cell(cell: str) -> str:
+    if isinstance(cell, ExactNumber):
+        return cell
+    text = clean_text(cell.strip("\0")).replace("\u00a0", " ").replace("\t", " ")
+    return from_text_cell(re.sub("\r\n?", "\n", text) if "\r" in text else text)
+
+
+def _read_row(
+    line: int, cells: Sequence[str], header: Sequence[str], found: Mapping[str, Column], delimiter: str | None
+) -> Row:
+    values = {
+        name: _with_unit(cells[column.place], column.unit) if column.place < len(cells) else ""
+        for name, column in found.items()
+    }
+    missing = frozenset(name for name, column in found.items() if delimiter and column.place >= len(cells))
+    problem = _find_moved_cells(cells, header, delimiter) if delimiter else None
+    for name, value in values.items():
+        if problem is None and _SPREADSHEET_ERROR.fullmatch(value):
+            problem = f"{name} has the spreadsheet error {value}; correct the cell"
+        elif problem is None and _CONTROL.search(value):
+            problem = f"{name} has a control character or a garbled letter; type it again"
+    return Row(line, values, problem, missing)
+
+
+def _with_unit(cell: str, unit: str) -> str:
+    """The header's unit goes into each cell without one, where the readers of values will see it."""
+    if (
+        not unit
+        or not re.search(r"\d[.,]?[-–]*$", cell)
+        or re.search(r"(?i)[€$£%]|^[a-z]+\.? ?\d[\d.,' ]*$", cell)
+    ):
+        return cell
+    if unit.upper() == "UTC":
+        has_offset = re.search(r":\d\d(\.\d+)? ?[+-]\d\d?:?\d*$", cell)
+        return cell if has_offset or cell.isdigit() else f"{cell}{'' if ':' in cell else ' 00:00'} UTC"
+    if not isinstance(cell, ExactNumber):
+        return f"{cell} {unit}"
+    exact = ExactNumber(f"{cell} {unit}")
+    exact.shows_cents = cell.shows_cents
+    return exact
+
+
+def _find_moved_cells(cells: Sequence[str], header: Sequence[str], delimiter: str) -> str | None:
+    """1,200.00 without quotes is two cells. It shows in a cell too many, even if that one is empty."""
+    named = max(place for place, name in enumerate(header, 1) if name)
+    is_split = (
+        delimiter == ","
+        and (len(cells) > len(header) or any(cells[named:]))
+        and any(re.search(r"(?<![\w.-])\d+,\d[\d.]*$", f"{one},{other}") for one, other in pairwise(cells))
+    )
+    if is_split or any(cells[len(header) :]):
+        return f"has more cells than columns; put quotes around values that contain {delimiter!r}"
+    return None
+
+
+def _is_total(cells: Sequence[str], row: Row) -> bool:
+    label, *figures = filter(None, cells)
+    has_only_figures = not any(re.search(r"[^\W\d]{4}|\d[./-]\d+[./-]\d", one) for one in figures)
+    has_gaps = not all(row.cells.values())
+    return bool(_TOTALS.fullmatch(fold_text(label).rstrip(": "))) and has_only_figures and has_gaps
+
+
+def _find_ignored(
+    header: Sequence[str], found: Mapping[str, Column], rows: Sequence[Sequence[str]]
+) -> tuple[str, ...]:
+    filled = {place for cells in rows for place, cell in enumerate(cells) if cell}
+    names = {place: f"column {place + 1}" for place in filled}
+    names |= {place: " ".join(name.split()) for place, name in enumerate(header) if name}
+    used = {column.place for column in found.values()}
+    return tuple(names[place] for place in sorted(names.keys() - used))

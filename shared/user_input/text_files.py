@@ -1,0 +1,77 @@
+"""The text in a file, in whichever encoding an editor or a spreadsheet program has saved it."""
+
+from __future__ import annotations
+
+import re
+from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE, BOM_UTF32_BE, BOM_UTF32_LE
+
+BOM = "\ufeff"
+
+_BOMS = {
+    BOM_UTF32_LE: "utf-32-le",  # it begins like that of UTF-16
+    BOM_UTF32_BE: "utf-32-be",
+    BOM_UTF8: "utf-8",
+    BOM_UTF16_LE: "utf-16-le",
+    BOM_UTF16_BE: "utf-16-be",
+}
+_SAMPLE_BYTES = 2_000
+_ACCENTED = re.compile(rb"[A-Za-z]?[\x80-\xff]+[A-Za-z]?")
+_LIKELY = re.compile(
+    r"[äöüéèàâêîôûçëïìòùßáíóúñãõåøæœ€£°«»\u00a0]|(?<![a-z])[ÄÖÜÉÈÀÇÅØ]|(?<![A-Za-z])[–—“„‘]|[’”](?![A-Z])"
+)
+"""What Western European text has beyond ASCII, where it usually stands."""
+_OTHER_SCRIPT = re.compile(r"[^\0-\x7f]{4}|[a-z][³¹¿¯¥][a-z]|[\udc80-\udcff]")
+"""What Cyrillic, Chinese or Polish look like when they are read as Western European."""
+
+
+class TextUnreadable(ValueError):
+    """The file is no text. The message follows the file's name, and says what to do."""
+
+
+def find_encoding(data: bytes) -> str:
+    """The encoding that the file most likely has. Its byte order mark decodes to `BOM`."""
+    if marked := next((name for bom, name in _BOMS.items() if data.startswith(bom)), None):
+        return marked
+    head = data[:_SAMPLE_BYTES]
+    for name, zeros in (("utf-16-le", head[1::2]), ("utf-16-be", head[::2])):
+        if zeros.count(0) * 2 > len(zeros):
+            return name
+    return "utf-8" if _is_utf8(data) else _find_old_encoding(data)
+
+
+def decode_text(data: bytes) -> str:
+    """The text, without a byte order mark. Raises TextUnreadable rather than garble a name."""
+    encoding = find_encoding(data)
+    if encoding.startswith("utf"):
+        try:
+            return data.decode(encoding).removeprefix(BOM)
+        except UnicodeDecodeError:
+            if encoding != "utf-8":
+                raise TextUnreadable("is cut off or damaged; save it again") from None
+    # Lines from two programs may have been joined in one file.
+    lines = data.removeprefix(BOM_UTF8).splitlines(keepends=True)
+    encoding = _find_old_encoding(b"".join(line for line in lines if not _is_utf8(line)))
+    texts = []
+    for number, line in enumerate(lines, 1):
+        is_utf8 = line.isascii() or (re.search(rb"[\xc2-\xc5\xe2]", line) and _is_utf8(line))
+        texts.append(line.decode("utf-8" if is_utf8 else encoding, "surrogateescape"))
+        if not is_utf8 and _OTHER_SCRIPT.search(texts[-1]):
+            raise TextUnreadable(f"has an unknown encoding on line {number}; save it as UTF-8")
+    return "".join(texts)
+
+
+def _is_utf8(data: bytes) -> bool:
+    try:
+        data.decode()
+    except UnicodeDecodeError:
+        return False
+    return True
+
+
+def _find_old_encoding(data: bytes) -> str:
+    """Excel saves "CSV", "CSV (Macintosh)" and "CSV (MS-DOS)" each in its own. The one that gives the most
+    likely letters wins; in a tie, the line ends tell a Mac."""
+    sample = b" ".join(found[0] for found, _ in zip(_ACCENTED.finditer(data), range(1_000), strict=False))
+    is_mac = b"\r" in data and b"\n" not in data
+    candidates = ("mac_roman", "cp1252", "cp850") if is_mac else ("cp1252", "mac_roman", "cp850")
+    return max(candidates, key=lambda name: len(_LIKELY.findall(sample.decode(name, "replace"))))
