@@ -26,6 +26,7 @@ from services.sla.audit.terms_comparison import Comparison, Figures, compare_ter
 from services.sla.projections.terms import TermsVersion
 from shared.errors import OperatorError
 from shared.money import format_amount
+from shared.user_input.spreadsheet_output import as_text_cell
 
 
 @click.command("what-if")
@@ -68,7 +69,7 @@ def what_if(
     elif as_csv:
         writer = csv.DictWriter(sys.stdout, _COLUMNS)
         writer.writeheader()
-        writer.writerows(rows)
+        writer.writerows({**row, "account": as_text_cell(str(row["account"]))} for row in rows)
     else:
         _print_comparison(comparisons, overruling)
 

@@ -9,36 +9,22 @@ import csv
 import io
 import re
 import unicodedata
-from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from shared.money import Amount, parse_amount
+from shared.money import Amount
+from shared.user_input.csv_rows import CsvRow, find_header, split_lines, split_rows
+from shared.user_input.errors import TableUnreadable, UnreadableValue
+from shared.user_input.headers import KnownColumns
+from shared.user_input.numbers import read_amount
+from shared.user_input.spreadsheet_output import as_text_cell, from_text_cell
+from shared.user_input.text_files import BOM, find_encoding
 
-_DELIMITERS = ";,\t|"
-_BOMS = {BOM_UTF8: "utf-8", BOM_UTF16_LE: "utf-16-le", BOM_UTF16_BE: "utf-16-be"}
-_BOM = "\ufeff"
-_FORMULA = ("=", "+", "-", "@")
-_SIGNS = {"CHF": ("SFr.", "Fr.", "Fr"), "EUR": ("€",), "USD": ("US$", "$"), "GBP": ("£",)}
-_NUMBER = re.compile(
-    r"(?P<whole>\d+|[1-9]\d{0,2}(?P<group>[.,'’])\d{3}(?:(?P=group)\d{3})*)"
-    r"(?:(?P<point>[.,])(?P<decimals>\d{1,2}|\d\d0{2,}|-{1,2}))?",
-    re.ASCII,
-)
-"""Three digits after a point or comma are never decimals."""
+SheetRow = CsvRow
+SheetUnreadable = TableUnreadable
 
-
-class SheetUnreadable(ValueError):
-    """The file is not the table that it was. The message follows the file's name, and says what to do."""
-
-
-class SheetRow(Struct, frozen=True):
-    """A row, the `line` on which it begins, and its `text` in the file."""
-
-    line: int
-    cells: Sequence[str]
-    text: str
+_NOT_TEXT = ("amount", "service_date")
 
 
 class Sheet(Struct, frozen=True):
@@ -56,7 +42,7 @@ class Sheet(Struct, frozen=True):
         """What the row has in one of our columns, without what marks it as text for a spreadsheet."""
         place = self.columns[column]
         text = row.cells[place].strip() if place < len(row.cells) else ""
-        return text[2:-1] if text.startswith('="') and text.endswith('"') else text.removeprefix("'")
+        return text[1:] if text.startswith("'") else from_text_cell(text)
 
     def has_additions(self, row: SheetRow) -> bool:
         """Whether somebody has written into the row outside our columns."""
@@ -90,7 +76,7 @@ class Sheet(Struct, frozen=True):
         cells = list(row.cells if row else ())
         cells += [""] * (self.width - len(cells))
         for column, value in values.items():
-            cells[self.columns[column]] = f"'{value}" if value.startswith((*_FORMULA, "'")) else value
+            cells[self.columns[column]] = value if column in _NOT_TEXT else as_text_cell(value)
         text = io.StringIO()
         csv.writer(text, delimiter=self.delimiter).writerow(cells)
         return text.getvalue().removesuffix("\r\n")
@@ -98,78 +84,33 @@ class Sheet(Struct, frozen=True):
 
 def parse_sheet(data: bytes, columns: Sequence[str]) -> Sheet:
     """The table with these `columns` in a file; a new one in an empty file. Raises SheetUnreadable."""
-    text, encoding = _decode(data)
-    bom, text = _BOM if text.startswith(_BOM) else "", text.removeprefix(_BOM)
-    if not text.strip():
-        bom, text, encoding = _BOM, ";".join(columns) + "\r\n", "utf-8"
-    lines = io.StringIO(text, newline="").readlines()
-    start, delimiter = _find_header(lines, columns)
-    header, *rows = _split_rows(lines, start, delimiter)
-    names = _column_names(header.cells)
-    for column in columns:
-        if names.count(column) != 1:
-            raise SheetUnreadable(f"has {names.count(column)} columns {column}; give each another name")
-    places = {column: names.index(column) for column in columns}
-    return Sheet(bom + "".join(lines[:start]) + header.text, rows, places, len(names), delimiter, encoding)
-
-
-def _decode(data: bytes) -> tuple[str, str]:
-    """The text and its encoding. Bytes that mean nothing in it are kept as they are."""
-    marked = next((name for bom, name in _BOMS.items() if data.startswith(bom)), None)
+    encoding = find_encoding(data)
     try:
-        return data.decode(marked or "utf-8"), marked or "utf-8"
+        text = data.decode(
+            encoding, "surrogateescape"
+        )  # bytes that mean nothing are written back as they are
     except UnicodeDecodeError:
-        if marked not in (None, "utf-8"):
-            raise SheetUnreadable("is cut off or damaged; save it again as CSV") from None
-    # Excel's "CSV (Macintosh)", which has line ends of its own, or its "CSV" on Windows
-    encoding = marked or ("mac_roman" if b"\n" not in data else "cp1252")
-    return data.decode(encoding, "surrogateescape"), encoding
-
-
-def _column_names(cells: Sequence[str]) -> list[str]:
-    return [re.sub(r"[\s-]+", "_", cell.strip().casefold()) for cell in cells]
-
-
-def _find_header(lines: Sequence[str], columns: Sequence[str]) -> tuple[int, str]:
-    """The index of the line with which the header begins, below any title, and the delimiter."""
-    for index, line in enumerate(lines):
-        if any(column in line.casefold() for column in columns):
-            for delimiter in _DELIMITERS:
-                try:
-                    cells = next(csv.reader(lines[index:], delimiter=delimiter, skipinitialspace=True))
-                except csv.Error:
-                    continue
-                if set(columns) <= set(_column_names(cells)):
-                    return index, delimiter
-    raise SheetUnreadable(
-        f"has lost columns; save it as CSV, with a row {';'.join(columns)} above the credits"
-    )
-
-
-def _split_rows(lines: Sequence[str], start: int, delimiter: str) -> list[SheetRow]:
-    # Unless it is strict, a quote that is never closed swallows all rows after it.
-    reader = csv.reader(lines[start:], delimiter=delimiter, strict=True, skipinitialspace=True)
-    rows: list[SheetRow] = []
-    first = start
-    try:
-        for cells in reader:
-            rows.append(SheetRow(first + 1, cells, "".join(lines[first : start + reader.line_num])))
-            first = start + reader.line_num
-    except csv.Error as error:
-        raise SheetUnreadable(f"is no CSV file: {error}; correct the row on line {first + 1}") from error
-    return rows
+        raise SheetUnreadable("is cut off or damaged; save it again as CSV") from None
+    bom, text = BOM if text.startswith(BOM) else "", text.removeprefix(BOM)
+    if not text.strip():
+        bom, text, encoding = BOM, ";".join(columns) + "\r\n", "utf-8"
+    lines, known = split_lines(text), KnownColumns(dict.fromkeys(columns, ()))
+    found = find_header(lines, lambda cells: known.count(cells) == len(columns), len(lines), enough=1)
+    if found is None:
+        raise SheetUnreadable(
+            f"has lost columns; save it as CSV, with a row {';'.join(columns)} above the credits"
+        )
+    start, delimiter = found
+    header, *rows = split_rows(lines, start, delimiter)
+    places = {name: column.place for name, column in known.find(header.cells).items()}
+    head = bom + "".join(lines[:start]) + header.text
+    return Sheet(head, rows, places, len(header.cells), delimiter, encoding)
 
 
 def parse_cell_amount(cell: str, currency: str) -> Amount:
     """An amount as spreadsheets show it: -20, 1'200.00, 1.200,00 €, CHF 20.–, (20.00). Raises ValueError for
     anything else, such as another currency, or 1.200, which means different amounts in different places."""
-    text = re.sub("[−–—]", "-", cell)
-    for sign in (currency, *_SIGNS.get(currency, ())):
-        text = re.sub(re.escape(sign), "", text, count=1, flags=re.IGNORECASE)
-    text = re.sub(r"\s", "", re.sub(r"(?<=\d)\s(?=\d)", "'", text))
-    negative = re.fullmatch(r"-(.+)|\((.+)\)|(.*\d)-", text)
-    found = _NUMBER.fullmatch("".join(negative.groups("")) if negative else text.removeprefix("+"))
-    if found is None or (found["group"] in (".", ",") and found["point"] in (None, found["group"])):
-        raise ValueError(f'{cell[:40]!r} is not clearly an amount in {currency}; write it like "1200.00"')
-    whole, decimals = re.sub(r"\D", "", found["whole"]), (found["decimals"] or "0").replace("-", "0")
-    return parse_amount(f"{'-' if negative else ''}{whole}.{decimals[:2]}")
+    try:
+        return read_amount(cell, currency)
+    except UnreadableValue as problem:
+        raise ValueError(f"{cell[:40]!r} is not clearly an amount in {currency}: {problem}") from None
