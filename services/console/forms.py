@@ -8,19 +8,28 @@ from __future__ import annotations
 
 import re
 import secrets
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from datetime import date, datetime
-from decimal import Decimal, InvalidOperation
+from decimal import Decimal
+from functools import partial
 from typing import TypeVar
 
 from shared.api_client import RequestRefused, ServiceAway
 from shared.calendar import zone
 from shared.locale import Locale
-from shared.money import format_amount, parse_amount
+from shared.money import format_amount
 from shared.time import parse_instant
+from shared.user_input.addresses import NamedAddress, read_addresses
+from shared.user_input.countries import read_country
+from shared.user_input.dates import read_date, read_moment
+from shared.user_input.durations import read_duration
+from shared.user_input.errors import AmbiguousValue, UnreadableValue
+from shared.user_input.numbers import read_amount, read_decimal, read_percent, read_whole_number
+from shared.user_input.urls import WebAddress, read_url
 
 Choice = TypeVar("Choice", bound=str)
+Value = TypeVar("Value")
 
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}")
 
@@ -28,6 +37,15 @@ _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}")
 def local_moment(ms: int, zone_name: str) -> str:
     """An instant as a field for local date and time has it: "2026-12-05T20:00:00"."""
     return f"{datetime.fromtimestamp(ms // 1_000, zone(zone_name)):%Y-%m-%dT%H:%M:%S}"
+
+
+def describe_unreadable(problem: UnreadableValue, locale: Locale) -> str:
+    """What to type instead, in the person's language."""
+    if isinstance(problem, AmbiguousValue):
+        first, second = problem.readings
+        return locale.text("form_ambiguous", typed=problem.typed, first=first, second=second)
+    key = {"date": "day", "choice": "choose", "number": "decimal"}.get(problem.kind, problem.kind)
+    return locale.text(f"form_{key}", typed=problem.typed)
 
 
 class Form:
@@ -82,49 +100,81 @@ class Form:
             self.refuse(name, "form_choose")
         return chosen
 
+    def read(
+        self, name: str, reader: Callable[[str], Value], *, required: bool = True, most: int = 1_000
+    ) -> Value | None:
+        """What one of the readers in `shared.user_input` makes of the field; None where it is empty."""
+        typed = self.text(name, most, required=required)
+        if not typed or name in self.errors:
+            return None
+        try:
+            return reader(typed)
+        except UnreadableValue as problem:
+            self.errors[name] = describe_unreadable(problem, self._locale)
+            return None
+
     def number(self, name: str, least: int, most: int) -> int | None:
         """A whole number from `least` to `most`."""
         try:
-            number = int(self.text(name) or least)
-        except ValueError:
+            number = read_whole_number(self.text(name) or str(least))
+        except AmbiguousValue as problem:
+            self.errors[name] = describe_unreadable(problem, self._locale)
+            return None
+        except UnreadableValue:
             number = least - 1
         if not least <= number <= most:
             self.refuse(name, "form_number", least=least, most=most)
         return None if name in self.errors else number
 
-    def amount(self, name: str) -> str | None:
-        """An amount of money as our APIs write it: "1234.50". People may group its thousands."""
-        typed = self.text(name).replace("’", "").replace("'", "").replace(" ", "").replace(",", ".")
-        try:
-            amount = format_amount(parse_amount(str(Decimal(typed)))) if typed else ""
-        except (InvalidOperation, ValueError):
-            self.refuse(name, "form_amount")
-        return None if name in self.errors else amount
+    def decimal(self, name: str, *, required: bool = True) -> Decimal | None:
+        """A number that may have decimals."""
+        return self.read(name, read_decimal, required=required)
+
+    def percent(self, name: str, *, required: bool = True) -> Decimal | None:
+        """A percentage: 99.5 for "99,5 %"."""
+        return self.read(name, read_percent, required=required)
+
+    def amount(self, name: str, currency: str | None = None) -> str | None:
+        """An amount of money as our APIs write it: "1234.50". People may name its `currency` beside it."""
+        amount = self.read(name, partial(read_amount, currency=currency))
+        return None if amount is None else format_amount(amount)
+
+    def duration(self, name: str, unit_ms: int, *, required: bool = True) -> int | None:
+        """A duration in ms; a bare number counts in `unit_ms`."""
+        return self.read(name, partial(read_duration, unit_ms=unit_ms), required=required)
+
+    def country(self, name: str, *, required: bool = True) -> str | None:
+        """The code of a country."""
+        return self.read(name, read_country, required=required)
+
+    def url(self, name: str, *, required: bool = True) -> WebAddress | None:
+        """A host, or a whole URL."""
+        return self.read(name, read_url, required=required)
+
+    def addresses(self, name: str, *, required: bool = True) -> list[NamedAddress] | None:
+        """Email addresses, each with or without a name."""
+        found = self.read(name, read_addresses, required=required, most=10_000)
+        if required and not found:
+            self.refuse(name, "form_required")
+        return None if name in self.errors else found or []
 
     def day(self, name: str) -> date | None:
         """A date."""
-        typed = self.text(name)
-        try:
-            return date.fromisoformat(typed) if typed else None
-        except ValueError:
-            self.refuse(name, "form_day")
-            return None
+        return self.read(name, read_date)
 
     def moment(self, name: str, zone_name: str, *, required: bool = True) -> int | None:
         """An instant (ms), typed as local date and time.
 
         A field that was filled in may have its instant beside it, in a hidden field `{name}_exact`. It counts
         unless another time was typed: when the clocks go back, two instants have the same local time."""
-        typed, exact = self.text(name, required=required), self.values.get(f"{name}_exact")
-        try:
-            local = datetime.fromisoformat(typed)
-            if exact and local_moment(parse_instant(exact), zone_name) == local.isoformat(timespec="seconds"):
-                return parse_instant(exact)
-            return int(local.replace(tzinfo=zone(zone_name)).timestamp() * 1_000)
-        except ValueError:
-            if typed:
-                self.refuse(name, "form_moment")
-            return None
+        # A browser's field for date and time has no room for an offset that would tell the two apart.
+        reader = partial(read_moment, zone_name=zone_name, earlier_if_repeated=True)
+        typed = self.read(name, reader, required=required)
+        with suppress(ValueError):
+            exact = parse_instant(self.values.get(f"{name}_exact", ""))
+            if typed is not None and local_moment(exact, zone_name) == local_moment(typed, zone_name):
+                return exact
+        return typed
 
     def refuse(self, name: str, message: str, /, **values: object) -> None:
         """Shows the translation of `message` beside the field `name`."""

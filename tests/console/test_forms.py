@@ -83,3 +83,19 @@ def test_what_a_service_refuses_stands_beside_its_field_or_above_the_form() -> N
     assert sent.errors == {"": "Bruno did that at 14:05"}
     with pytest.raises(ServiceAway), sent.sending():
         raise ServiceAway("no answer", "billing")
+
+
+def test_what_can_mean_two_things_is_refused_with_both():
+    sent = form(price="1,000", hours="1.000", day="03/04/2027")
+    assert (sent.amount("price"), sent.number("hours", 1, 9_999), sent.day("day")) == (None, None, None)
+    assert "«1,000» kann 1000 oder 1.00 bedeuten" in sent.errors["price"]
+    assert "1000 oder 1.00" in sent.errors["hours"]
+    assert "2027-03-04 oder 2027-04-03" in sent.errors["day"]
+
+
+def test_every_kind_of_value_has_its_own_message():
+    sent = form(a="x y", b="x y", c="x y", d="x y", e="x y", f="x y", g="5 €", h="2026-03-29T02:30")
+    values = [sent.decimal("a"), sent.percent("b"), sent.duration("c", 1), sent.country("d"), sent.url("e")]
+    values += [sent.addresses("f"), sent.amount("g", "CHF"), sent.moment("h", "Europe/Zurich")]
+    assert values == [None] * 8
+    assert len(set(sent.errors.values())) == 8
