@@ -83,7 +83,10 @@ class GroupConfig(_StrictModel):
 
     id: _Id = ""
     name: _Texts = _EMPTY
-    components: Annotated[tuple[ComponentConfig, ...], Field(strict=False), AfterValidator(_check_not_empty)]
+    components: Annotated[
+        tuple[ComponentConfig, ...], Field(strict=False), AfterValidator(_check_not_empty)
+    ] = ()
+    """May be left out: targets that are added in the console appear in the group."""
 
 
 def _number_groups(groups: tuple[GroupConfig, ...]) -> tuple[GroupConfig, ...]:
