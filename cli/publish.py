@@ -23,6 +23,8 @@ from shared.ordered_producer import count_partitions, split_by_partition
 from shared.settings import KafkaSettings
 from shared.topic_admin import ensure_topics
 from shared.topics import TOPIC_OF, TOPICS, key_of
+from shared.user_input.lines import read_lines
+from shared.user_input.text_files import TextUnreadable
 
 _MAX_UNACKNOWLEDGED = 2_000
 
@@ -39,11 +41,14 @@ def publish(file: str) -> None:
     FILE has one event a line, as JSON: maintenance, corrections, terms, or history from another system. -
     reads standard input. If a line is wrong, nothing is published.
     """
-    if file == "-":
-        publish_lines(sys.stdin.buffer)
-    else:
-        with Path(file).open("rb") as lines:
-            publish_lines(lines)
+    try:
+        if file == "-":
+            publish_lines(read_lines(sys.stdin.buffer))
+        else:
+            with Path(file).open("rb") as lines:
+                publish_lines(read_lines(lines))
+    except TextUnreadable as error:
+        raise Unpublishable(f"{file}: {error}. Nothing was published.") from None
 
 
 def publish_lines(lines: Iterable[bytes]) -> None:

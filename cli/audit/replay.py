@@ -27,6 +27,8 @@ from services.sla.projections.sla_projection import JournalCorrupted, SlaProject
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
 from shared.codec import Undecodable, decode_line, decode_probe_event, encode, encode_entry
 from shared.events import ProbeEvent
+from shared.user_input.lines import read_lines
+from shared.user_input.text_files import TextUnreadable
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from shared.kafka import Record
@@ -67,11 +69,12 @@ def replay(
         if file is None:
             _replay_journal(archive, from_snapshot, processes, out)
         elif file == "-":
-            _replay_file(sys.stdin.buffer, None, out)
+            _replay_file(_read_lines(sys.stdin.buffer), None, out)
         else:
             with Path(file).open("rb") as lines:
                 # Counting would read a pipe to its end.
-                _replay_file(lines, count_lines(Path(file)) if Path(file).is_file() else None, out)
+                count = count_lines(Path(file)) if Path(file).is_file() else None
+                _replay_file(_read_lines(lines), count, out)
         out.flush()
     except BrokenPipeError:
         raise SystemExit(1) from None
@@ -79,6 +82,13 @@ def replay(
         out.flush()
         click.echo(f"error: {file}: {error}" if file else f"error: {error}", err=True)
         raise SystemExit(2) from None
+
+
+def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
+    try:
+        yield from read_lines(file)
+    except TextUnreadable as error:
+        raise InvalidLine(str(error)) from None
 
 
 def _replay_file(lines: Iterable[bytes], count: int | None, out: IO[bytes]) -> None:
@@ -147,7 +157,7 @@ class FileJournal(Struct, frozen=True):
         from shared.kafka import Record
 
         with self.file.open("rb") as lines:
-            for offset, entry in islice(enumerate(journal_entries(lines)), start, None):
+            for offset, entry in islice(enumerate(journal_entries(_read_lines(lines))), start, None):
                 yield Record(partition, offset, 0, None, entry, {})
 
 

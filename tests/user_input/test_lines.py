@@ -1,0 +1,34 @@
+"""Files of events, as editors and shells save them."""
+
+import json
+
+import pytest
+from click.testing import CliRunner
+
+from cli.audit.replay import replay
+from cli.publish import publish
+from shared.user_input.lines import MAX_LINE_BYTES
+
+STARTED = {
+    **{"type": "SubscriptionStarted", "account": "Müller 上", "subscription": "S-1", "deployment": "cloud"},
+    **{"targets": ["shop"], "price": "1200.00", "currency": "CHF", "term": "year", "starts_on": "2026-11-01"},
+    "language": "fr",
+}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
+def test_a_history_has_the_same_digest_however_it_was_saved(encoding):
+    text = "".join(
+        json.dumps({"recorded_at": "2026-11-01T00:00:00.000Z", "event": event}, ensure_ascii=False) + "\n"
+        for event in (STARTED, {"type": "ClockAdvanced"})
+    )
+    clean = CliRunner().invoke(replay, ["-"], input=text.encode())
+    saved = CliRunner().invoke(replay, ["-"], input=text.replace("\n", "\r\n").encode(encoding))
+    assert "QuotaOpened" in clean.stdout
+    assert (saved.exit_code, saved.stdout) == (0, clean.stdout)
+
+
+def test_a_line_without_an_end_is_refused():
+    endless = b"\n" + b"x" * (MAX_LINE_BYTES + 1)
+    assert "line 2: longer than" in CliRunner().invoke(replay, ["-"], input=endless).stderr
+    assert "Nothing was published" in str(CliRunner().invoke(publish, ["-"], input=endless).exception)
