@@ -3,20 +3,29 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import sys
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import click
 from faststream.kafka import KafkaBroker
+from msgspec import Struct
 
 from cli.local.find_broker import connect_kafka
 from shared.cloudevents import event_headers
 from shared.codec import Undecodable, decode_event, encode
 from shared.errors import OperatorError
-from shared.events import ClockAdvanced, Event, ProbeResults, TargetConfigured, TargetsObserved
+from shared.events import (
+    ClockAdvanced,
+    Event,
+    ProbeResults,
+    TargetConfigured,
+    TargetsObserved,
+    TermsPublished,
+)
 from shared.kafka import send_record, service_broker
 from shared.kafka_permissions import PERMISSION_ERRORS, Access, explain_error
 from shared.ordered_producer import count_partitions, split_by_partition
@@ -25,6 +34,7 @@ from shared.topic_admin import ensure_topics
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
+from shared.user_input.yaml_document import explain_unknown_key
 
 _MAX_UNACKNOWLEDGED = 2_000
 
@@ -69,6 +79,7 @@ def publish_lines(lines: Iterable[bytes]) -> None:
 def read_events(lines: Iterable[bytes]) -> list[Event]:
     """Returns the events in `lines`, one JSON object each. Raises Unpublishable for the first invalid one."""
     events: list[Event] = []
+    left_out: set[tuple[type, str]] = set()
     for number, line in enumerate(lines, 1):
         if not line.strip():
             continue
@@ -80,8 +91,29 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
             raise Unpublishable(
                 f"line {number}: only the journal has ClockAdvanced events. Nothing was published."
             )
+        for key, known in _find_unknown_keys(json.loads(line), event, ""):
+            mistake = f"line {number}: {key} {explain_unknown_key(key.rpartition('.')[2], known)}"
+            if isinstance(event, TermsPublished):  # without the key they would promise something else
+                raise Unpublishable(f"{mistake}. Nothing was published.")
+            if (type(event), key) not in left_out:  # other systems may add fields of their own
+                left_out.add((type(event), key))
+                click.echo(f"warning: {mistake}. It is left out.", err=True)
         events.append(event)
     return events
+
+
+def _find_unknown_keys(written: object, decoded: object, path: str) -> Iterator[tuple[str, Sequence[str]]]:
+    """Yields the path of each key that decoding has dropped, with the keys that may stand there."""
+    if isinstance(written, list) and isinstance(decoded, tuple | list):
+        for one, other in zip(written, decoded, strict=False):
+            yield from _find_unknown_keys(one, other, path)
+    elif isinstance(written, dict) and isinstance(decoded, Struct):
+        fields = dict(zip(decoded.__struct_encode_fields__, decoded.__struct_fields__, strict=True))
+        for key, value in written.items():
+            if key in fields:
+                yield from _find_unknown_keys(value, getattr(decoded, fields[key]), f"{path}{key}.")
+            elif key != decoded.__struct_config__.tag_field:
+                yield f"{path}{key}", list(fields)
 
 
 async def publish_events(

@@ -6,7 +6,9 @@ import pytest
 from click.testing import CliRunner
 
 from cli.audit.replay import replay
-from cli.publish import publish
+from cli.publish import Unpublishable, publish, read_events
+from shared.codec import encode
+from shared.terms import BUILT_IN
 from shared.user_input.lines import MAX_LINE_BYTES
 
 STARTED = {
@@ -32,3 +34,15 @@ def test_a_line_without_an_end_is_refused():
     endless = b"\n" + b"x" * (MAX_LINE_BYTES + 1)
     assert "line 2: longer than" in CliRunner().invoke(replay, ["-"], input=endless).stderr
     assert "Nothing was published" in str(CliRunner().invoke(publish, ["-"], input=endless).exception)
+
+
+def test_a_key_that_publishing_would_drop_is_named(capsys):
+    line = json.dumps(STARTED | {"plan": "gold"}).encode()
+    assert len(read_events([line, line])) == 2
+    assert capsys.readouterr().err.count("plan is not known") == 1
+
+    terms = {"type": "TermsPublished", "version": "2", "effective_on": "2027-01-01", "major": False}
+    line = json.dumps(terms | {"terms": json.loads(encode(BUILT_IN))}).encode()
+    assert read_events([line])[0].terms == BUILT_IN
+    with pytest.raises(Unpublishable, match=r"line 1: terms\.support\.week\.thur .* did you mean `thu`"):
+        read_events([line.replace(b'"thu"', b'"thur"')])
