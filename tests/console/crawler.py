@@ -1,0 +1,106 @@
+"""Follows the console's links and searches over HTTP, as each person and in each language."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from html.parser import HTMLParser
+from itertools import cycle, product
+from urllib.parse import urldefrag, urlencode, urljoin, urlsplit
+
+import httpx
+
+from services.console.page_renderer import read_locale
+from services.console.people import LOCAL_PEOPLE
+from services.console.screen import find_screens
+from shared.locale import LANGUAGES
+from tests.console.console import OWN
+from tests.waiting import WITHIN_S
+
+ROUTES = [route for screen in find_screens() for route in screen.routes.routes if "GET" in route.methods]
+_MISSING = [
+    read_locale(language, "layout").text(key).partition("{")[0]
+    for language, key in product(LANGUAGES, ("part_away", "search_missing"))
+]
+_UNFILLED = re.compile(r"\{[a-z_]+\}")
+"""A translation that did not get its value. One that does not exist is a status 500."""
+
+
+class Page(HTMLParser):
+    """The addresses on a page: links, pictures, parts that load later, and its search form with `words`."""
+
+    def __init__(self, html, words=()):
+        super().__init__()
+        self.links, self.texts, self._words, self._form = [], [], words, None
+        self.feed(html)
+
+    def handle_starttag(self, tag, attributes):
+        values = dict(attributes)
+        self.links += [values[name] for name in ("href", "src", "hx-get") if values.get(name)]
+        self.texts += [values[name] for name in ("title", "aria-label", "placeholder") if values.get(name)]
+        if tag == "form":
+            self._form = values.get("action") if values.get("method") != "post" else None
+        elif values.get("name") == "q" and (action := values.get("hx-get") or self._form):
+            self.links += [f"{action}?{urlencode({'q': word})}" for word in self._words]
+
+    def handle_data(self, data):
+        self.texts.append(data)
+
+
+@contextmanager
+def signed_in_client(address, person, language):
+    """The client of somebody who has signed in."""
+    headers = OWN | {"Accept-Language": language}
+    with httpx.Client(base_url=address, headers=headers, timeout=WITHIN_S) as client:
+        assert client.post("/sign-in", data={"person": person}).status_code == 303
+        yield client
+
+
+def find_route(link):
+    """The kind of a page: "/tickets/{ticket}"."""
+    path = urlsplit(link).path
+    return next((one.path for one in ROUTES if one.path_regex.match(path)), path)
+
+
+def crawl(address, words):
+    """Opens each kind of page as each person in each language, and every other link once, as each of them in
+    turn. Every search form gets the `words`. Returns the links, and what is wrong."""
+    waiting, links, kinds, problems = deque(["/today"]), {"/today"}, set(), []
+    with ExitStack() as stack:
+        everybody = [
+            (person.id, language, stack.enter_context(signed_in_client(address, person.id, language)))
+            for person, language in product(LOCAL_PEOPLE, LANGUAGES)
+        ]
+        turns, threads = cycle(everybody), stack.enter_context(ThreadPoolExecutor(4))
+        while waiting:
+            link = waiting.popleft()
+            is_new_kind = find_route(link) not in kinds and not re.search("^/static/|/pdf$", link)
+            kinds.add(find_route(link))
+            visitors = everybody if is_new_kind else [next(turns)]
+            visits = [threads.submit(_visit, client, link, words) for _, _, client in visitors]
+            for (person, language, _), visit in zip(visitors, visits, strict=True):
+                found, problem = visit.result()
+                if problem:
+                    problems.append((link, person, language, problem))
+                waiting += [one for one in found if one not in links]
+                links.update(found)
+    return links, problems
+
+
+def _visit(client, link, words):
+    """The console's own addresses on the page, and what is wrong with it."""
+    response = client.get(link, follow_redirects=True)
+    if response.status_code != 200:
+        return [], f"status {response.status_code}"
+    if not response.headers["content-type"].startswith("text/html"):
+        return [], None
+    page = Page(re.sub("(?s)<template.*?</template>", "", response.text), words)
+    found = (urldefrag(urljoin(link, one)).url for one in page.links)
+    own = list(dict.fromkeys(one for one in found if one.startswith("/")))
+    if any(text in response.text for text in _MISSING):
+        return own, "a part is missing"
+    # Reply templates show their placeholders on purpose.
+    unfilled = None if link.startswith("/tickets/templates") else _UNFILLED.search(" ".join(page.texts))
+    return own, unfilled and f"shows {unfilled[0]}"

@@ -1,0 +1,54 @@
+"""What must hold in the console of the demonstration. The test of its history calls it, to save a second
+installation."""
+
+from __future__ import annotations
+
+from itertools import product
+from urllib.parse import quote
+
+from services.console.people import LOCAL_PEOPLE
+from services.console.screens.credits.screen import address_of
+from shared.api_client import BILLING, STATUS, SUPPORT
+from shared.locale import LANGUAGES
+from tests.console.crawler import Page, crawl, find_route, signed_in_client
+
+
+def check_links_and_searches(address):
+    """No link is dead and no page fails, for anybody in any language, and the searches find what there is."""
+    links, problems = crawl(address, ["backerei", "2", "%_\\(ü"])
+    assert problems == []
+    assert {
+        "/credits/{credit:path}",
+        "/customers/{account}/contacts/{contact}",
+        "/invoices/{number}/pdf",
+        "/status-page/incidents/{incident}",
+        "/targets/{target}/change",
+        "/terms/versions/{version}",
+        "/tickets/{ticket}/work/{entry}",
+    } <= {find_route(link) for link in links}
+    _check_searches(address)
+
+
+def _check_searches(address):
+    (incident,) = STATUS.get("/incidents")
+    (held,) = BILLING.get("/held")
+    (ticket,) = SUPPORT.get("/tickets", q="Unterschrift")
+    invoice = BILLING.get("/invoices", account="baeckerei-aeschbacher", newest_first=True)[0]["number"]
+    expected = {
+        "/search?q=backerei": "/customers/baeckerei-aeschbacher",
+        "/search?q=BÄCKEREI aesch": "/customers/baeckerei-aeschbacher",
+        "/search?q=cloud zuerich": "/targets/cloud-zurich",
+        "/search?q=unterschrift": f"/tickets/{ticket['ticket']}",
+        f"/search?q={invoice}": f"/invoices/{invoice}",
+        f"/search?q={held['account']}": address_of(held["credit"]),
+        "/customers?q=backerei": "/customers/baeckerei-aeschbacher",
+        "/invoices?q=backerei": f"/invoices/{invoice}",
+        "/targets?q=CLOUD ZURICH": "/targets/cloud-zurich",
+    }
+    for number, (person, language) in enumerate(product(LOCAL_PEOPLE, LANGUAGES)):
+        title = quote(incident["title"][language].upper())
+        searches = {f"/search?q={title}": f"/status-page/incidents/{incident['incident']}"}
+        with signed_in_client(address, person.id, language) as client:
+            # Every fifth: each person and each language once.
+            for search, link in (searches | (expected if number % 5 == 0 else {})).items():
+                assert link in Page(client.get(search).text).links, (search, person.id, language)
