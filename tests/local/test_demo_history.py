@@ -22,6 +22,8 @@ from shared.money import parse_amount
 from shared.settings import KafkaSettings
 from shared.time import HOUR, parse_instant
 from shared.topics import DEAD_LETTERS, REJECTED, TOPICS
+from tests.console.conftest import console_address
+from tests.console.demonstration import check_links_and_searches
 from tests.garant_up import Garant, garant_in, running_with_history
 
 MOST_RECORDS = 3_000
@@ -58,6 +60,7 @@ def test_a_new_installation_starts_with_a_history_and_creates_it_once(
     with running_with_history(tmp_path / "home") as environment:
         _check_history(garant_in(environment))
         _check_against_asyncapi(find_kafka())
+        check_links_and_searches(console_address(environment))
 
 
 def _check_history(garant: Garant) -> None:
