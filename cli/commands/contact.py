@@ -8,6 +8,7 @@ import click
 
 from cli.commands.options import LANGUAGES, account_option, json_option
 from cli.commands.output import print_rows
+from cli.commands.typed_values import ADDRESSES, SENDER
 from shared.api_client import SUPPORT, quote_path
 
 app = click.Group(help="Manage the people who write to support and get our notifications.")
@@ -28,9 +29,13 @@ def list_contacts(account: str | None, as_json: bool) -> None:
 @click.argument("contact")
 @click.option("--account", required=True, help="The account that this person belongs to.")
 @click.option(
-    "--address", "addresses", multiple=True, help="An email address; may be repeated. We write to the first."
+    "--address",
+    "addresses",
+    type=ADDRESSES,
+    multiple=True,
+    help="An email address; may be repeated. We write to the first.",
 )
-@click.option("--name", default="")
+@click.option("--name", default="", help="If left out, the one in an address such as Eva <eva@example.com>.")
 @click.option("--language", type=LANGUAGES, default="fr", show_default=True)
 @click.option(
     "--notifications/--no-notifications", default=True, help="Whether this person gets our notifications."
@@ -38,6 +43,9 @@ def list_contacts(account: str | None, as_json: bool) -> None:
 @click.option("--subscription", help="The subscription this person writes about, if the account has several.")
 def put_contact(contact: str, **values: Any) -> None:
     """Add a contact, or replace what is known about one."""
+    named = [one for given in values["addresses"] for one in given]
+    values["addresses"] = [one.address for one in named]
+    values["name"] = values["name"] or next((one.name for one in named if one.name), "")
     _print([SUPPORT.put(f"/contacts/{quote_path(contact)}", values)])
 
 
@@ -49,7 +57,7 @@ def remove_contact(contact: str) -> None:
 
 
 @app.command("erase")
-@click.argument("contact", metavar="CONTACT|ADDRESS")
+@click.argument("contact", type=SENDER, metavar="CONTACT|ADDRESS")
 def erase_contact(contact: str) -> None:
     """Erase a person: name, addresses and emails.
 

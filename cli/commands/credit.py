@@ -9,6 +9,7 @@ import click
 from cli.commands.invoice import print_invoices
 from cli.commands.options import author_option, json_option, required_key_option
 from cli.commands.output import print_json, print_rows
+from cli.commands.typed_values import AMOUNT
 from shared.api_client import BILLING, quote_path
 
 app = click.Group(help="See credits; release and settle them.")
@@ -51,7 +52,7 @@ def list_held_credits(as_json: bool) -> None:
 @required_key_option
 @click.option("--reason", required=True, help="Why the credit is right.")
 @author_option
-@click.option("--amount", help="Release it only if exactly this much is held.")
+@click.option("--amount", type=AMOUNT, help="Release it only if exactly this much is held.")
 def release_credit(credit: str, key: str, reason: str, author: str, amount: str | None) -> None:
     """Let the next invoice deduct a credit that is held."""
     body = {"release": key, "credit": credit, "author": author, "reason": reason, "amount": amount}
@@ -62,7 +63,7 @@ def release_credit(credit: str, key: str, reason: str, author: str, amount: str 
 
 @app.command("settle")
 @click.argument("credit")
-@click.argument("amount")
+@click.argument("amount", type=AMOUNT)
 @required_key_option
 @click.option("--reason", help="How it was paid out, or why it is waived.")
 @click.option("--document", help="The number of another system's invoice or credit note that deducted it.")

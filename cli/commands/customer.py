@@ -8,6 +8,7 @@ import click
 
 from cli.commands.options import LANGUAGES, json_option
 from cli.commands.output import print_fields, print_json, print_rows
+from cli.commands.typed_values import ADDRESS, COUNTRY
 from shared.api_client import BILLING, SUPPORT, quote_path
 
 app = click.Group(help="Manage the billing details of your customers.")
@@ -20,11 +21,11 @@ app = click.Group(help="Manage the billing details of your customers.")
 @click.option("--number", "building_number", help="The building's number.")
 @click.option("--postal-code", required=True)
 @click.option("--town", required=True)
-@click.option("--country", default="CH", show_default=True, help="Its code of two letters.")
+@click.option("--country", type=COUNTRY, default="CH", show_default=True, help="Its name or its code.")
 @click.option("--vat-number", help="The customer's own VAT number.")
 @click.option("--reference", help="What the customer wants to read on invoices, such as an order number.")
 @click.option("--language", type=LANGUAGES, help="Of the invoices; that of the subscription if left out.")
-@click.option("--email", help="Who gets the invoices; nobody if left out.")
+@click.option("--email", type=ADDRESS, help="Who gets the invoices; nobody if left out.")
 def put_customer(account: str, **details: Any) -> None:
     """Add the billing details of an account, or replace them."""
     print_fields(BILLING.put(f"/customers/{quote_path(account)}", details))

@@ -8,6 +8,7 @@ import click
 
 from cli.commands.options import SEVERITIES, json_option
 from cli.commands.output import one_line, print_rows, print_text_record
+from cli.commands.typed_values import INSTANT, SENDER
 from shared.api_client import SUPPORT
 
 app = click.Group(help="See received emails, by their number; empty the quarantine.")
@@ -19,11 +20,11 @@ _SUBJECT_WIDTH = 60
 @app.command("list")
 @click.option("--state", help="opened, automatic, repeat, discarded, ...")
 @click.option("--contact")
-@click.option("--sender", help="The address it came from.")
+@click.option("--sender", type=SENDER, help="The address it came from.")
 @click.option("--ticket")
 @click.option("--message-id", help="Its Message-ID.")
-@click.option("--since", metavar="INSTANT", help="Received then or later.")
-@click.option("--until", metavar="INSTANT", help="Received before.")
+@click.option("--since", type=INSTANT, metavar="INSTANT", help="Received then or later.")
+@click.option("--until", type=INSTANT, metavar="INSTANT", help="Received before.")
 @click.option("--before", type=_NUMBER, help="Only emails before this number: the next page.")
 @click.option("--limit", type=click.IntRange(1, 1_000), default=100, show_default=True)
 @json_option
@@ -75,7 +76,7 @@ def release_email(email: int, **values: Any) -> None:
 
 @app.command("discard")
 @click.argument("emails", type=_NUMBER, nargs=-1, metavar="[EMAIL]...")
-@click.option("--sender", help="All emails in quarantine from this address.")
+@click.option("--sender", type=SENDER, help="All emails in quarantine from this address.")
 @click.option("--reason", required=True, help="Why, without names.")
 def discard_emails(emails: tuple[int, ...], sender: str | None, reason: str) -> None:
     """Take emails out of the quarantine without a ticket.

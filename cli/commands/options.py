@@ -2,12 +2,29 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from getpass import getuser
+from typing import Any
 
 import click
 
+from cli.commands.typed_values import INSTANT
+
+
+class _LanguageChoice(click.Choice[str]):
+    """Also takes "DE", "de-CH" and "Deutsch"."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        if value not in self.choices:
+            from shared.user_input.words import read_language
+
+            with suppress(ValueError):
+                value = read_language(value)
+        return super().convert(value, param, ctx)
+
+
 DEPLOYMENTS = click.Choice(["cloud", "on-premises"])
-LANGUAGES = click.Choice(["fr", "de", "it", "en"])
+LANGUAGES = _LanguageChoice(["fr", "de", "it", "en"])
 SEVERITIES = click.Choice(["down", "serious", "moderate", "limited"])
 
 
@@ -31,7 +48,9 @@ processes_option = click.option(
     type=click.IntRange(min=1),
     help="How many partitions to replay at a time, each in its own memory; by default one for each core.",
 )
-at_option = click.option("--at", metavar="INSTANT", help="When, like 2026-11-27T09:00:00Z; now if left out.")
+at_option = click.option(
+    "--at", type=INSTANT, metavar="INSTANT", help="When, like 2026-11-27T09:00:00Z; now if left out."
+)
 author_option = click.option(
     "--by", "author", default=_login, help="The staff id of whoever decides; your login if left out."
 )

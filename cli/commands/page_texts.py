@@ -9,6 +9,7 @@ import click
 
 from cli.commands.options import LANGUAGES
 from cli.commands.output import print_text
+from cli.commands.typed_values import INSTANT
 
 title_option = click.option(
     "--title",
@@ -36,9 +37,16 @@ component_option = click.option(
     help="Public id of an affected component; may be repeated.",
 )
 from_option = click.option(
-    "--from", "starts_at", required=True, metavar="INSTANT", help="When it begins, like 2026-12-05T20:00:00Z."
+    "--from",
+    "starts_at",
+    required=True,
+    type=INSTANT,
+    metavar="INSTANT",
+    help="When it begins, like 2026-12-05T20:00:00Z.",
 )
-until_option = click.option("--until", "ends_at", required=True, metavar="INSTANT", help="When it ends.")
+until_option = click.option(
+    "--until", "ends_at", required=True, type=INSTANT, metavar="INSTANT", help="When it ends."
+)
 
 
 def texts_by_language(texts: Iterable[str]) -> dict[str, str]:
@@ -46,6 +54,7 @@ def texts_by_language(texts: Iterable[str]) -> dict[str, str]:
     by_language: dict[str, str] = {}
     for one in texts:
         language, equals, text = one.partition("=")
+        language = language.lower()
         if not equals or language not in LANGUAGES.choices:
             language, text = "en", one
         if language in by_language:

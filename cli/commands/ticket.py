@@ -16,6 +16,7 @@ from rich.text import Text
 
 from cli.commands.options import SEVERITIES, account_option, at_option, json_option, key_option
 from cli.commands.output import one_line, print_json, print_rows, print_text
+from cli.commands.typed_values import ADDRESSES, INSTANT, MINUTES
 from cli.commands.worklist import format_worklist
 from shared.api_client import SUPPORT, RequestRefused, quote_path
 
@@ -131,7 +132,9 @@ def _list_texts(ticket: dict[str, Any]) -> Iterator[tuple[str, str, dict[str, An
 @click.option("--subject")
 @click.option("--text", help="What was said, as a note.")
 @_attach_option
-@click.option("--received-at", metavar="INSTANT", help="When the request reached you; now if left out.")
+@click.option(
+    "--received-at", type=INSTANT, metavar="INSTANT", help="When the request reached you; now if left out."
+)
 @click.option("--ticket", help="An id that you choose.")
 @click.option(
     "--acknowledge/--no-acknowledge",
@@ -149,7 +152,11 @@ def open_ticket(key: str | None, files: tuple[Path, ...], **ticket: Any) -> None
 @click.option("--text", help="The answer, which is emailed to the customer; - reads standard input.")
 @_attach_option
 @click.option(
-    "--copy-to", metavar="ADDRESS", multiple=True, help="Somebody else who gets it; may be repeated."
+    "--copy-to",
+    type=ADDRESSES,
+    metavar="ADDRESS",
+    multiple=True,
+    help="Somebody else who gets it; may be repeated.",
 )
 @at_option
 @key_option
@@ -157,7 +164,7 @@ def respond_to_ticket(
     ticket: str,
     text: str | None,
     files: tuple[Path, ...],
-    copy_to: tuple[str, ...],
+    copy_to: tuple[list[Any], ...],
     at: str | None,
     key: str | None,
 ) -> None:
@@ -166,7 +173,8 @@ def respond_to_ticket(
     Without --text it only records that somebody has answered.
     """
     text = sys.stdin.read() if text == "-" else text
-    _act(ticket, "response", key, text=text, attachments=_read_files(files), copies_to=copy_to, at=at)
+    copies_to = [one.address for given in copy_to for one in given]
+    _act(ticket, "response", key, text=text, attachments=_read_files(files), copies_to=copies_to, at=at)
 
 
 @app.command("note")
@@ -205,12 +213,15 @@ def change_severity(ticket: str, severity: str, at: str | None, key: str | None)
 
 @app.command("log")
 @click.argument("ticket")
-@click.argument("minutes", type=click.IntRange(min=0))
+@click.argument("minutes", type=MINUTES)
 @click.option("--entry", help="An id that you choose; the next number if left out.")
 @at_option
 @key_option
 def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: str | None) -> None:
-    """Log minutes of work."""
+    """Log minutes of work.
+
+    MINUTES is a number, or a duration such as 1.5h or 1:30.
+    """
     body = {"minutes": minutes, "entry": entry, "at": at}
     logged = SUPPORT.post(f"/tickets/{quote_path(ticket)}/work", body, key)
     click.echo(f"logged: {minutes} min on {logged['ticket']} as entry {logged['entry']}")
@@ -224,8 +235,8 @@ def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: 
 @app.command("correct")
 @click.argument("ticket")
 @click.argument("entry")
-@click.argument("minutes", type=click.IntRange(min=0))
-@click.option("--at", metavar="INSTANT", help="When the work was done, if that changes.")
+@click.argument("minutes", type=MINUTES)
+@click.option("--at", type=INSTANT, metavar="INSTANT", help="When the work was done, if that changes.")
 @key_option
 def correct_work(ticket: str, entry: str, minutes: int, at: str | None, key: str | None) -> None:
     """Correct an entry of logged work."""

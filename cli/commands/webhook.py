@@ -6,13 +6,14 @@ import click
 
 from cli.commands.options import json_option, key_option
 from cli.commands.output import print_fields, print_json, print_rows
+from cli.commands.typed_values import URL
 from shared.api_client import STATUS, quote_path
 
 app = click.Group(help="Post the status page's announcements to other systems.")
 
 
 @app.command("add")
-@click.argument("url")
+@click.argument("url", type=URL)
 @click.option("--component", "components", multiple=True, help="Public id of a component; may be repeated.")
 @key_option
 def add_webhook(url: str, components: tuple[str, ...], key: str | None) -> None:

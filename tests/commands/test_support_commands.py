@@ -68,6 +68,15 @@ def test_a_ticket_from_its_opening_to_its_end(engine: Engine, tmp_path: Path) ->
     assert "answered" in garant("ticket reopen T-000001")
 
 
+def test_a_pasted_address_and_hours_of_work_are_read(engine: Engine) -> None:
+    add_subscription(engine)
+    garant("contact put C-1 --account A-1 --address", "Eva M <eva@mueller.example>; em@mueller.example")
+    (contact,) = garant_json("contact list")
+    assert (contact["name"], contact["addresses"]) == ("Eva M", ["eva@mueller.example", "em@mueller.example"])
+    garant("ticket open --account A-1 --severity serious --contact C-1")
+    assert "logged: 90 min" in garant("ticket log T-000001", "1,5 h")
+
+
 def test_an_email_becomes_a_ticket_of_its_own_for_the_right_account(engine: Engine) -> None:
     garant("contact put C-1", *CONTACT)
     garant("ticket open --account A-1 --severity serious")
