@@ -19,6 +19,7 @@ _NUMBER = re.compile(
     r"(?:(?P<mark>[.,])(?P<decimals>\d+|-{1,2}))?",
     re.ASCII,
 )
+_SCIENTIFIC = re.compile(r"-?\d[.,](?P<decimals>\d{1,17})[eE](?P<exponent>[+-]?\d\d?)", re.ASCII)
 _SIGNED = re.compile(r"- ?(.+)|\((.+)\)|(.*\d)-")
 _CURRENCY = re.compile(r"US\$|[€$£]|[^\W\d_]+\.?")
 _CURRENCY_WORDS = {
@@ -134,6 +135,10 @@ def _without_currency(text: str) -> str:
 def _parse(text: str) -> _Number | None:
     if len(text) > _LONGEST:
         return None
+    if scientific := _SCIENTIFIC.fullmatch(text):
+        # Spreadsheets round what they show like this. It is whole only if its digits reach the cents.
+        is_whole = len(scientific["decimals"]) - int(scientific["exponent"]) >= 2
+        return _Number(Decimal(text.replace(",", ".")), None) if is_whole else None
     negative = _SIGNED.fullmatch(text)
     found = _NUMBER.fullmatch("".join(negative.groups("")).strip() if negative else text.removeprefix("+"))
     if found is None or (found["mark"] and found["mark"] == found["group"]):

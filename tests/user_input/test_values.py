@@ -47,7 +47,7 @@ def readings(read, text):
 
 def test_amounts():
     same = ["1200", "1'200.–", "1’200.00", "1 200,00", "1,200.00", "1.200,00", "Fr. 1200.--", "1200,-"]
-    same += ["CHF1200", "1200 Franken", "１２００", "\u202a1200\u202c", "1200.0000", "1`200"]
+    same += ["CHF1200", "1200 Franken", "１２００", "\u202a1200\u202c", "1200.0000", "1`200", "1.20000E+03"]
     assert {read_amount(one, "CHF") for one in same} == {1200_00}
     assert [read_amount(one) for one in ("28,800.00", "1,200,000", ",5", "(3)")] == [
         28800_00,
