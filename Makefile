@@ -9,7 +9,7 @@ BIN := .venv/bin
 STAMP := .venv/.installed
 # Those on a platform need other programs, those on a cluster Kubernetes, and installing takes minutes: targets of
 # their own, below.
-PLATFORM := tests/chart tests/observability tests/connectors
+PLATFORM := tests/chart tests/observability tests/prometheus tests/connectors
 CLUSTER := tests/images tests/cluster
 CLUSTER_TESTS ?= $(CLUSTER)
 INSTALLED := tests/installed
@@ -65,7 +65,7 @@ test-installed: $(STAMP) ## Install the wheel and the git URL into clean environ
 	$(BIN)/pytest $(INSTALLED)
 
 .PHONY: test-platform
-test-platform: $(STAMP) ## Test chart, alerts, dashboards and connectors (needs helm, promtool, stripe-mock and pgbouncer)
+test-platform: $(STAMP) ## Test chart, alerts, dashboards, Prometheus locations and connectors (needs the programs that CONTRIBUTING.md names)
 	$(BIN)/pytest $(PLATFORM)
 
 .PHONY: test-cluster

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import sys
 import time
 from collections import deque
 from collections.abc import Callable
@@ -23,6 +24,7 @@ from services.probe.check_result import TIMEOUT, CheckResult, SlotResults
 from services.probe.check_runner import CheckRunner, Probe, probes_of, reference_probes
 from services.probe.config import Configuration, Http, Target
 from services.probe.metrics import Metrics
+from services.probe.prometheus.reader import PrometheusReader
 from services.probe.references import FailureReview, judge_round
 from services.probe.schedule import Schedule, SlotClock, max_delay_ms
 from services.probe.tcp import Connect
@@ -78,7 +80,7 @@ class Agent:
         self._outcomes = {name: metrics.results.labels(name) for name in ("up", "down", "unknown")}
         self._missed_busy = metrics.missed.labels("busy")
         self._missed_late = metrics.missed.labels("late")
-        self._runner = CheckRunner(configuration.allow)
+        self._runner = CheckRunner(configuration.allow, PrometheusReader(metrics.observe_query))
         self._review: FailureReview[Run] = FailureReview(self._add_result, active=False)
         self._results: dict[int, list[CheckOutcome]] = {}
         """What is to be published next, by slot (ms)."""
@@ -105,9 +107,13 @@ class Agent:
     def configure(self, configuration: Configuration) -> None:
         """Uses `configuration` from the next slots on; the checks in flight are not affected."""
         self.configuration = configuration
-        self._review.active = bool(configuration.references.endpoints)
+        self._reads_prometheus = configuration.prometheus_at(self.location) is not None
+        # What Prometheus has measured does not depend on this agent's network, and takes no socket a check.
+        self._review.active = bool(configuration.references.endpoints) and not self._reads_prometheus
+        self._concurrency = sys.maxsize if self._reads_prometheus else configuration.concurrency
         self._runner.resolver.allow = frozenset(configuration.allow)
         probes = probes_of(configuration, self.location)
+        self._runner.prometheus.keep_only({one.key: one.prometheus for one in probes if one.prometheus})
         self._probes = {}
         for probe in probes:
             self._probes.setdefault(probe.interval_ms, []).append(probe)
@@ -120,6 +126,11 @@ class Agent:
     def running(self) -> int:
         """How many checks are in flight."""
         return self._running
+
+    @property
+    def prometheus_status(self) -> str | None:
+        """Whether this location's Prometheus answers, or why not; None where the agent probes."""
+        return self._runner.prometheus.status if self._reads_prometheus else None
 
     async def run(self) -> None:
         """Probes until `stop` is called, and then until the checks in flight have ended."""
@@ -159,7 +170,7 @@ class Agent:
         configuration = self.configuration.model_copy(update={"targets": (target,)})
         probes = probes_of(configuration, self.location)
         slot = Instant(int(self._clock.now_ms()))
-        results = await asyncio.gather(*(self._runner.check(probe) for probe in probes))
+        results = await asyncio.gather(*(self._runner.check(probe, slot) for probe in probes))
         outcomes = [
             CheckOutcome(name, probe.check, result.outcome, result.rtt_us, result.error)
             for probe, result in zip(probes, results, strict=True)
@@ -233,7 +244,7 @@ class Agent:
             pass
 
     def _prepare_connects(self, intervals: list[int], slot_ms: int) -> dict[tuple[str, str], Connect]:
-        room = self.configuration.concurrency - self._running
+        room = self._concurrency - self._running
         prepared: dict[tuple[str, str], Connect] = {}
         for interval in intervals:
             for probe in self._probes.get(interval, ()):
@@ -270,7 +281,7 @@ class Agent:
         for number, run in enumerate(others):
             if number % 100 == 99:
                 await asyncio.sleep(0)
-            if self._running < self.configuration.concurrency:
+            if self._running < self._concurrency:
                 self._start_check(run)
             else:
                 self._waiting.append(run)
@@ -301,7 +312,7 @@ class Agent:
     async def _check(self, run: Run) -> None:
         started = time.monotonic()
         try:
-            result = await self._runner.check(run.probe)
+            result = await self._runner.check_slot(run.probe, run.slot_ms)
         except Exception:
             log.exception("check.crashed", target=run.probe.target, check=run.probe.check)
             result = CheckResult("unknown", error="agent: internal error")
@@ -322,7 +333,7 @@ class Agent:
         if result.certificate_ends is not None and probe.key in self._checks:  # it may have been removed
             self._note_certificate(probe, result.certificate_ends)
         self._review.add(run, result, started, ended)
-        while self._waiting and self._running < self.configuration.concurrency:
+        while self._waiting and self._running < self._concurrency:
             waiting = self._waiting.popleft()
             if self._clock.now_ms() - waiting.slot_ms <= max_delay_ms(waiting.probe.interval_ms):
                 self._start_check(waiting)
@@ -372,7 +383,7 @@ class Agent:
     async def _check_references(self) -> None:
         while True:
             started = time.monotonic()
-            references = reference_probes(self.configuration)
+            references = [] if self._reads_prometheus else reference_probes(self.configuration)
             results = await asyncio.gather(*(self._runner.check(probe) for _, probe in references))
             answers = [(is_name, result) for (is_name, _), result in zip(references, results, strict=True)]
             current = judge_round(started, time.monotonic(), answers)

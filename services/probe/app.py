@@ -193,6 +193,8 @@ def check_location(configuration: Configuration, location: str) -> None:
         raise AgentRefused(
             f"location {location!r} is not in the configuration; it has {', '.join(configuration.locations)}"
         )
+    if configuration.prometheus_at(location) is not None:
+        return
     pings = [probe for probe in probes_of(configuration, location) if probe.check == "icmp"]
     if not pings:
         return

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -13,6 +14,9 @@ from services.probe.addresses import Address, AddressRefused, Resolver, is_name,
 from services.probe.check_result import CheckResult, LookupFailed
 from services.probe.config import Configuration, Http, Icmp, Target, Tcp
 from services.probe.icmp import Pinger, PingNotPermitted
+from services.probe.prometheus.config import PrometheusLocation
+from services.probe.prometheus.queries import CheckQuery, query_of_check
+from services.probe.prometheus.reader import PrometheusReader
 from services.probe.tcp import TcpProber
 
 log = structlog.get_logger()
@@ -22,6 +26,7 @@ class Probe(NamedTuple):
     """One check of one target as an agent runs it. `timeout_s` is for the whole run, lookup included.
 
     `address` is set for a TCP check of a numeric address, whose socket can be opened before its slot.
+    `prometheus` is set where the result is read from a Prometheus, and nothing is probed.
     """
 
     target: str
@@ -32,6 +37,7 @@ class Probe(NamedTuple):
     interval_ms: int
     timeout_s: float
     address: Address | None = None
+    prometheus: CheckQuery | None = None
 
     @property
     def key(self) -> tuple[str, str]:
@@ -42,13 +48,20 @@ class Probe(NamedTuple):
 class CheckRunner:
     """The sockets and lookups of one agent. It belongs to the event loop on which it was created."""
 
-    def __init__(self, allow: Iterable[str]) -> None:
+    def __init__(self, allow: Iterable[str], prometheus: PrometheusReader | None = None) -> None:
+        self.prometheus = prometheus or PrometheusReader()
         self.resolver = Resolver(frozenset(allow))
         self.tcp = TcpProber()
         self._pinger = Pinger()
 
-    async def check(self, probe: Probe) -> CheckResult:
-        """Runs `probe` once. Whatever it finds is the result, never an exception."""
+    async def check(self, probe: Probe, at_ms: int | None = None) -> CheckResult:
+        """Runs `probe` once. Whatever it finds is the result, never an exception.
+
+        Checks with the same `at_ms`, the present time, share their queries to a Prometheus.
+        """
+        if probe.prometheus is not None:
+            at_ms = at_ms or time.time_ns() // 1_000_000
+            return (await self.prometheus.read(probe.prometheus, at_ms, probe.timeout_s)).result
         loop = asyncio.get_running_loop()
         deadline = loop.time() + probe.timeout_s
         try:
@@ -75,18 +88,25 @@ class CheckRunner:
                 except PingNotPermitted:
                     return CheckResult("unknown", error="agent: icmp not permitted")
 
+    async def check_slot(self, probe: Probe, slot_ms: int) -> CheckResult:
+        """Runs `probe` for its next slot."""
+        if probe.prometheus is None:
+            return await self.check(probe)
+        return await self.prometheus.vote(probe.key, probe.prometheus, slot_ms, probe.timeout_s)
+
     def close(self) -> None:
         """Closes every socket."""
         self.tcp.close()
         self._pinger.close()
         self.resolver.close()
+        self.prometheus.close()
 
 
 def probes_of(configuration: Configuration, location: str) -> list[Probe]:
     """Returns every check that the agent at `location` runs."""
-    allow = frozenset(configuration.allow)
+    allow, source = frozenset(configuration.allow), configuration.prometheus_at(location)
     return [
-        _probe(target, config, allow)
+        _probe(target, config, allow) if source is None else _prometheus_probe(target, config, source)
         for target in configuration.targets
         if location in configuration.locations_of(target)
         for config in target.checks
@@ -94,16 +114,26 @@ def probes_of(configuration: Configuration, location: str) -> list[Probe]:
 
 
 async def check_once(configuration: Configuration, location: str | None) -> list[tuple[Probe, CheckResult]]:
-    """Runs every check of `location` (None: of all) and every reference once, at most 200 at a time."""
+    """Runs every check of `location` (None: of all) and every reference once, at most 200 at a time.
+
+    A check is probed once for all locations that probe, and read once from each Prometheus.
+    """
     locations = configuration.locations if location is None else (location,)
-    probes = {probe.key: probe for one in locations for probe in probes_of(configuration, one)}
-    every = [*probes.values(), *(probe for _, probe in reference_probes(configuration))]
+    probes = {
+        (probe.key, probe.prometheus and one): probe
+        for one in locations
+        for probe in probes_of(configuration, one)
+    }
+    every = list(probes.values())
+    if not all(map(configuration.prometheus_at, locations)):
+        every += [probe for _, probe in reference_probes(configuration)]
+    now_ms = time.time_ns() // 1_000_000
     runner = CheckRunner(configuration.allow)
     limit = asyncio.Semaphore(200)
 
     async def check(probe: Probe) -> tuple[Probe, CheckResult]:
         async with limit:
-            return probe, await runner.check(probe)
+            return probe, await runner.check(probe, now_ms)
 
     try:
         return await asyncio.gather(*(check(probe) for probe in every))
@@ -123,6 +153,14 @@ def _probe(target: Target, config: Icmp | Tcp | Http, allow: frozenset[str]) -> 
             address = None  # reported by each run of the check
     interval_ms, timeout_s = target.interval_s * 1_000, target.timeout_s(config)
     return Probe(target.target, config.check, host, port, config, interval_ms, timeout_s, address)
+
+
+def _prometheus_probe(target: Target, config: Icmp | Tcp | Http, source: PrometheusLocation) -> Probe:
+    query = query_of_check(source, target, config)
+    interval_ms, timeout_s = target.interval_s * 1_000, target.interval_s * 0.8
+    return Probe(
+        target.target, config.check, target.host, 0, config, interval_ms, timeout_s, prometheus=query
+    )
 
 
 def reference_probes(configuration: Configuration) -> list[tuple[bool, Probe]]:

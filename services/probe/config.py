@@ -13,6 +13,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, model_validator
 
 from services.probe.addresses import Allowance
+from services.probe.prometheus.config import PrometheusLocation, Query
 from shared.events import MAX_CHECKS, MAX_LOCATIONS
 from shared.probe_checks import HOST, TARGET
 from shared.yaml_files import parse_model, read_file
@@ -91,6 +92,7 @@ class Icmp(_Strict):
     kind: Literal["icmp"]
     required: bool = True
     timeout_s: Seconds | None = None
+    query: Query | None = None
 
     @property
     def check(self) -> str:
@@ -105,6 +107,7 @@ class Tcp(_Strict):
     port: Port
     required: bool = True
     timeout_s: Seconds | None = None
+    query: Query | None = None
 
     @property
     def check(self) -> str:
@@ -127,6 +130,7 @@ class Http(_Strict):
     ca_file: str | None = None
     required: bool = True
     timeout_s: Seconds | None = None
+    query: Query | None = None
 
     @property
     def usual_port(self) -> int:
@@ -163,6 +167,8 @@ class Target(_Strict):
     confirm_up: Annotated[int, _between(1, 100)] = 2
     checks: Annotated[tuple[CheckConfig, ...], Field(strict=False), AfterValidator(_not_empty)]
     locations: Annotated[tuple[Word, ...] | None, Field(strict=False)] = None
+    query: Query | None = None
+    """What a Prometheus location reads for each check that has no query of its own."""
 
     @model_validator(mode="after")
     def _coherent(self) -> Target:
@@ -229,6 +235,8 @@ class Configuration(_Strict):
     concurrency: Annotated[int, _between(1, 50_000)] = 2_000
     targets: Annotated[tuple[Target, ...], Field(strict=False)] = ()
     """There may be none: those that are configured in the console come from Kafka."""
+    prometheus: Annotated[tuple[PrometheusLocation, ...], Field(strict=False)] = ()
+    """The locations whose agents read a Prometheus instead of probing."""
 
     @model_validator(mode="after")
     def _coherent(self) -> Configuration:
@@ -238,6 +246,12 @@ class Configuration(_Strict):
             raise ValueError(f"targets {', '.join(twice)} appear twice; list each target once")
         if len(set(self.locations)) < len(self.locations):
             raise ValueError("a location appears twice; list each location once")
+        read = [source.location for source in self.prometheus]
+        for location in read:
+            if location not in self.locations:
+                raise ValueError(f"prometheus has the location {location[:60]!r}; add it to `locations`")
+            if read.count(location) > 1:
+                raise ValueError(f"prometheus has the location {location} twice; list each location once")
         for target in self.targets:
             unknown = sorted(set(target.locations or ()) - set(self.locations))
             if unknown or target.locations == ():
@@ -256,6 +270,10 @@ class Configuration(_Strict):
         """The locations from which `target` is probed."""
         return target.locations or self.locations
 
+    def prometheus_at(self, location: str) -> PrometheusLocation | None:
+        """The Prometheus that the agent at `location` reads; None if that agent probes."""
+        return next((source for source in self.prometheus if source.location == location), None)
+
     def warnings(self) -> list[str]:
         """Returns a warning for everything that is allowed but probably not intended."""
         warnings = []
@@ -266,7 +284,13 @@ class Configuration(_Strict):
                     f"{which}: probed from {count} locations, an even number: if half of them say up "
                     "and half say down, the state does not change; use an odd number"
                 )
-        if not self.references.endpoints:
+        for target in self.targets:
+            has_query = target.query or any(check.query for check in target.checks)
+            if has_query and not any(map(self.prometheus_at, self.locations_of(target))):
+                warnings.append(
+                    f"{target.target}: `query` is not used: none of its locations is a Prometheus"
+                )
+        if not self.references.endpoints and len(self.prometheus) < len(self.locations):
             warnings.append(
                 "references.endpoints: none, so a failure is `down` even when this agent's own network "
                 "is gone; add at least one external endpoint, preferably three"

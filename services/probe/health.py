@@ -47,6 +47,9 @@ def application(agent: Agent, outbox: Outbox, metrics: Metrics) -> Starlette:
             "waiting": outbox.waiting,
             "disk": disk or "works",
         }
+        if agent.prometheus_status is not None:
+            # It stays ready: its unknown results are published, and a restart would mend nothing.
+            body["prometheus"] = agent.prometheus_status
         return JSONResponse(body, 200 if is_ready else 503)
 
     async def read_metrics(_: Request) -> Response:

@@ -43,7 +43,7 @@ async def check(
     """Sends a request to the first of the host's `addresses` that accepts a connection, all within
     `timeout_s`."""
     try:
-        context = _tls_context(config.ca_file) if config.kind == "https" else None
+        context = tls_context(config.ca_file) if config.kind == "https" else None
     except OSError:  # also what ssl raises where there is no certificate in it
         return CheckResult("unknown", error="agent: ca_file not readable")
     request = _encode(config, host, port)
@@ -141,7 +141,7 @@ async def _read_line(reader: asyncio.StreamReader) -> bytes:
         raise _InvalidAnswer("not http") from None
 
 
-def _tls_context(ca_file: str | None) -> ssl.SSLContext:
+def tls_context(ca_file: str | None) -> ssl.SSLContext:
     """Trusts the certificates in `ca_file` as it is now; None: the system's. Raises OSError."""
     return _load_certificates(ca_file, Path(ca_file).stat().st_mtime_ns if ca_file else 0)
 

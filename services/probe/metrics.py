@@ -73,3 +73,19 @@ class Metrics:
         self.kafka_away = Gauge(
             "garant_probe_kafka_away", "1 while Kafka does not answer.", registry=self.registry
         )
+        self.prometheus_queries = Counter(
+            "garant_probe_prometheus_queries",
+            "Queries to the location's Prometheus, by whether they succeeded or failed.",
+            ["outcome"],
+            registry=self.registry,
+        )
+        self.prometheus_query_time = Histogram(
+            "garant_probe_prometheus_query_seconds",
+            "How long a query to the location's Prometheus took.",
+            registry=self.registry,
+        )
+
+    def observe_query(self, has_succeeded: bool, took_s: float) -> None:
+        """Counts a query to the location's Prometheus."""
+        self.prometheus_queries.labels("succeeded" if has_succeeded else "failed").inc()
+        self.prometheus_query_time.observe(took_s)

@@ -74,7 +74,7 @@ def test_the_shipped_examples_are_valid() -> None:
             "port: 443}",
             "port: 443, prot: tcp}",
             "14: targets[0].checks[1].prot: is not known here; did you mean `port`? "
-            "Allowed: kind, port, required, timeout_s",
+            "Allowed: kind, port, query, required, timeout_s",
         ),
         (
             "kind: tcp, port: 443",
@@ -96,7 +96,7 @@ def test_the_shipped_examples_are_valid() -> None:
             "interval: 10",
             "11: targets[0].interval: is not known here; did you mean `interval_s`? "
             "Allowed: checks, confirm_down, "
-            "confirm_up, host, interval_s, locations, name, target",
+            "confirm_up, host, interval_s, locations, name, query, target",
         ),
         (
             "allow: [loopback, private]",

@@ -1,0 +1,158 @@
+"""The `prometheus` section of the agents' file. It names where credentials are, and holds none."""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, Any
+from urllib.parse import urlsplit
+
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+
+from shared.probe_checks import HOST
+
+_STRING = r""""(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`[^`]*`"""
+SELECTOR = re.compile(rf"""([A-Za-z_:][\w:]*)\s*(?:\{{((?:{_STRING}|[\w\s=!~,])*)\}})?""", re.ASCII)
+"""A metric's name and its label matchers, without any operator or function."""
+_OWN_HEADERS = ("host", "content-type", "content-length", "transfer-encoding", "accept-encoding")
+_DEFAULT_SCRAPE_TIMEOUT_S = 10
+
+
+class _Section(BaseModel):
+    model_config = ConfigDict(extra="forbid", frozen=True, strict=True)
+
+
+def _url(value: str) -> str:
+    # No message shows the value: it may have a password in it.
+    if "@" in value:
+        raise ValueError("must not contain credentials; use basic_auth")
+    try:
+        parts = urlsplit(value)
+        is_valid = parts.scheme in ("http", "https") and parts.port != 0
+    except ValueError:
+        is_valid = False
+    if not (is_valid and re.fullmatch(HOST, parts.hostname or "") and re.fullmatch(r"[!\"$->@-~]+", value)):
+        raise ValueError("is not allowed; use a URL such as http://prometheus:9090, without '?' or '#'")
+    return re.sub(r"(/api/v1(/query(_range)?)?)?/*$", "", value)
+
+
+def _selector(value: str) -> str:
+    if not SELECTOR.fullmatch(value.strip()):
+        raise ValueError(
+            f'{value[:60]!r} is not allowed; use a metric, such as probe_success{{job="blackbox"}}; '
+            "any other expression belongs in the `query` of a target or check"
+        )
+    return value.strip()
+
+
+def _label(value: str) -> str:
+    if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", value):
+        raise ValueError(f"{value[:60]!r} is not allowed; use the name of a label, such as instance")
+    return value
+
+
+def _query(value: str) -> str:
+    if not 1 <= len(value.strip()) <= 10_000:
+        raise ValueError("is not allowed; use a PromQL expression of 1 to 10,000 characters")
+    return value.strip()
+
+
+def _not_inline(value: Any) -> Any:
+    if not isinstance(value, dict | Secret):
+        raise ValueError("must not be written in this file; use {file: PATH} or {env: VARIABLE}")
+    return value
+
+
+Query = Annotated[str, AfterValidator(_query)]
+
+
+class Secret(_Section):
+    """Where a value is kept: in a file, or in a variable of the environment."""
+
+    file: str | None = None
+    env: str | None = None
+
+    @model_validator(mode="after")
+    def _one_place(self) -> Secret:
+        if bool(self.file) == bool(self.env):
+            raise ValueError("give either `file` or `env`")
+        return self
+
+
+SecretReference = Annotated[Secret, BeforeValidator(_not_inline)]
+
+
+class BasicAuth(_Section):
+    """HTTP basic authentication."""
+
+    username: str
+    password: SecretReference
+
+
+class Header(_Section):
+    """A header of each request, such as a tenant's id: its `value`, or the `file` or `env` that has it."""
+
+    name: str
+    value: str | None = None
+    file: str | None = None
+    env: str | None = None
+
+    @model_validator(mode="after")
+    def _coherent(self) -> Header:
+        if not re.fullmatch(r"[A-Za-z0-9_-]+", self.name) or self.name.lower() in _OWN_HEADERS:
+            raise ValueError("this name is not allowed; use a header such as X-Scope-OrgID")
+        if sum(map(bool, (self.value, self.file, self.env))) != 1:
+            raise ValueError("give one of `value`, `file` and `env`")
+        if self.value and self.name.lower() == "authorization":
+            raise ValueError("credentials must not be written in this file; use `file` or `env`")
+        return self
+
+
+class PrometheusLocation(_Section):
+    """A location whose results come from a Prometheus."""
+
+    location: str
+    url: Annotated[str, AfterValidator(_url)]
+    bearer_token: Annotated[Secret | None, BeforeValidator(_not_inline)] = None
+    basic_auth: BasicAuth | None = None
+    headers: Annotated[tuple[Header, ...], Field(strict=False)] = ()
+    ca_file: str | None = None
+    selector: Annotated[str, AfterValidator(_selector)] = "probe_success"
+    """The series of all checks that have no query of their own."""
+    label: Annotated[str, AfterValidator(_label)] = "instance"
+    """The label that says what such a series is about."""
+    scrape_interval_s: Annotated[int, Field(ge=1, le=300)] = 60
+    delay_s: Annotated[float, Field(ge=0, le=600)] | None = None
+    timeout_s: Annotated[float, Field(ge=0.1, le=60)] = 10.0
+
+    @model_validator(mode="before")
+    @classmethod
+    def _no_inline_credentials(cls, values: Any) -> Any:
+        """pydantic's own message about a wrong type would show the value."""
+        if isinstance(values, dict):
+            if not isinstance(values.get("basic_auth"), dict | BasicAuth | None):
+                raise ValueError("write basic_auth as {username: NAME, password: {file: PATH}}")
+            headers = values.get("headers", ())
+            if not isinstance(headers, list | tuple) or not all(
+                isinstance(h, dict | Header) for h in headers
+            ):
+                raise ValueError("write headers as a list: [{name: X-Scope-OrgID, value: TENANT}]")
+        return values
+
+    @model_validator(mode="after")
+    def _one_login(self) -> PrometheusLocation:
+        logins = [one for one in self.headers if one.name.lower() == "authorization"]
+        if len(logins) + (self.bearer_token is not None) + (self.basic_auth is not None) > 1:
+            raise ValueError("give only one of bearer_token, basic_auth and a header Authorization")
+        return self
+
+    @property
+    def delay_ms(self) -> int:
+        """How long before its slot a query is evaluated. A sample bears the time at which its scrape began,
+        but appears only when that has ended, and a failing probe takes longest."""
+        usual_s = min(_DEFAULT_SCRAPE_TIMEOUT_S, self.scrape_interval_s)
+        return round((usual_s if self.delay_s is None else self.delay_s) * 1_000)
+
+    @property
+    def max_age_ms(self) -> int:
+        """A sample that is older is stale: the next scrape is clearly overdue."""
+        return self.scrape_interval_s * 1_500 + 1_000

@@ -1,0 +1,63 @@
+"""Reads from a Prometheus what its location would have reported of a target in the past."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from services.probe.check_result import Outcome
+from services.probe.config import Target
+from services.probe.prometheus.config import PrometheusLocation
+from services.probe.prometheus.credentials import load_server
+from services.probe.prometheus.queries import CheckQuery, add_sample_times, narrow_query, query_of_check
+from services.probe.prometheus.readings import describe_series, group_series, read_series, select_series
+from services.probe.prometheus.scrape_votes import ScrapeVotes
+from shared.events import State
+from shared.prometheus_query import run_query, split_range
+from shared.time import SECOND
+
+_TIMEOUT_S = 120.0
+"""Prometheus's own limit for a query, by default."""
+
+
+class TargetHistory:
+    """Reads one target, from the past onwards. `step_ms` is its interval, or that of the scrapes where they
+    are rarer. `unread` says of each required check without any result so far why it has none."""
+
+    def __init__(self, source: PrometheusLocation, target: Target) -> None:
+        self.step_ms = max(target.interval_s, source.scrape_interval_s) * SECOND
+        self._checks = {
+            one.check: query_of_check(source, target, one) for one in target.checks if one.required
+        }
+        self._votes = {name: ScrapeVotes() for name in self._checks}
+        self._no_data = {
+            name: f"prometheus: no data for {describe_series(one)}" for name, one in self._checks.items()
+        }
+        self.unread = dict(self._no_data)
+
+    def split_period(self, start_ms: int, end_ms: int) -> Iterator[range]:
+        """Yields the slots of a period, in the parts that `read_states` takes."""
+        return split_range(start_ms - start_ms % self.step_ms, end_ms, self.step_ms)
+
+    async def read_states(self, slots: range) -> list[State]:
+        """Returns the state in each slot, before any confirmation. Raises QueryFailed.
+
+        The checks that have data decide. If one without data made a slot unmeasured unless another is down,
+        the time before it was first scraped would consist of outages alone, and its uptime would be zero.
+        """
+        by_check = [await self._read_outcomes(name, check, slots) for name, check in self._checks.items()]
+        return [
+            "down" if "down" in outcomes else "up" if "up" in outcomes else "unmeasured"
+            for outcomes in zip(*by_check, strict=True)
+        ]
+
+    async def _read_outcomes(self, name: str, check: CheckQuery, slots: range) -> list[Outcome]:
+        query = add_sample_times(narrow_query(check))
+        result = await run_query(load_server(check.source), query, slots, _TIMEOUT_S, check.lookback_ms)
+        found, votes = select_series(check, group_series(result, check.source.label)), self._votes[name]
+        results = [votes.vote(check, read_series(check, found, slot)) for slot in slots]
+        if any(one.outcome != "unknown" for one in results):
+            self.unread.pop(name, None)
+        elif name in self.unread:
+            reasons = (one.error for one in results if one.error and one.error != self._no_data[name])
+            self.unread[name] = next(reasons, self.unread[name])
+        return [one.outcome for one in results]

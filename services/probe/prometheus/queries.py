@@ -1,0 +1,89 @@
+"""Which series tell about a check, and the PromQL that fetches them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from services.probe.config import Http, Icmp, Target, Tcp
+from services.probe.prometheus.config import SELECTOR, PrometheusLocation
+from shared.prometheus_query import quote_string
+
+PART = "garant_part"
+"""The label that tells a series' value from the time of its sample and from the duration of its probe."""
+
+
+class CheckQuery(NamedTuple):
+    """How one check is read from `source`: the series of `query` whose label is one of `instances`, the usual
+    spelling first. Without `instances` the query is the check's own, and all of its series count."""
+
+    source: PrometheusLocation
+    query: str
+    instances: tuple[str, ...]
+    confirm_down: int
+    confirm_up: int
+
+    @property
+    def is_selector(self) -> bool:
+        """Whether Prometheus tells the time of each sample. Of any other expression it tells the time of the
+        evaluation."""
+        return SELECTOR.fullmatch(self.query) is not None
+
+    @property
+    def lookback_ms(self) -> int | None:
+        """What keeps stale samples out of an expression, where they cannot be recognised afterwards."""
+        return None if self.is_selector else self.source.max_age_ms
+
+
+def query_of_check(source: PrometheusLocation, target: Target, check: Icmp | Tcp | Http) -> CheckQuery:
+    """Returns the check's own query, else its target's, else that of all checks at this location."""
+    own = check.query or target.query
+    instances = () if own else instance_labels(target.host, check)
+    return CheckQuery(source, own or source.selector, instances, target.confirm_down, target.confirm_up)
+
+
+def instance_labels(host: str, check: Icmp | Tcp | Http) -> tuple[str, ...]:
+    """Returns the ways in which this check is written as a target of blackbox_exporter."""
+    host = check.host or host if isinstance(check, Http) else host
+    labels = []
+    for name in (host, host.lower()):
+        address = f"[{name}]" if ":" in name else name
+        if isinstance(check, Icmp):
+            labels.append(name)
+        elif isinstance(check, Tcp):
+            labels.append(f"{address}:{check.port}")
+        else:
+            port = check.port or check.usual_port
+            for server in [address] * (port == check.usual_port) + [f"{address}:{port}"]:
+                labels.append(f"{check.kind}://{server}{check.path}")
+                if check.path == "/":
+                    labels.append(f"{check.kind}://{server}")
+                if (
+                    check.kind == "http"
+                ):  # the exporter's default; without a path it would be a ping or a port
+                    labels.append(server + check.path)
+    return tuple(dict.fromkeys(labels))
+
+
+def narrow_query(check: CheckQuery) -> str:
+    """Returns a query for the series of this check alone."""
+    match = SELECTOR.fullmatch(check.query)
+    if not check.instances or match is None:
+        return check.query
+    return f"{match[1]}{{{check.source.label}=~{quote_string(_any_of(check.instances))},{match[2] or ''}}}"
+
+
+def _any_of(texts: Iterable[str]) -> str:
+    return "|".join(re.sub(r"[\\.+*?()|\[\]{}^$]", r"\\\g<0>", text) for text in texts)
+
+
+def add_sample_times(query: str, *, with_durations: bool = False) -> str:
+    """Returns an expression with each series of `query` and the time of its sample, told apart by `PART`.
+    Prometheus repeats a sample for five minutes, and a plain result does not say how old it is."""
+    # The line breaks end a comment in the query.
+    parts = {"value": f"{query}\n", "time": f"timestamp({query}\n)"}
+    match = SELECTOR.fullmatch(query)
+    if with_durations and match and match[1] == "probe_success":
+        parts["duration"] = f"probe_duration_seconds{{{match[2] or ''}}}"
+    return " or ".join(f'label_replace({one}, "{PART}", "{name}", "", "")' for name, one in parts.items())

@@ -1,0 +1,45 @@
+"""Keeps one scrape from confirming a change of state.
+
+Where scrapes are rarer than slots, several slots read the same sample, and the SLA service would take them
+for as many failures. So a sample that contradicts the state is reported once, and its repetitions report the
+state as it was, until as many scrapes agree as the target asks for. Where each slot has a new sample, nothing
+is changed.
+"""
+
+from __future__ import annotations
+
+from services.probe.check_result import CheckResult, Outcome
+from services.probe.prometheus.queries import CheckQuery
+from services.probe.prometheus.readings import Reading, unknown
+
+_AS_BEFORE = {
+    "up": CheckResult("up"),
+    "down": CheckResult("down", error="prometheus: recovery awaits the next scrape"),
+    "unknown": unknown("failure awaits the next scrape").result,
+}
+
+
+class ScrapeVotes:
+    """Turns the readings of one check, in the order of their slots, into its results."""
+
+    def __init__(self) -> None:
+        self._state: Outcome = "unknown"
+        self._counted: Reading | None = None
+        self._scrapes = 0
+        """How many in a row agree with `_counted`."""
+
+    def vote(self, check: CheckQuery, reading: Reading) -> CheckResult:
+        """Returns the result of the next slot."""
+        outcome, counted = reading.result.outcome, self._counted
+        if outcome == "unknown":
+            self._state = outcome
+            return reading.result
+        if counted is None or counted.result.outcome != outcome:
+            self._counted, self._scrapes = reading, 1
+        elif reading.oldest_ms > counted.newest_ms:
+            self._counted, self._scrapes = reading, self._scrapes + 1
+        needed = check.confirm_down if outcome == "down" else check.confirm_up
+        if self._scrapes >= needed or (self._state, outcome) == ("unknown", "up"):
+            self._state = outcome
+        is_new = self._counted is not counted
+        return reading.result if is_new or outcome == self._state else _AS_BEFORE[self._state]
