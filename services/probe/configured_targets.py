@@ -82,7 +82,7 @@ def _read_check(check: Check) -> Http | dict[str, object]:
         "path": parsed.path or None,
         "required": check.required,
     }
-    given = {name: value for name, value in values.items() if value is not None}
+    given: dict[str, object] = {name: value for name, value in values.items() if value is not None}
     return _ConfiguredHttp.model_validate(given) if parsed.path else given
 
 
