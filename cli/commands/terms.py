@@ -2,54 +2,136 @@
 
 from __future__ import annotations
 
-import json
-import re
-from datetime import date
+from collections.abc import Callable
+from datetime import date, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from cli.commands.options import json_option
 from cli.commands.output import print_fields, print_json, print_rows
-from shared.api_client import STATUS
+from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.errors import OperatorError
 
 if TYPE_CHECKING:
     from shared.events import TermsPublished
+    from shared.terms_drafts.holiday_lines import Holiday
+
+Value = TypeVar("Value")
 
 app = click.Group(help="Write and publish terms of service.")
 
 
 @app.command("template")
-def print_template() -> None:
-    """Print the built-in terms as a file to start from."""
+@click.option("--yaml", "as_yaml", is_flag=True, help="Print YAML with comments instead of JSON.")
+@click.option(
+    "--effective-on", metavar="DATE", help="The first day. Default: the first of the month after next."
+)
+@click.option(
+    "--holidays", metavar="REGION", help="List the public holidays of CH-ZH, Zürich, DE-BY, France..."
+)
+@click.option(
+    "--years", metavar="YEARS", help="Of the holidays, like 2027-2030. Default: until two years ahead."
+)
+def print_template(
+    as_yaml: bool = False,
+    effective_on: str | None = None,
+    holidays: str | None = None,
+    years: str | None = None,
+) -> None:
+    """Print the built-in terms as a file to start from.
+
+    Only the first terms that you publish may begin in the past. For such a date the template has `major:
+    false`, so that no customer is emailed about terms that they already have.
+    """
+    from msgspec.structs import replace
+
     from shared.calendar import add_months, month_of
-    from shared.codec import encode
+    from shared.events import TermsPublished
+    from shared.terms import BUILT_IN
+    from shared.terms_drafts.holiday_lines import date_and_hours
+    from shared.terms_drafts.preview import request_body
+    from shared.terms_drafts.template import format_yaml
+    from shared.terms_drafts.values import read_day
+
+    if years and not holidays:
+        raise click.UsageError("--years needs --holidays.")
+    # The first terms may begin in the past, where they would change closed months: nobody gets that unasked.
+    first_day = add_months(month_of(_today()), 2)
+    if effective_on:
+        first_day = _read_option("--effective-on", read_day, effective_on)
+    found = _list_holidays(holidays, years, first_day) if holidays else []
+    support = replace(BUILT_IN.support, holidays=tuple(holiday for holiday, _ in found))
+    try:
+        draft = TermsPublished(
+            str(first_day), first_day, first_day > _today(), replace(BUILT_IN, support=support)
+        )
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint="--effective-on") from None
+    if as_yaml:
+        click.echo(format_yaml(draft, {date_and_hours(holiday)[0]: name for holiday, name in found}))
+    else:
+        print_json(request_body(draft))
+
+
+def _list_holidays(typed: str, typed_years: str | None, first_day: date) -> list[tuple[Holiday, str]]:
+    """Also says, on standard error, which region and years it has understood."""
+    from shared.terms import BUILT_IN
+    from shared.terms_drafts import public_holidays
+
+    region = _read_option("--holidays", public_holidays.read_region, typed)
+    years = public_holidays.default_years(first_day, _today())
+    if typed_years:
+        years = _read_option("--years", public_holidays.read_years, typed_years)
+    found = public_holidays.list_public_holidays(region, years, BUILT_IN.support.week)
+    click.echo(f"{len(found)} holidays of {region.name('en')}, {years[0]} to {years[-1]}.", err=True)
+    if not region.subdivision and (parts := public_holidays.list_subdivisions(region.country)):
+        click.echo(f"Its regions may have more: name one, like {region.code}-{next(iter(parts))}.", err=True)
+    return found
+
+
+def _read_option(option: str, read: Callable[[str], Value], typed: str) -> Value:
+    try:
+        return read(typed)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint=option) from None
+
+
+def _today() -> date:
+    from shared.calendar import zone
     from shared.terms import BUILT_IN
 
-    # The first terms may begin in the past, where they would change closed months: nobody gets that unasked.
-    effective_on = str(add_months(month_of(date.today()), 2))  # noqa: DTZ011 - a day does not matter
-    terms = json.loads(encode(BUILT_IN))
-    print_json({"version": effective_on, "effective_on": effective_on, "major": True, "terms": terms})
+    return datetime.now(zone(BUILT_IN.zone)).date()
 
 
 @app.command("publish")
 @click.argument("file", type=click.Path(path_type=Path))
-def publish_terms(file: Path) -> None:
+@click.option(
+    "--dry-run", is_flag=True, help="Show what would change and who would be emailed; publish nothing."
+)
+def publish_terms(file: Path, dry_run: bool = False) -> None:
     """Publish terms from a file like that of `garant terms template`.
 
-    The file is JSON or YAML. If `major` is true, every customer with an active subscription gets an email.
-    `garant what-if` shows before what the terms would have changed.
+    The file is JSON or YAML. Old and new terms are shown side by side, on standard error unless it is a dry
+    run. If `major` is true, every customer with an active subscription gets an email. `garant what-if` shows
+    before what the terms would have changed.
     """
-    from shared.codec import encode
-    from shared.yaml_files import ConfigurationInvalid
+    from cli.commands.terms_preview import format_preview
+    from shared.terms_drafts.preview import check_terms, preview_terms, request_body
 
     try:
-        terms = json.loads(encode(read_terms(file)))
-    except ConfigurationInvalid as error:
-        raise OperatorError(f"{error}\nNothing was published.") from None
-    published = STATUS.post("/terms", {name: value for name, value in terms.items() if name != "type"})
+        draft = read_terms(file)
+        check_terms(draft, STATUS)
+        preview = preview_terms(draft, _today(), STATUS, BILLING, SUPPORT)
+    except OperatorError as error:
+        error.args = (f"{error}\nNothing was published.",)
+        raise
+    click.echo(f"{format_preview(draft, preview)}\n", err=not dry_run)
+    if dry_run:
+        click.echo("This was a dry run. Nothing was published.")
+        return
+    published = STATUS.post("/terms", request_body(draft))
     print_fields({field: published.get(field) for field in ("version", "effective_on", "state", "verdict")})
     if published["state"] == "rejected":
         raise OperatorError(
@@ -77,21 +159,7 @@ def _describe_verdict(terms: dict[str, Any]) -> str:
 
 def read_terms(file: Path, **defaults: object) -> TermsPublished:
     """Reads a file like that of `garant terms template`, in JSON or YAML. `defaults` are for fields that it
-    leaves out. Raises ConfigurationInvalid, which names the line of the mistake."""
-    from shared.codec import Undecodable, decode_event
-    from shared.yaml_files import ConfigurationInvalid, find_line, format_path, parse_mapping, read_file
+    leaves out. Raises ConfigurationInvalid, which names the line of each mistake."""
+    from shared.terms_drafts.terms_file import read_terms_file
 
-    text = read_file(file).replace("\t", " ")  # JSON may be indented with tabs, YAML may not
-    written = parse_mapping(text, str(file), "version, effective_on, major and terms")
-    event = {**defaults, **written.data, "type": "TermsPublished"}
-    try:
-        terms = decode_event(json.dumps(event, default=str).encode())
-    except Undecodable as error:
-        reason, _, place = str(error).partition(" - at `$.")
-        steps = [int(step) if step.isdigit() else step for step in re.findall(r"[^].[`]+", place)]
-        line, path = find_line(written.root, steps)
-        if reason == "Expected `str`, got `int`":
-            reason += '; write times in quotes, like "17:00"'
-        where = f"{format_path(path)}: " if path else ""
-        raise ConfigurationInvalid([f"{file}:{line}: {where}{reason}"]) from None
-    return terms  # type: ignore[return-value]
+    return read_terms_file(file, **defaults)

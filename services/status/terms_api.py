@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterator
 from datetime import date, timedelta
 from typing import Any, Literal
 
@@ -26,6 +27,7 @@ from shared.errors import Conflict
 from shared.events import TermsPublished
 from shared.http import IdempotencyKey
 from shared.topics import TERMS_EVENTS
+from shared.user_input.yaml_document import explain_unknown_key
 
 State = Literal["coming", "in force", "past", "replaced", "rejected"]
 _VERDICT_TURNS = 100
@@ -84,6 +86,17 @@ def terms_routes(
         `rejected`: those that it has rejected, too."""
         return [one for _, one in await list_all() if rejected or one.state != "rejected"]
 
+    def check_new(event: TermsPublished, now: int) -> None:
+        if taken := find_same(event) or next((one for one in find(event.version) if _may_count(one)), None):
+            verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
+            raise Conflict(f"version {event.version} is published already ({verdict}); choose another name")
+        _check(projection.judged_terms(), projection.state.terms.zone, event, now)
+
+    @routes.post("/terms/check", status_code=204)
+    async def check(new: NewTerms) -> None:
+        """Refuses what publishing would refuse at this moment, and publishes nothing."""
+        check_new(_read_terms(new), clock())
+
     @routes.post("/terms", status_code=201)
     async def publish(new: NewTerms, response: Response, key: IdempotencyKey = None) -> TermsResponse:
         """Publishes terms, and waits a moment for the journal's verdict. Of two versions for one date the
@@ -94,13 +107,8 @@ def terms_routes(
             same, now = find_same(event), clock()
             if same is not None and key is not None:
                 response.status_code = 200
-            elif taken := same or next((one for one in find(event.version) if _may_count(one)), None):
-                verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
-                raise Conflict(
-                    f"version {event.version} is published already ({verdict}); choose another name"
-                )
             else:
-                _check(projection.judged_terms(), projection.state.terms.zone, event, now)
+                check_new(event, now)
                 await asyncio.to_thread(_note_publication, engine, event.version, now)
                 await events.publish(event)
                 await confirm_applied(lambda: find_same(event) is not None)
@@ -119,7 +127,23 @@ def _read_terms(new: NewTerms) -> TermsPublished:
         reason, _, place = str(error).partition(" - at `$.")
         raise _wrong_field(reason, *place.rstrip("`").split(".")) from None
     assert isinstance(event, TermsPublished)  # noqa: S101 - its type says so
+    # Decoding ignores unknown keys, as it must for events on the log.
+    if unknown := list(_find_unknown_keys(new.terms, msgspec.to_builtins(event.terms), ("body", "terms"))):
+        raise RequestValidationError(unknown)
     return event
+
+
+def _find_unknown_keys(sent: Any, kept: Any, at: tuple[str | int, ...]) -> Iterator[dict[str, Any]]:
+    """An error for each key that was sent, and did not get into the event."""
+    if isinstance(sent, list):
+        for index, (one, other) in enumerate(zip(sent, kept, strict=True)):
+            yield from _find_unknown_keys(one, other, (*at, index))
+    elif isinstance(sent, dict):
+        for key, value in sent.items():
+            if key in kept:
+                yield from _find_unknown_keys(value, kept[key], (*at, key))
+            else:
+                yield {"loc": (*at, key), "msg": explain_unknown_key(key, kept), "type": "extra_forbidden"}
 
 
 def _may_count(one: JudgedTerms) -> bool:

@@ -28,7 +28,7 @@ _Schema = dict[str, Any]
 
 _LEADING_ZERO = re.compile("[-+]?0[0-9]{1,30}")
 _NO_TEXT = {"integer", "number", "boolean"}
-_MISTAKES_LOCATED = 1_000
+_MISTAKES_MOST = 1_000
 _CONSTRUCTOR = SafeConstructor()
 
 
@@ -60,7 +60,7 @@ def parse_model(
     try:
         found = model.model_validate(reader.read(document.root, schema, ()))
     except ValidationError as error:
-        for one in error.errors()[:_MISTAKES_LOCATED]:
+        for one in error.errors()[:_MISTAKES_MOST]:
             at = one["loc"]
             known = reader.find_known_keys(at) if one["type"] == "extra_forbidden" else None
             reason = explain_unknown_key(str(at[-1]), known) if known else explain(one)

@@ -42,8 +42,10 @@ class Document(Struct):
 
     def refuse(self, at: Sequence[str | int], reason: str, *, missing: bool = False) -> None:
         """Notes a mistake at a path. If its last key is `missing`, the line is that of the mapping."""
+        if len(self.mistakes) > _MISTAKES_MOST:
+            return
         line, path = find_line(self.root, at)
-        if missing:
+        if missing and path[-1:] != [at[-1]]:
             path.append(at[-1])
         self.mistakes.add((line, f"{format_path(path)}: {reason}" if path else reason))
 
@@ -55,22 +57,22 @@ class Document(Struct):
         """Raises ConfigurationInvalid with the mistakes, if there are any, in the order of their lines."""
         lines = [f"{self.name}:{line}: {what}" for line, what in sorted(self.mistakes)]
         if len(lines) > _MISTAKES_MOST:
-            lines[_MISTAKES_MOST:] = [f"{self.name}: and {len(lines) - _MISTAKES_MOST} more mistakes"]
+            lines[_MISTAKES_MOST:] = [f"{self.name}: has more mistakes; correct these first"]
         if lines:
             raise ConfigurationInvalid(lines)
 
 
-def parse_document(text: str, name: str, expected: str) -> Document:
+def parse_document(text: str, name: str, expected: str, max_values: int = MAX_VALUES) -> Document:
     """Parses `text`, the content of the file `name`, which must be a mapping with `expected` ("targets and
     locations"). Raises ConfigurationInvalid where it is none, or exceeds a limit."""
     text = normalize_text(text, name)
     try:
         try:
-            root, holders = _compose(text, name, _FAST_LOADER)
+            root, holders = _compose(text, name, _FAST_LOADER, max_values)
         except yaml.YAMLError:
             # PyYAML's own parser is slow, but explains mistakes better and reads a little more.
             loader = yaml.SafeLoader if len(text) < _SHORT else _FAST_LOADER
-            root, holders = _compose(replace_tabs(text, name), name, loader)
+            root, holders = _compose(replace_tabs(text, name), name, loader, max_values)
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         line = mark.line + 1 if mark else 1
@@ -88,13 +90,13 @@ def parse_document(text: str, name: str, expected: str) -> Document:
     return Document(name, root, holders, mistakes)
 
 
-def _compose(text: str, name: str, loader: Any) -> tuple[yaml.Node | None, set[str]]:
-    _check_limits(text, name, loader)
+def _compose(text: str, name: str, loader: Any, max_values: int) -> tuple[yaml.Node | None, set[str]]:
+    _check_limits(text, name, loader, max_values)
     root = yaml.compose(text, loader)
     return root, _find_anchor_holders(root) if "*" in text and isinstance(root, yaml.MappingNode) else set()
 
 
-def _check_limits(text: str, name: str, loader: Any) -> None:
+def _check_limits(text: str, name: str, loader: Any, max_values: int) -> None:
     """Counts what the file stands for, before anything is built of it."""
     count, deepest = 0, 0
     opened: list[tuple[str | None, int, int]] = []
@@ -116,8 +118,8 @@ def _check_limits(text: str, name: str, loader: Any) -> None:
         elif kind is yaml.AliasEvent:
             values, levels = anchors.get(event.anchor, (0, 0))
             count, deepest = count + values, max(deepest, len(opened) + levels)
-        if count > MAX_VALUES or deepest > MAX_DEPTH:
-            limit = f"{MAX_VALUES:,} values" if count > MAX_VALUES else f"{MAX_DEPTH} levels of nesting"
+        if count > max_values or deepest > MAX_DEPTH:
+            limit = f"{max_values:,} values" if count > max_values else f"{MAX_DEPTH} levels of nesting"
             problem = f"exceeds the limit of {limit}, counting all that aliases stand for"
             raise ConfigurationInvalid([f"{name}:{event.start_mark.line + 1}: {problem}"])
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections.abc import Sequence
 from pathlib import Path
 
 from shared.errors import OperatorError
+from shared.user_input.text_files import TextUnreadable, decode_text
 
 MAX_FILE_BYTES = 5_000_000
 MAX_LINE_LENGTH = 1_000_000
@@ -31,7 +31,7 @@ class ConfigurationInvalid(OperatorError):
 
 
 def read_file(path: Path, hint: str = "") -> str:
-    """Reads a file in UTF-8, UTF-16 or Windows-1252. Raises ConfigurationInvalid, whose message ends with
+    """Reads a file in any usual encoding. Raises ConfigurationInvalid, whose message ends with
     `hint` where the file cannot be read."""
     try:
         with path.open("rb") as file:
@@ -40,22 +40,9 @@ def read_file(path: Path, hint: str = "") -> str:
         raise ConfigurationInvalid([f"{path}: cannot be read: {error.strerror}{hint}"]) from None
     _check_size(len(data), str(path))
     try:
-        return _decode(data)
-    except UnicodeDecodeError:
-        raise ConfigurationInvalid([f"{path}: cannot be read: save it as plain text in UTF-8"]) from None
-
-
-def _decode(data: bytes) -> str:
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return data.decode("utf-16")
-    if b"\0" in data[:2]:
-        return data.decode("utf-16-be" if data[0] == 0 else "utf-16-le")
-    try:
-        return data.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        if not data.decode("utf-8", "ignore").isascii():
-            raise  # partly UTF-8: as Windows-1252, that part would be garbled
-        return data.decode("cp1252")
+        return decode_text(data)
+    except TextUnreadable as problem:
+        raise ConfigurationInvalid([f"{path}: {problem}"]) from None
 
 
 def _check_size(size: int, name: str) -> None:

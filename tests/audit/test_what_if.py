@@ -153,7 +153,7 @@ def test_a_mistake_in_the_terms_is_named_with_its_line(tmp_path: Path) -> None:
     file.write_text("version: new\nterms:\n  zone: Europe/Zurich\n  uptime:\n    target_percent: most\n")
     result = CliRunner().invoke(app, ["what-if", str(file)])
     assert isinstance(result.exception, OperatorError)
-    assert str(result.exception) == f"{file}:5: terms.uptime.target_percent: Invalid decimal string"
+    assert f"{file}:5: terms.uptime.target_percent: 'most' is not a percentage" in str(result.exception)
 
 
 @pytest.mark.parametrize("zone", ["Europe/Berlin", "Europe/Nowhere"])

@@ -131,12 +131,12 @@ def test_a_mistake_in_the_terms_is_named_with_its_line(tmp_path: Path) -> None:
     file = tmp_path / "terms.yaml"
     terms = yaml.safe_dump(json.loads(garant("terms template")), sort_keys=False)
     line = terms.splitlines().index("    business_day_minutes: 540") + 1
-    for mistake, reason in {"many": "Expected `int`, got `str`", "0": "Expected `int` >= 1"}.items():
+    for mistake, reason in {"many": "'many' is not a duration", "0": "Expected `int` >= 1"}.items():
         file.write_text(terms.replace("minutes: 540", f"minutes: {mistake}"))
         place = f"{file}:{line}: terms.support.business_day_minutes"
         assert f"{place}: {reason}" in refusal("terms publish", str(file))
     file.write_text(terms.replace("'17:00'", "17:00"))
-    assert "write times in quotes" in refusal("terms publish", str(file))
+    assert read_terms(file).terms == BUILT_IN
     file.write_text("terms")
     assert "a mapping with version, effective_on, major and terms is expected" in refusal(
         "terms publish", str(file)

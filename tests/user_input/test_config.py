@@ -94,9 +94,9 @@ def test_quotes_and_non_breaking_spaces_inside_a_text_stay():
     assert parse_mapping(f"name: {name}", "f", "").data == {"name": name}
 
 
-def test_a_file_in_two_encodings_is_refused(tmp_path):
-    with pytest.raises(ConfigurationInvalid, match="save it as plain text in UTF-8"):
-        seller(tmp_path, SELLER.encode() + "street: Höhenweg".encode("cp1252"))
+def test_a_file_in_an_unknown_encoding_is_refused(tmp_path):
+    with pytest.raises(ConfigurationInvalid, match="unknown encoding on line 14; save it as UTF-8"):
+        seller(tmp_path, SELLER.encode() + "street: Тверская".encode("cp1251"))
 
 
 @pytest.mark.parametrize(
