@@ -82,17 +82,17 @@ def test_a_held_credit_is_understood_and_released_by_mouse(page: Page, grant_cre
     expect(page.get_by_text("For every outage of more than 24 hours")).to_be_visible()
     expect(page.get_by_text("1 day 6 h", exact=True)).to_be_visible()
     expect(page.locator("svg.location rect.down")).to_have_count(2)
-    expect(page.get_by_text("24 hours no. 2, begun on")).to_be_visible()
-    expect(page.get_by_text("Proved.")).to_be_visible()
-    page.get_by_text("The probe results that decided it").click()
+    expect(page.get_by_text("Day 2, starting")).to_be_visible()
+    expect(page.get_by_text("Verified.")).to_be_visible()
+    page.get_by_text("Supporting probe results").click()
     expect(page.get_by_text("refused")).to_be_visible()
     assert find_accessibility_problems(page) == []
 
     page.get_by_role("button", name="Release CHF").click()
-    expect(page.get_by_text("Please fill this in.")).to_be_visible()
-    page.get_by_label("Why is it right?").fill("The data centre had no power.")
+    expect(page.get_by_text("This field is required.")).to_be_visible()
+    page.get_by_label("Reason for approval").fill("The data centre had no power.")
     page.get_by_role("button", name="Release CHF").click()
-    expect(page.get_by_text("Released. The next invoice deducts it.")).to_be_visible()
+    expect(page.get_by_text("Credit released.")).to_be_visible()
     expect(page.get_by_text("The data centre had no power.")).to_be_visible()
     (release,) = BILLING.get(f"/credits/{credit['credit']}")["releases"]
     assert release["author"] == "bruno"
@@ -103,17 +103,17 @@ def test_a_page_that_is_reloaded_in_place_while_a_credit_is_being_proved_stays_w
 ) -> None:
     page.route("**/explanation?*", lambda route: route.abort())  # only the reload brings the proof
     open_credit(page, grant_credit())
-    expect(page.get_by_role("heading", name="Outage of")).to_be_visible()
+    expect(page.get_by_role("heading", name="Outage on")).to_be_visible()
 
     def is_proved() -> bool:
         page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")  # as if one came back to it
-        return page.get_by_text("Proved.").is_visible()
+        return page.get_by_text("Verified.").is_visible()
 
     eventually(is_proved)
     page.unroute("**/explanation?*")
     page.wait_for_timeout(7_000)  # the page would have asked for more of the explanation by now
-    expect(page.get_by_text("Proved.")).to_be_visible()
-    expect(page.get_by_text("Settle by hand")).to_be_visible()
+    expect(page.get_by_text("Verified.")).to_be_visible()
+    expect(page.get_by_text("Settle manually")).to_be_visible()
 
 
 def test_a_credit_is_settled_by_keyboard_and_who_comes_later_hears_of_it(
@@ -129,19 +129,19 @@ def test_a_credit_is_settled_by_keyboard_and_who_comes_later_hears_of_it(
     page.locator("[type=search]").first.blur()
     page.keyboard.press("j")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("heading", name="Outage of")).to_be_visible()
+    expect(page.get_by_role("heading", name="Outage on")).to_be_visible()
 
     with signed_in(browser, address, "Bruno") as other:
         open_credit(other, credit)
-        other.get_by_text("Settle by hand").click()
+        other.get_by_text("Settle manually").click()
         other.get_by_label("Reference").fill("PAY-8")
         page.keyboard.press("b")
         expect(page.get_by_label("Reference")).to_be_focused()
         page.keyboard.type("PAY-7")
         page.keyboard.press("Enter")
-        expect(page.get_by_text("Recorded.")).to_be_visible()
-        other.get_by_role("button", name="Record it").click()
-        expect(other.get_by_text("did that already")).to_be_visible()
+        expect(page.get_by_text("Settlement recorded.")).to_be_visible()
+        other.get_by_role("button", name="Record settlement").click()
+        expect(other.get_by_text("Already done by")).to_be_visible()
     assert BILLING.get(f"/credits/{credit['credit']}")["status"] == "deducted"
 
 
@@ -150,7 +150,7 @@ def test_a_customer_sees_the_credit_without_signing_in_until_the_link_is_off(
 ) -> None:
     credit = grant_credit()
     open_credit(page, credit)
-    page.get_by_role("button", name="Make a link").click()
+    page.get_by_role("button", name="Create link").click()
     link = page.get_by_role("link", name="/credits/shared/").inner_text()
 
     visitor = browser.new_context(locale="fr-CH").new_page()
@@ -162,7 +162,7 @@ def test_a_customer_sees_the_credit_without_signing_in_until_the_link_is_off(
     assert find_accessibility_problems(visitor) == []
     assert visitor.goto(link[:-1] + ("A" if link[-1] != "A" else "B")).status == 404  # type: ignore[union-attr]
 
-    page.get_by_role("button", name="Switch the link off").click()
-    expect(page.get_by_text("The link no longer works.")).to_be_visible()
+    page.get_by_role("button", name="Disable link").click()
+    expect(page.get_by_text("Link disabled.")).to_be_visible()
     assert visitor.goto(link).status == 404  # type: ignore[union-attr]
     visitor.context.close()

@@ -44,7 +44,7 @@ def test_an_erased_person_whom_many_emails_mention_gets_a_short_notice(
         with serve_api(build_api(engine, SupportSettings(), TOKEN, clock, list, list), "support"):
             form = {"form": form_token(visitor.get("/system").text)}
             answer = visitor.post("/customers/A-1/contacts/C-1/erase", data=form)
-    assert "21 emails are left" in unquote(answer.cookies[NOTICE_COOKIE])
+    assert "21 remaining emails" in unquote(answer.cookies[NOTICE_COOKIE])
 
 
 def start_subscription(in_days: int = 0) -> str:
@@ -69,40 +69,40 @@ def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
     page.get_by_label("Customer").fill(id)
     page.get_by_label("Subscription").fill(f"{id}-shop")
     page.get_by_label("Price").fill("a lot")
-    page.get_by_role("button", name="Start the subscription").click()
+    page.get_by_role("button", name="Create subscription").click()
     expect(page.get_by_text("An amount such as 1234.50")).to_be_visible()
     expect(page.get_by_label("Subscription")).to_have_value(f"{id}-shop")
     assert find_accessibility_problems(page) == []
     page.get_by_label("Price").fill("1’200")
-    page.get_by_role("button", name="Start the subscription").click()
+    page.get_by_role("button", name="Create subscription").click()
 
     company = f"Alpenblick {id[-8:]} AG"
-    page.get_by_label("Company or person").fill(company)
+    page.get_by_label("Company or full name").fill(company)
     page.get_by_label("Postcode").fill("3920")
     page.get_by_label("Town").fill("Zermatt")
     page.get_by_label("VAT number").fill("CHE-1")
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("This VAT number has a mistake in it.")).to_be_visible()
+    expect(page.get_by_text("Enter a valid VAT number.")).to_be_visible()
     assert find_accessibility_problems(page) == []
     page.get_by_label("VAT number").fill("")
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_role("heading", name=company)).to_be_visible()
-    expect(page.get_by_text("CHF 1,200.00 a year")).to_be_visible()
+    expect(page.get_by_text("CHF 1,200.00 per year")).to_be_visible()
     # Support learns of the subscription from the log.
     assert eventually(lambda: SUPPORT.get("/accounts", search=f"{id}-shop"))[0]["account"] == id
 
-    page.get_by_role("link", name="Add a person").click()
+    page.get_by_role("link", name="Add contact").click()
     page.get_by_label("Name").fill("Regula Ammann")
     page.get_by_label("Email addresses").fill("regula")
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("One of these is not an email address.")).to_be_visible()
+    expect(page.get_by_text("One of these email addresses is invalid.")).to_be_visible()
     expect(page.get_by_label("Email addresses")).to_be_focused()
     page.get_by_label("Email addresses").fill(f"regula@{id}.example")
     page.get_by_role("button", name="Save").click()
     page.get_by_role("link", name="Regula Ammann").click()
     page.on("dialog", lambda dialog: dialog.accept())
     page.get_by_role("button", name="Remove").click()
-    expect(page.get_by_text("The person is removed.")).to_be_visible()
+    expect(page.get_by_text("Contact removed.")).to_be_visible()
     assert SUPPORT.get("/contacts", account=id) == []
     assert find_accessibility_problems(page) == []
 
@@ -136,7 +136,7 @@ def test_a_form_is_not_disturbed_by_reloads_or_a_lost_connection(page: Page) -> 
     page.get_by_label("Name").fill("Regula Ammann")
     page.context.set_offline(True)
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("No answer came.")).to_be_visible()
+    expect(page.get_by_text("The server didn’t respond.")).to_be_visible()
     page.context.set_offline(False)
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_role("link", name="Regula Ammann")).to_be_visible()
@@ -158,9 +158,9 @@ def test_what_is_so_today_may_be_so_from_an_earlier_day_on(page: Page) -> None:
     id = start_subscription(in_days=-60)
     BILLING.post(f"/subscriptions/{id}/changes", {"price": "1500.00", "effective_on": str(TODAY)})
     page.goto(f"/customers/subscriptions/{id}/change")
-    page.get_by_label("From").fill(str(TODAY - timedelta(days=30)))
+    page.get_by_label("Effective date").fill(str(TODAY - timedelta(days=30)))
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("The change is recorded.")).to_be_visible()
+    expect(page.get_by_text("Subscription updated.")).to_be_visible()
     prices = [
         BILLING.get(f"/subscriptions/{id}", on=str(TODAY - timedelta(days=n)))["price"] for n in (31, 30)
     ]
@@ -175,9 +175,9 @@ def test_a_change_from_another_day_on_leaves_the_price_of_that_day(page: Page) -
     for deployment, days in (("on-premises", -30), ("cloud", 30)):
         page.goto(f"/customers/subscriptions/{id}/change")
         page.get_by_label("Deployment").select_option(deployment)
-        page.get_by_label("From").fill(str(TODAY + timedelta(days=days)))
+        page.get_by_label("Effective date").fill(str(TODAY + timedelta(days=days)))
         page.get_by_role("button", name="Save").click()
-        expect(page.get_by_text("The change is recorded.")).to_be_visible()
+        expect(page.get_by_text("Subscription updated.")).to_be_visible()
     shown = [BILLING.get(f"/subscriptions/{id}", on=str(TODAY + timedelta(days=n))) for n in (-30, 0, 30)]
     assert [(one["price"], one["deployment"]) for one in shown] == [
         *(("1200.00", "on-premises"), ("1500.00", "on-premises"), ("2000.00", "cloud"))
@@ -187,15 +187,15 @@ def test_a_change_from_another_day_on_leaves_the_price_of_that_day(page: Page) -
 def test_who_changes_what_somebody_else_has_changed_is_told(page: Page) -> None:
     id = start_subscription()
     page.goto(f"/customers/{id}")
-    page.get_by_role("link", name="Change").click()
+    page.get_by_role("link", name="Edit").click()
     colleague = BILLING._replace(author="anna")
     colleague.post(f"/subscriptions/{id}/cancellation", {"ends_on": str(TODAY + timedelta(days=90))})
     page.get_by_label("Price").fill("1500")
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("Anna has changed this subscription")).to_be_visible()
+    expect(page.get_by_text("Anna updated this subscription")).to_be_visible()
     expect(page.get_by_label("Price")).to_have_value("1500")
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("The change is recorded.")).to_be_visible()
+    expect(page.get_by_text("Subscription updated.")).to_be_visible()
     expect(page.get_by_text("Cancelled by Anna")).to_be_visible()
     assert events_of(id)[1:] == [("SubscriptionCancelled", "anna"), ("SubscriptionChanged", "bruno")]
 
@@ -214,40 +214,40 @@ def test_a_subscription_is_cancelled_and_resumed_by_keyboard(page: Page) -> None
     page.wait_for_url(f"**/customers/{id}")
     keys.press("x")
     page.wait_for_url("**/cancel")
-    page.get_by_label("First day without").press("Enter")
-    expect(page.get_by_text("The subscription is cancelled.")).to_be_visible()
-    page.get_by_role("button", name="Withdraw the cancellation").press("Enter")
-    expect(page.get_by_text("The subscription goes on.")).to_be_visible()
+    page.get_by_label("Cancellation date").press("Enter")
+    expect(page.get_by_text("Subscription cancelled.")).to_be_visible()
+    page.get_by_role("button", name="Undo cancellation").press("Enter")
+    expect(page.get_by_text("Subscription resumed.")).to_be_visible()
     assert events_of(id)[1:] == [("SubscriptionCancelled", "bruno")] * 2
 
 
 def test_an_invoice_is_issued_voided_and_replaced(page: Page) -> None:
     id, keys = start_subscription(in_days=10), page.keyboard
     page.get_by_role("link", name="Invoices").click()
-    page.get_by_role("link", name="Next", exact=True).click()
+    page.get_by_role("link", name="Upcoming", exact=True).click()
     page.get_by_role("link", name=id).click()
-    expect(page.get_by_text("It cannot be issued yet: the customer has no billing address.")).to_be_visible()
-    page.get_by_role("link", name="Complete the billing address").click()
-    page.get_by_label("Company or person").fill(f"{id} AG")
+    expect(page.get_by_text("can’t be issued yet: the customer has no billing address.")).to_be_visible()
+    page.get_by_role("link", name="Complete billing address").click()
+    page.get_by_label("Company or full name").fill(f"{id} AG")
     page.get_by_label("Postcode").fill("3920")
     page.get_by_label("Town").fill("Zermatt")
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_text("Zermatt")).to_be_visible()
     page.goto(f"/invoices/next/{id}")
-    page.get_by_role("button", name="Issue it now").click()
-    expect(page.get_by_text("The invoice is issued.")).to_be_visible()
+    page.get_by_role("button", name="Issue now").click()
+    expect(page.get_by_text("Invoice issued.")).to_be_visible()
     expect(page.get_by_text("the customer has no email address")).to_be_visible()
     (first,) = BILLING.get("/invoices", subscription=id)
     assert first["author"] == "bruno"
 
     page.get_by_role("link", name="Invoices").click()
-    page.get_by_role("searchbox", name="Number, customer or subscription").fill(id)
+    page.get_by_role("searchbox", name="number, customer or subscription").fill(id)
     page.get_by_role("link", name=first["number"]).click()
-    page.get_by_role("button", name="Void this invoice").click()
+    page.get_by_role("button", name="Void invoice").click()
     expect(page.get_by_label("Reason")).to_be_focused()  # it must be filled in
     keys.type("Wrong address")
     keys.press("Enter")
-    expect(page.get_by_text("The old invoice is void; this one replaces it.")).to_be_visible()
+    expect(page.get_by_text("was voided and replaced by this one.")).to_be_visible()
     assert find_accessibility_problems(page) == []
 
     voided = BILLING.get(f"/invoices/{first['number']}")

@@ -85,7 +85,7 @@ def test_who_is_in_no_group_gets_no_further(browser: Browser, address: str) -> N
     page.goto(address)
     sign_in(page, "nico")
 
-    page.get_by_text("You are in none of the groups").wait_for()
+    page.get_by_text("isn’t in a group with access").wait_for()
     assert page.goto(f"{address}/system")
     assert "/system" not in page.url.partition("?")[0]
     page.context.close()
@@ -98,5 +98,5 @@ def test_an_answer_that_nobody_asked_for_signs_nobody_in(browser: Browser, addre
 
     page.goto(f"{address}/sign-in/begin")
     page.goto(f"{address}/sign-in/callback?code=stolen&state=x")  # of another sign-in
-    assert "could not tell us who you are" in page.inner_text("main")
+    assert "couldn’t verify your identity" in page.inner_text("main")
     page.context.close()

@@ -67,7 +67,7 @@ def test_a_search_that_fails_is_logged_and_named_and_the_others_go_on(console, m
 def test_a_service_that_is_away_is_not_taken_for_nothing_found(browser_without_services):
     page = browser_without_services.get("/search?q=Störung").text
     assert "Status page" in page.partition("Could not be searched")[2]
-    assert "Nothing found" not in page
+    assert "No results" not in page
 
 
 def test_calls_that_make_calls_need_no_free_thread(console):

@@ -180,9 +180,9 @@ def test_a_screen_names_the_services_that_are_away_and_shows_the_rest(
     sign_in(browser)
     page = browser.get("/today").text
 
-    assert "Not answering at present: Support, Billing and Status page" in page
-    assert "Support does not answer" in page
-    assert browser.get("/system").text.count("It does not answer") == 4
+    assert "Currently unreachable: Support, Billing and Status page" in page
+    assert "Support is unreachable" in page
+    assert browser.get("/system").text.count("No response") == 4
 
 
 def test_a_page_whose_service_is_away_appears_when_that_is_back(tmp_path: Path, clock: SetClock) -> None:
@@ -190,7 +190,7 @@ def test_a_page_whose_service_is_away_appears_when_that_is_back(tmp_path: Path, 
     sign_in(browser)
     answer = browser.get("/tickets/T-1")
     assert answer.status_code == 503
-    assert "This page appears by itself" in answer.text
+    assert "This page will reload automatically" in answer.text
     assert 'data-live="system"' in answer.text  # it is reloaded when a service is back
 
 
@@ -205,7 +205,7 @@ def test_a_service_with_another_token_takes_no_other_part_of_a_screen_away(
         page = browser.get("/today")
 
     assert page.status_code == 200
-    assert "Not answering at present: Support, Billing and Status page" in page.text
+    assert "Currently unreachable: Support, Billing and Status page" in page.text
 
 
 def test_a_service_that_cannot_at_present_is_quoted(tmp_path: Path, clock: SetClock) -> None:

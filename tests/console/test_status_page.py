@@ -47,7 +47,7 @@ def write(page: Page, title: str, text: str) -> None:
     english = page.locator("[data-language=en]")
     if title:
         english.get_by_label("Title").fill(title)
-    english.get_by_label("Text").fill(text)
+    english.get_by_label("Message").fill(text)
 
 
 def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: dict[str, str]) -> None:
@@ -56,7 +56,7 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     olga.get_by_role("link", name="New incident").click()
     write(olga, "", "We are looking for the cause.")
     olga.get_by_role("button", name="Publish").click()
-    expect(olga.get_by_text("Please fill this in.")).to_be_visible()
+    expect(olga.get_by_text("This field is required.")).to_be_visible()
     write(olga, "Slow logins", "We are looking for the cause.")
     olga.get_by_label("Application").check()
     visitors = olga.frame_locator("#preview-incident iframe")
@@ -75,7 +75,7 @@ def test_an_incident_is_written_and_resolved_by_mouse(olga: Page, installation: 
     colleague = STATUS._replace(author="anna")
     colleague.post(f"/incidents/{incident['incident']}/updates", body)
     olga.get_by_role("button", name="Publish and resolve").click()
-    expect(olga.get_by_text("Anna wrote an update while you were writing")).to_be_visible()
+    expect(olga.get_by_text("Anna posted an update while you were writing")).to_be_visible()
     expect(olga.get_by_text("A disk was full.").first).to_be_visible()
     olga.get_by_role("button", name="Publish and resolve").click()
     expect(olga.get_by_text("Subscribers are being notified")).to_be_visible()
@@ -97,17 +97,17 @@ def test_maintenance_is_planned_by_keyboard_and_cancelled(olga: Page, installati
     expect(olga.get_by_label("Application")).to_be_checked()
     olga.get_by_label("Ends").fill("2020-01-01T10:00")
     olga.keyboard.press("Control+Enter")
-    expect(olga.get_by_text("It must end after it begins.")).to_be_visible()
+    expect(olga.get_by_text("The end must be after the start.")).to_be_visible()
     olga.get_by_label("Ends").fill("2099-01-01T10:00")
     olga.keyboard.press("Control+Enter")
-    expect(olga.get_by_text("Olga planned it")).to_be_visible()
+    expect(olga.get_by_text("Scheduled by Olga")).to_be_visible()
     eventually(lambda: "Logins may fail for a minute." in public_page(installation))
     assert find_accessibility_problems(olga) == []
 
     (planned,) = (one for one in STATUS.get("/maintenance") if one["title"]["en"] == "New disks")
     olga.get_by_role("button", name="Cancel maintenance").click()
     olga.locator("#cancel-it").get_by_role("button", name="Cancel maintenance").click()
-    expect(olga.get_by_text("Olga ended or cancelled it")).to_be_visible()
+    expect(olga.get_by_text("Ended or cancelled by Olga")).to_be_visible()
     events = read_events(installation, UPTIME_CHANGES)
     about = [one for one in events if getattr(one, "maintenance", None) == planned["maintenance"]]
     assert [type(one) for one in about] == [MaintenanceAnnounced, MaintenanceCancelled]
@@ -115,24 +115,24 @@ def test_maintenance_is_planned_by_keyboard_and_cancelled(olga: Page, installati
 
 def test_terms_are_compared_and_published(olga: Page, installation: dict[str, str]) -> None:
     olga.get_by_role("link", name="Terms").click()
-    olga.get_by_role("link", name="Next terms").click()
-    olga.get_by_label("Promised uptime").fill("101")
+    olga.get_by_role("link", name="New terms").click()
+    olga.get_by_label("Uptime commitment").fill("101")
     olga.get_by_label("Saturday").fill("morning")
     olga.get_by_role("button", name="Calculate").click()
-    expect(olga.get_by_text("A number from 0 to 100, please.")).to_be_visible()
-    expect(olga.get_by_text("Hours such as 08:00-17:00, please.")).to_be_visible()
+    expect(olga.get_by_text("Enter a number from 0 to 100.")).to_be_visible()
+    expect(olga.get_by_text("Enter hours such as 08:00-17:00.")).to_be_visible()
     expect(olga.get_by_label("Saturday")).to_have_value("morning")
-    olga.get_by_label("Promised uptime").fill("99.9")
+    olga.get_by_label("Uptime commitment").fill("99.9")
     olga.get_by_label("Saturday").fill("8:00 - 12:00")
     olga.get_by_role("button", name="Calculate").click()
-    result = olga.get_by_text("Nothing was credited or missed").or_(olga.get_by_text("Missed responses"))
+    result = olga.get_by_text("No credits or late responses").or_(olga.get_by_text("Late first responses"))
     expect(result.first).to_be_visible()
     expect(olga.get_by_label("Saturday")).to_have_value("8:00 - 12:00")
     assert find_accessibility_problems(olga) == []
 
-    olga.get_by_label("In force from").fill("2099-01-01")
+    olga.get_by_label("Effective date").fill("2099-01-01")
     olga.get_by_role("button", name="Publish").click()
-    expect(olga.get_by_text("In force from 1 January 2099")).to_be_visible()
+    expect(olga.get_by_text("effective 1 January 2099")).to_be_visible()
     (published,) = (one for one in read_events(installation, TERMS_EVENTS) if one.version == "2099-01-01")
     assert isinstance(published, TermsPublished)
     assert (str(published.terms.uptime.target_percent), published.major) == ("99.9", True)

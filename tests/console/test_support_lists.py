@@ -37,16 +37,16 @@ def test_staff_hear_of_emails_that_did_not_arrive_and_find_every_email_that_came
         api = build_api(engine, SupportSettings(), TOKEN, SetClock(FRIDAY), list, list)
         tokens = {"GARANT_BILLING_TOKEN": TOKEN, "GARANT_STATUS_TOKEN": TOKEN}  # neither of them runs
         with serve_api(api, "support"), signed_in(browser, start_console(**tokens)) as page:
-            failed = page.get_by_role("link", name="Email to anna@demo.example did not arrive")
+            failed = page.get_by_role("link", name="Email to anna@demo.example wasn’t delivered")
             expect(failed).to_have_count(2)
             failed.first.click()
             expect(page.get_by_text("550 5.1.1 no such user")).to_be_visible()
             assert find_accessibility_problems(page) == []
-            page.get_by_role("button", name="Send again").click()
+            page.get_by_role("button", name="Resend").click()
             expect(failed).to_have_count(1)
             failed.click()
-            page.get_by_role("button", name="Done").click()
-            expect(page.get_by_text("Nobody has to look at this email any more.")).to_be_visible()
+            page.get_by_role("button", name="Dismiss").click()
+            expect(page.get_by_text("Delivery failure dismissed.")).to_be_visible()
             expect(failed).to_have_count(0)
             assert sorted(read_states(engine).values()) == ["cancelled", "refused", "waiting"]
 
@@ -54,17 +54,17 @@ def test_staff_hear_of_emails_that_did_not_arrive_and_find_every_email_that_came
             page.keyboard.press("e")
             page.get_by_role("link", name="Older").click()
             expect(page.get_by_role("link", name="Number 1", exact=True)).to_be_visible()
-            page.get_by_label("State").select_option("Automatic reply")
+            page.get_by_label("Status").select_option("Automatic reply")
             assert find_accessibility_problems(page) == []
             page.get_by_role("link", name="On holiday").click()
             page.wait_for_url(f"**/tickets/quarantine/{holiday}")
             page.get_by_label("Customer").fill("A-1")
-            page.get_by_role("button", name="Open the ticket").click()
-            expect(page.get_by_text("Accepted.")).to_be_visible()
+            page.get_by_role("button", name="Create ticket").click()
+            expect(page.get_by_text("Email accepted.")).to_be_visible()
             SUPPORT.post("/tickets/T-000001/work", {"minutes": 65})
             page.goto("/tickets/quarantine/1")  # from somebody who is no customer
-            page.get_by_role("button", name="Open the ticket").click()
-            expect(page.get_by_text("Accepted.")).to_be_visible()
+            page.get_by_role("button", name="Create ticket").click()
+            expect(page.get_by_text("Email accepted.")).to_be_visible()
             assert SUPPORT.get("/tickets/T-000002")["account"] == "unknown"
             SUPPORT.post("/tickets", {"account": "unknown", "severity": "serious"})
             page.goto("/tickets/T-000002")

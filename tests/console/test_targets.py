@@ -26,21 +26,21 @@ ZONE = "Europe/Zurich"
 def test_a_server_is_tried_added_and_seen_within_seconds(olga: Page, installation: dict[str, str]) -> None:
     port = installation["GARANT_DEMO_HTTP_PORT"]
     olga.get_by_role("link", name="Targets").click()
-    olga.get_by_role("link", name="Add server").click()
+    olga.get_by_role("link", name="Add target").click()
     olga.get_by_label("Name").fill("Webshop Müller")
     olga.get_by_label("Ports").fill("http")
-    olga.get_by_role("button", name="Try it").click()
-    expect(olga.get_by_text("Numbers from 1 to 65535")).to_be_visible()
+    olga.get_by_role("button", name="Run test").click()
+    expect(olga.get_by_text("port numbers from 1 to 65535")).to_be_visible()
     expect(olga.get_by_label("Name")).to_have_value("Webshop Müller")
 
     olga.get_by_label("Host").fill(f"http://127.0.0.1:{port}/")  # as it is copied from a browser
-    olga.get_by_label("Web page").select_option("http")
+    olga.get_by_label("HTTP check").select_option("http")
     olga.get_by_label("Ports").fill(installation["GARANT_DEMO_TCP_PORT"])
-    olga.get_by_role("button", name="Try it").click()
-    expect(olga.get_by_text("It answers everywhere.")).to_be_visible()
+    olga.get_by_role("button", name="Run test").click()
+    expect(olga.get_by_text("Reachable from all locations.")).to_be_visible()
     expect(olga.locator("#trial td .up")).to_have_count(6)
 
-    olga.get_by_role("button", name="Add server").click()
+    olga.get_by_role("button", name="Add target").click()
     expect(olga.get_by_role("heading", name="Webshop Müller")).to_be_visible()
     eventually(lambda: "Webshop Müller" in public_page(installation))
     expect(olga.locator("#now-found td .up")).to_have_count(6)
@@ -50,7 +50,7 @@ def test_a_server_is_tried_added_and_seen_within_seconds(olga: Page, installatio
 
     olga.get_by_role("button", name="Remove").click()
     olga.locator("#remove").get_by_role("button", name="Remove").click()
-    expect(olga.get_by_text("is no longer probed")).to_be_visible()
+    expect(olga.get_by_text("is no longer monitored")).to_be_visible()
     eventually(lambda: "Webshop Müller" not in public_page(installation))
 
 
@@ -65,7 +65,7 @@ def test_a_change_keeps_what_the_form_has_no_field_for(olga: Page, installation:
     }
     target = STATUS.post("/targets", settings | {"name": "Shop"})["target"]
     olga.goto(f"/targets/{target}/change")
-    expect(olga.get_by_text(f"as before: http:{port}/login")).to_be_visible()
+    expect(olga.get_by_text(f"unchanged: http:{port}/login")).to_be_visible()
     olga.get_by_label("Name").fill("Webshop")
     olga.get_by_role("button", name="Save").click()
     expect(olga.get_by_role("heading", name="Webshop")).to_be_visible()
@@ -101,16 +101,16 @@ def test_downtime_is_corrected_by_keyboard(olga: Page, installation: dict[str, s
     olga.keyboard.press("j")
     olga.keyboard.press("Enter")
     olga.wait_for_url(f"**/targets/{target}")
-    expect(olga.get_by_text("in the configuration file of the agents")).to_be_visible()
+    expect(olga.get_by_text("in the agents’ configuration file")).to_be_visible()
     olga.keyboard.press("c")
     olga.wait_for_url("**/correct")
 
     yesterday = datetime.now(ZoneInfo(ZONE)).date() - timedelta(days=1)
     olga.get_by_label("From").fill(f"{yesterday}T12:00")
-    olga.get_by_label("Until").fill(f"{yesterday}T13:00")
+    olga.get_by_label("To", exact=True).fill(f"{yesterday}T13:00")
     olga.get_by_label("Reason").fill("The firewall dropped our probes")
     olga.get_by_label("Reason").press("Enter")
-    expect(olga.get_by_text("Uptime and credits are being computed again")).to_be_visible()
+    expect(olga.get_by_text("Uptime and credits are being recalculated")).to_be_visible()
     expect(olga.get_by_text("The firewall dropped our probes")).to_be_visible()
     settings = KafkaSettings(bootstrap=f"127.0.0.1:{installation['GARANT_BROKER_PORT']}")
     events = [decode_event(record.value or b"") for record in read_topic(settings, UPTIME_CHANGES)]
@@ -132,15 +132,15 @@ def test_a_correction_can_be_undone_and_stated_again(olga: Page) -> None:
 
     def correct(state: str) -> None:
         olga.goto(f"/targets/demo-app/correct?start={outage['starts_at']}&end={outage['ends_at']}")
-        olga.get_by_label("It was really").select_option(state)
+        olga.get_by_label("Actual status").select_option(state)
         olga.get_by_label("Reason").fill("As we know now")
         olga.get_by_role("button", name="Correct").click()
 
     for state in ("up", "down", "up"):
         correct(state)
-        expect(olga.get_by_text("Uptime and credits are being computed again")).to_be_visible()
+        expect(olga.get_by_text("Uptime and credits are being recalculated")).to_be_visible()
     correct("up")
-    expect(olga.get_by_text("Olga did that already")).to_be_visible()
+    expect(olga.get_by_text("Already done by Olga")).to_be_visible()
     corrections = STATUS.get("/targets/demo-app")["corrections"]
     found = [one["state"] for one in corrections if outage.items() <= one.items()]
     assert found == ["up", "down", "up"]

@@ -40,13 +40,13 @@ def test_what_is_not_changed_stays_the_same(minutes: int) -> None:
 @pytest.mark.parametrize(
     ("field", "typed", "message"),
     [
-        ("target_percent", "most", "A number from 0 to 100, please."),
-        ("target_percent", "NaN", "A number from 0 to 100, please."),
-        ("sat", "8-12", "Hours such as 08:00-17:00, please."),
-        ("sat", "12:00-08:00", "They must end after they begin, at 24:00 at the latest."),
-        ("holidays", "2027-08-01\n1 August", "1 August: this does not begin with a date such as 2027-08-01."),
-        ("cloud-down", "soon", "A whole number from 0 to 1000, please."),
-        ("warn_percent", "half", "Whole numbers with commas between them, please."),
+        ("target_percent", "most", "Enter a number from 0 to 100."),
+        ("target_percent", "NaN", "Enter a number from 0 to 100."),
+        ("sat", "8-12", "Enter hours such as 08:00-17:00."),
+        ("sat", "12:00-08:00", "The end time must be after the start time and no later than 24:00."),
+        ("holidays", "2027-08-01\n1 August", "1 August: start the line with a date such as 2027-08-01."),
+        ("cloud-down", "soon", "Enter a whole number from 0 to 1000."),
+        ("warn_percent", "half", "Enter whole numbers separated by commas."),
     ],
 )
 def test_a_mistake_has_a_message_beside_its_field(field: str, typed: str, message: str) -> None:

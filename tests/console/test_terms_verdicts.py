@@ -37,16 +37,16 @@ def test_terms_are_listed_by_verdict_and_a_form_says_why_it_was_not_taken(browse
         with serve_api(api, "status"), signed_in(browser, start_console(), "Olga") as page:
             page.goto("/terms")
             expect(page.get_by_role("heading", name="In force")).to_contain_text("1 January 2026")
-            expect(page.get_by_role("region", name="Not judged yet")).to_contain_text("1 April 2027")
+            expect(page.get_by_role("region", name="Pending validation")).to_contain_text("1 April 2027")
             rejected = page.get_by_role("region", name="Rejected")
-            expect(rejected).to_contain_text("They apply to some customers only")
+            expect(rejected).to_contain_text("These terms apply to some customers only")
             expect(rejected).to_contain_text("recorded on 2026-12-02 cannot take effect on 2026-12-01")
             assert find_accessibility_problems(page) == []
             rejected.get_by_role("link").click()
             expect(page.get_by_role("heading", name="Rejected from 1 December 2026")).to_be_visible()
 
             page.goto("/terms/new")
-            page.get_by_label("In force from").fill("2099-01-01")
+            page.get_by_label("Effective date").fill("2099-01-01")
             page.get_by_role("button", name="Publish").click()
             expect(page.locator("#unsent")).to_contain_text("Kafka does not answer. Nothing was changed.")
-            expect(page.get_by_label("In force from")).to_have_value("2099-01-01")
+            expect(page.get_by_label("Effective date")).to_have_value("2099-01-01")

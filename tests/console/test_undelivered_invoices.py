@@ -28,14 +28,14 @@ def test_a_bounced_invoice_is_marked_and_sent_again(browser, start_console, tmp_
             assert "bounced" in garant("invoice list")
             assert [one["number"] for one in garant_json("invoice undelivered")] == [NUMBER]
             page.get_by_role("link", name="Not delivered").click()
-            expect(page.get_by_role("button", name="Send again")).to_be_visible()
+            expect(page.get_by_role("button", name="Resend")).to_be_visible()
             assert find_accessibility_problems(page) == []
             put(billing)
-            page.get_by_role("button", name="Send again").click()
+            page.get_by_role("button", name="Resend").click()
             expect(page.get_by_text("A-1 has no email address")).to_be_visible()
             put(billing, email="billing@muster.example")
-            page.get_by_role("button", name="Send again").click()
-            expect(page.get_by_text(f"{NUMBER} is on its way to billing@muster.example.")).to_be_visible()
-            expect(page.get_by_text("No email came back")).to_be_visible()
+            page.get_by_role("button", name="Resend").click()
+            expect(page.get_by_text(f"{NUMBER} will be sent to billing@muster.example.")).to_be_visible()
+            expect(page.get_by_text("No delivery failures")).to_be_visible()
             assert garant("invoice resend", NUMBER) == f"{NUMBER} will be sent to billing@muster.example\n"
             page.close()
