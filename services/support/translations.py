@@ -67,7 +67,7 @@ def format_money(value: Decimal, language: Language) -> str:
 
 
 def format_allowance(value: Allowance, language: Language) -> str:
-    """An allowance of the terms: "4 h", "2 jours ouvrables"."""
+    """An allowance of the terms: "4 h", "2 jours ouvrés"."""
     if value.endswith("h"):
         return format_duration(int(value[:-1]) * 60)
     return email_locale(language).count("business_days", int(value[:-2]))

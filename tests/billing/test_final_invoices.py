@@ -96,7 +96,7 @@ def test_credit_beyond_the_rise_follows_on_a_credit_note(billing: Billing, tmp_p
     assert issue_credit_notes(billing.engine, rules, billing.clock) == []
     final, note = (billing.read(read_document, one) for one in issue_at(billing, "2026-01-22T12:00", rules))
     assert final.total == 0
-    assert "We will pay you the credit of CHF 48.22 that is left." in " ".join(" ".join(final.notes).split())
+    assert "We will refund your remaining credit of CHF 48.22." in " ".join(" ".join(final.notes).split())
     assert (note.kind, note.is_final, taxed(note)) == ("credit-note", False, [("48.22", "8.1")])
 
 

@@ -335,7 +335,7 @@ def test_a_price_reduction_is_given_back_once_where_its_invoice_is_voided_later(
     refund, voided = billing.read(list_credit_notes)
     assert [format_amount(one.total) for one in (refund, voided)] == ["326.97", "970.23"]
     assert refund.total + voided.total == 129_720, "the year's price, and the credit that is open again"
-    assert "Price reduction that was credited before" in text_of(
+    assert "Price reduction previously credited" in text_of(
         render_pdf(billing.read(read_document, voided.number))
     )
     assert issue_credit_notes(billing.engine, rules, billing.clock) == []

@@ -85,7 +85,7 @@ def test_an_email_is_acknowledged_answered_worked_on_and_warned_of(garant: Garan
     eventually(lambda: "10 min" in garant("demo", "inbox"))
     inbox = garant("demo", "inbox")
     assert "We are looking into it." in inbox
-    assert inbox.count("of the included time has been used") == 1  # one email for 75 and 90 % at once
+    assert inbox.count("% of your support hours") == 1  # one email for 75 and 90 % at once
 
     records = [record for topic in (DEADLINES, QUOTA) for record in read_topic(KafkaSettings(), topic)]
     # After a standstill the same may be published again.

@@ -141,7 +141,7 @@ def test_the_keyboard_reaches_every_link_in_order_and_the_focus_is_seen(
             break
         reached.append(seen)
 
-    assert reached[0][1] == "Skip to the content"
+    assert reached[0][1] == "Skip to content"
     assert [one for one in reached if one[2] == "none" or one[3] < 2] == []
     texts = [text for _, text, _, _ in reached]
     for expected in (

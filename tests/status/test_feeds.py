@@ -59,15 +59,15 @@ def test_an_entry_says_what_happened_when_and_why() -> None:
     entry = next(entry for entry in atom_feed(sites.one_down()).entries if entry.title == "API: down")
     assert entry.content[0].value.replace("\xa0", " ").splitlines() == [
         "API: down, 28 Nov 2026, 18:05:10 (Europe/Zurich; 28 Nov 2026, 17:05:10 UTC)",
-        "before: up",
-        "Cause: the connection was refused and no answer in time",
+        "previously up",
+        "Cause: connection refused and timeout",
         "confirmed 28 Nov 2026, 18:06:10 (Europe/Zurich; 28 Nov 2026, 17:06:10 UTC)",
     ]
     assert entry.link == "https://status.fjord.example/en/history/2026-11/#c-b1"
     assert entry.published == "2026-11-28T17:05:10.000Z"
     newest = atom_feed(sites.corrected()).entries[0]
     assert newest.title == "Web application: up (corrected)"
-    assert "entered by staff" in newest.content[0].value
+    assert "entered manually" in newest.content[0].value
 
 
 def test_ids_do_not_depend_on_address_vendor_or_language() -> None:

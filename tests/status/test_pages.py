@@ -29,10 +29,10 @@ def text_of(site: Site, path: str = "en") -> str:
     [
         ("all-up", "All components are up"),
         ("one-down", "API is down"),
-        ("unmeasured", "Outgoing mail cannot be measured at present"),
-        ("silent", "No current information"),
-        ("maintenance", "Maintenance is under way"),
-        ("nothing", "No component is published here yet"),
+        ("unmeasured", "No monitoring data for Outgoing mail"),
+        ("silent", "Current status unknown"),
+        ("maintenance", "Maintenance in progress"),
+        ("nothing", "No components have been published yet"),
         ("many", "3 of 50 components are down"),
     ],
 )
@@ -44,15 +44,15 @@ def test_the_banner_shows_the_overall_state(name: str, banner: str) -> None:
 
 def test_an_open_incident_is_in_the_banner_although_all_components_are_up() -> None:
     site = replace(sites.all_up(), incidents=(sites.OUTAGE,))
-    assert "All components are up; an incident is being worked on" in text_of(site)
+    assert "All components are up; we’re working on an incident" in text_of(site)
 
 
 def test_without_reports_the_page_says_that_the_current_state_is_unknown() -> None:
     text = text_of(sites.silent())
-    assert "No measurements have arrived since 28 Nov 2026, 13:30:10" in text
+    assert "No monitoring data has been received since 28 Nov 2026, 13:30:10" in text
     assert "All components are up" not in text
-    assert text.count("No information") == 5
-    assert "The current state is unknown" in text_of(sites.silent(), "en/history/2026-11")
+    assert text.count("No data") == 5
+    assert "This page shows the last known status" in text_of(sites.silent(), "en/history/2026-11")
 
 
 def test_every_page_shows_as_of_when_it_is_true(written: Path) -> None:
@@ -78,11 +78,11 @@ def test_months_show_uptime_rounded_down_coverage_and_the_promise() -> None:
     )
     site = sites.site(every)
     text = text_of(site, "en/components/web")
-    assert "November 2026 so far kept 99.537% 100.000% 99.5% 3 h" in text
+    assert "November 2026 so far met 99.537% 100.000% 99.5% 3 h" in text
     assert "October 2026 – – 0.000% 99.5% –" in text
-    assert "September 2026 kept 99.999% 90.000% 99.5% 1 s" in text
-    assert "August 2026 missed 99.499% 100.000% 99.5% 3 h 36 min" in text
-    this_month = "99.537% this month so far · 100.000% measured · 99.5% promised: kept so far"
+    assert "September 2026 met 99.999% 90.000% 99.5% 1 s" in text
+    assert "August 2026 breached 99.499% 100.000% 99.5% 3 h 36 min" in text
+    this_month = "99.537% this month so far · monitoring coverage 100.000% · 99.5% SLA: met so far"
     assert this_month in text_of(site)
 
 
@@ -90,17 +90,17 @@ def test_outages_show_start_end_length_and_cause() -> None:
     text = text_of(sites.one_down(), "en/components/web")
     start = "9 Nov 2026, 18:30:10 9 Nov 2026, 17:30:10 UTC"
     end = "9 Nov 2026, 19:17:10 9 Nov 2026, 18:17:10 UTC"
-    assert f"{start} {end} 47 min no answer in time" in text
+    assert f"{start} {end} 47 min timeout" in text
     lasting = text_of(sites.one_down(), "en/components/api")
-    assert "ongoing 24 min the connection was refused and no answer in time" in lasting
+    assert "ongoing 24 min connection refused and timeout" in lasting
 
 
 def test_the_history_of_a_month_has_its_changes() -> None:
     text = text_of(sites.one_down(), "en/history/2026-11")
     assert "Saturday, 28 November 2026" in text
     assert "API : down 28 Nov 2026, 18:05:10" in text
-    assert "before: up · confirmed 28 Nov 2026, 18:06:10" in text
-    assert "Cause: the connection was refused and no answer in time" in text
+    assert "previously up · confirmed 28 Nov 2026, 18:06:10" in text
+    assert "Cause: connection refused and timeout" in text
     october = text_of(sites.one_down(), "en/history/2026-10")
     assert "Outgoing mail : not measured 26 Oct 2026, 18:30:10" in october
     assert "API : down" not in october
@@ -110,7 +110,7 @@ def test_unmeasured_time_has_a_bar_of_its_own() -> None:
     html = render(sites.unmeasured(), "en/components/mail/index.html").replace("\xa0", " ")
     for title, shapes in (
         ("26 Oct 2026: not measured", ["n"]),
-        ("24 Oct 2026: 73.333% up, down 4 h, 62.500% measured", ["d", "n", "u"]),
+        ("24 Oct 2026: 73.333% uptime, down for 4 h, monitoring coverage 62.500%", ["d", "n", "u"]),
     ):
         bar = re.search(rf"<g><title>{title}</title>(.*?)</g>", html)
         assert bar
@@ -149,24 +149,24 @@ def test_corrections_are_marked_everywhere() -> None:
         "16 Nov 2026 corrected 87.500%",
         "9 Nov 2026 corrected 100.000%",
         "16 Nov 2026, 18:30:10 16 Nov 2026, 17:30:10 UTC corrected",
-        "staff corrected what was measured",
+        "our team corrected the monitoring data",
     ):
         assert marked in text
     history = text_of(sites.corrected(), "en/history/2026-11")
     assert "down corrected" in history
-    assert "entered by staff" in history
+    assert "entered manually" in history
 
 
 def test_maintenance_is_shown_in_each_phase() -> None:
     site = sites.maintenance()
     front = text_of(site)
-    assert front.index("Under way: Database") < front.index("Announced: Web application , API")
-    assert "Done" not in front
+    assert front.index("In progress: Database") < front.index("Scheduled: Web application , API")
+    assert "Completed" not in front
     assert "Cancelled" not in front
     assert "Cancelled: Outgoing mail" in text_of(site, "en/history/2026-11")
     october = text_of(site, "en/history/2026-10")
-    assert "Done: Database" in october
-    assert "This time counts towards uptime." in october
+    assert "Completed: Database" in october
+    assert "Downtime in this window counts against the SLA." in october
 
 
 def test_an_incident_has_all_its_updates_the_newest_first() -> None:

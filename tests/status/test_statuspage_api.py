@@ -255,7 +255,7 @@ def test_maintenance_links_to_its_place_in_the_history() -> None:
         ("one-down", "overall", "status: 1 down"),
         ("one-down", "api", "API: down"),
         ("unmeasured", "mail", "Outgoing mail: not measured"),
-        ("silent", "overall", "status: no information"),
+        ("silent", "overall", "status: no data"),
         ("maintenance", "base", "Database: maintenance"),
     ],
 )

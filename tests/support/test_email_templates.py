@@ -151,7 +151,7 @@ def test_terms_are_announced_with_their_own_rules(language: Language) -> None:
 
 def test_a_reply_keeps_the_lines_of_its_author_and_says_who_it_is_from() -> None:
     email = render_reply("Hello,\nit works <again>.\n\nBea", "en", "T-000017", "Support")
-    assert email.text.startswith("Hello,\nit works <again>.\n\nBea\n\n--\nSupport, request T-000017\n")
+    assert email.text.startswith("Hello,\nit works <again>.\n\nBea\n\n--\nSupport, ticket T-000017\n")
     assert "Hello,<br>it works &lt;again&gt;." in email.html
 
 

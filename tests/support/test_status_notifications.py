@@ -100,7 +100,7 @@ def test_text_and_html_say_what_they_must(kind: str, language: Language) -> None
 
 def test_maintenance_that_is_prolonged_does_not_begin_again() -> None:
     prolonged = {"kind": "maintenance", **ABOUT["maintenance"], "phase": "running", "moved": True}
-    assert "new times for the maintenance" in read(language="en", about=prolonged)["Subject"]
+    assert "maintenance window changed" in read(language="en", about=prolonged)["Subject"]
 
 
 def test_one_click_ends_a_subscription_that_was_confirmed() -> None:
