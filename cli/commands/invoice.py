@@ -10,6 +10,7 @@ import click
 
 from cli.commands.options import LANGUAGES, account_option, author_option, json_option
 from cli.commands.output import print_json, print_rows
+from cli.commands.typed_values import AMOUNT, DATE
 from shared.api_client import BILLING, quote_path
 from shared.locale import Language
 
@@ -19,10 +20,12 @@ app = click.Group(help="See, issue and void invoices.")
 @app.command("list")
 @click.argument("subscription", required=False)
 @account_option
-@click.option("--from", "issued_from", metavar="YYYY-MM-DD", help="Issued on this date or later.")
-@click.option("--through", "issued_through", metavar="YYYY-MM-DD", help="Issued on this date or before.")
+@click.option("--from", "issued_from", type=DATE, metavar="YYYY-MM-DD", help="Issued on this date or later.")
+@click.option(
+    "--through", "issued_through", type=DATE, metavar="YYYY-MM-DD", help="Issued on this date or before."
+)
 @click.option("--void/--valid", "voided", default=None, help="Only void invoices, or only valid ones.")
-@click.option("--total", help='Exactly this much is to be paid, like "1200.00".')
+@click.option("--total", type=AMOUNT, help='Exactly this much is to be paid, like "1200.00".')
 @json_option
 def list_invoices(as_json: bool, **filters: Any) -> None:
     """List invoices that match everything given, the oldest first."""
@@ -110,8 +113,51 @@ def list_drafts(as_json: bool) -> None:
     print_rows(BILLING.get_all("/drafts"), columns, as_json, waits_for=_waits_for)
 
 
+@app.command("waiting")
+@account_option
+@json_option
+def list_waiting(account: str | None, as_json: bool) -> None:
+    """List invoices that wait for your decision after an import.
+
+    Their billing periods began before the import. Decide with `garant invoice invoiced-elsewhere` or `garant
+    invoice release`.
+    """
+    columns = ("subscription", "account", "invoices", "term_start", "term_end", "total", "currency")
+    rows = BILLING.get_all("/waiting-invoices", account=account)
+    print_rows(rows, columns, as_json, invoices=lambda row: row["terms"])
+
+
+@app.command("release")
+@click.argument("subscription", required=False)
+@click.option("--all", "every", is_flag=True, help="Those of every subscription.")
+@author_option
+def release_waiting(subscription: str | None, every: bool, author: str) -> None:
+    """Have invoices that wait after an import issued and emailed."""
+    click.echo(f"released: {_decide_waiting('release', subscription, every, author)}")
+
+
+@app.command("invoiced-elsewhere")
+@click.argument("subscription", required=False)
+@click.option("--all", "every", is_flag=True, help="Those of every subscription.")
+@author_option
+def mark_invoiced_elsewhere(subscription: str | None, every: bool, author: str) -> None:
+    """Drop invoices that wait after an import: they were sent before.
+
+    To have some of a subscription's billing periods invoiced here, use `garant subscription invoice-from`.
+    """
+    click.echo(f"invoiced elsewhere: {_decide_waiting('invoiced-elsewhere', subscription, every, author)}")
+
+
+def _decide_waiting(decision: str, subscription: str | None, every: bool, author: str) -> str:
+    if every == (subscription is not None):
+        raise click.UsageError("Give a subscription, or --all.")
+    body = {"subscription": subscription, "all": every}
+    decided = BILLING._replace(author=author).post(f"/waiting-invoices/{decision}", body)
+    return f"{decided['terms']} billing period(s) of {decided['subscriptions']} subscription(s)"
+
+
 @app.command("issue")
-@click.option("--through", metavar="YYYY-MM-DD", help="Today if left out; may be in the future.")
+@click.option("--through", type=DATE, metavar="YYYY-MM-DD", help="Today if left out; may be in the future.")
 @click.option(
     "--subscription", help="Only invoices of this subscription, even if more than two terms are due."
 )
@@ -151,7 +197,9 @@ def void_invoice(number: str, reason: str, replace: bool) -> None:
 @click.argument("subscription")
 @click.option("--reason", required=True, help="Why the customer need not pay it.")
 @author_option
-@click.option("--amount", help="Waive it only if it is exactly this much, without VAT and credits.")
+@click.option(
+    "--amount", type=AMOUNT, help="Waive it only if it is exactly this much, without VAT and credits."
+)
 def waive_price_rise(subscription: str, reason: str, author: str, amount: str | None) -> None:
     """Waive the price rise that a final invoice would charge."""
     path = f"/subscriptions/{quote_path(subscription)}/waivers"

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import csv
-from datetime import date
-from typing import Any, TextIO
+from functools import partial
+from typing import Any, BinaryIO
 
 import click
 
 from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
 from cli.commands.output import print_json, print_rows
-from shared.api_client import BILLING, RequestRefused, quote_path
-from shared.money import format_amount, parse_amount
+from cli.commands.typed_values import AMOUNT, DATE
+from shared.api_client import BILLING, STATUS, SUPPORT, quote_path
 
 app = click.Group(help="Start, change and end subscriptions.")
 
@@ -41,8 +40,10 @@ def show_subscription(subscription: str, as_json: bool) -> None:
 @app.command("start")
 @click.argument("subscription")
 @click.option("--account", required=True, help="The account that buys it.")
-@click.option("--price", required=True, help='Price of one term, like "1200.00".')
-@click.option("--starts-on", required=True, metavar="YYYY-MM-DD", help="The first day of its first term.")
+@click.option("--price", type=AMOUNT, required=True, help='Price of one term, like "1200.00".')
+@click.option(
+    "--starts-on", required=True, type=DATE, metavar="YYYY-MM-DD", help="The first day of its first term."
+)
 @click.option(
     "--target",
     "targets",
@@ -58,6 +59,7 @@ def show_subscription(subscription: str, as_json: bool) -> None:
 )
 @click.option(
     "--invoice-from",
+    type=DATE,
     metavar="YYYY-MM-DD",
     help="Only invoice terms that start on this date or later.",
 )
@@ -67,63 +69,67 @@ def start_subscription(**subscription: Any) -> None:
 
 
 @app.command("import")
-@click.argument("file", type=click.File(encoding="utf-8-sig"))
-def import_subscriptions(file: TextIO) -> None:
-    """Start, change and end the subscriptions in a CSV file.
+@click.argument("file", type=click.File("rb"))
+@click.option(
+    "--dry-run", is_flag=True, help="Change nothing; show the invoices and emails that would follow."
+)
+@click.option("--all-or-nothing", is_flag=True, help="Import no row if any is refused.")
+@click.option("--known-targets", is_flag=True, help="Refuse a row that names a target that is not monitored.")
+@json_option
+def import_subscriptions(
+    file: BinaryIO,
+    dry_run: bool = False,
+    all_or_nothing: bool = False,
+    known_targets: bool = False,
+    as_json: bool = False,
+) -> None:
+    """Import subscriptions, addresses and contacts from CSV or xlsx.
 
-    The first line names the columns: subscription, account, price, currency, term, starts_on, ends_on,
-    deployment, language, targets (with blanks between them). What differs from a known subscription changes
-    today. Columns that the file does not have change nothing.
+    The header names the columns: subscription, account, price, currency, term, starts_on, ends_on,
+    deployment, targets, language, invoice_from, name, street, building_number, postal_code, town, country,
+    vat_number, reference, email, contacts. What differs from a known subscription changes today. Columns that
+    the file does not have change nothing. FILE may be - for standard input.
+
+    Billing periods that began before the import are not invoiced until you decide (`garant invoice waiting`),
+    unless invoice_from says otherwise. If a row is refused, the others are imported; the exit status is 1.
     """
-    known = {row["subscription"]: row for row in BILLING.get_all("/subscriptions")}
-    refused = 0
-    for number, row in enumerate(csv.DictReader(file), 2):
-        try:
-            cells = {name: value.strip() for name, value in row.items() if name and value is not None}
-            result = _import_row(cells, known)
-        except (RequestRefused, KeyError, ValueError) as error:
-            reason = f"the column {error} is missing" if isinstance(error, KeyError) else str(error)
-            click.echo(f"line {number}: {reason}", err=True)
-            refused += 1
-        else:
-            click.echo(f"{row['subscription']}: {result}")
-    if refused:
+    from cli.commands import import_report  # only this command needs these
+    from shared.customer_import.run_import import Services, apply_import, preview_import
+    from shared.customer_import.sheet import read_sheet
+    from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
+
+    try:
+        sheet = read_sheet(file.read(MAX_TABLE_BYTES + 1))
+    except TableUnreadable as error:
+        raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
+    services = Services(BILLING, SUPPORT, STATUS)
+    with import_report.show_progress() as progress:
+        run = preview_import if dry_run else partial(apply_import, all_or_nothing=all_or_nothing)
+        report = run(sheet, services, known_targets=known_targets, progress=progress)
+    if as_json:
+        print_json(import_report.report_as_json(report))
+    else:
+        import_report.print_results(report, is_preview=dry_run)
+        if dry_run:
+            import_report.print_documents(report)
+            click.echo(f"\nDry run: {import_report.describe_counts(report)}. Nothing was changed.")
+        elif not report.is_applied:
+            click.echo(f"Nothing was imported. Rows to correct: {report.counts['refused']}.", err=True)
+        elif report.counts["started"]:
+            _mention_waiting_invoices()
+    if report.counts["refused"]:
         raise SystemExit(1)
 
 
-def _import_row(row: dict[str, str], known: dict[str, dict[str, Any]]) -> str:
-    """Brings one subscription up to date, as far as `row` has the columns; returns what was done."""
-    id, ends_on = row["subscription"], row.get("ends_on")
-    wanted: dict[str, Any] = {
-        "deployment": row.get("deployment") or "cloud",
-        "targets": row.get("targets", "").split(),
-    }
-    if "price" in row:
-        wanted["price"] = format_amount(parse_amount(row["price"]))
-    path, done = f"/subscriptions/{quote_path(id)}", []
-    current = known.get(id)
-    if current is None:
-        needed = {name: row[name] for name in ("subscription", "account", "price", "term", "starts_on")}
-        others = {"currency": row.get("currency") or "CHF", "language": row.get("language") or "en"}
-        current = BILLING.post("/subscriptions", {**needed, **others, **wanted})
-        done.append("started")
-    changes = {name: value for name, value in wanted.items() if name in row and current[name] != value}
-    if changes:
-        BILLING.post(f"{path}/changes", {"effective_on": date.today().isoformat(), **changes})  # noqa: DTZ011
-        done.append(f"changed {' and '.join(changes)}")
-    if ends_on and ends_on != current["ends_on"]:
-        BILLING.post(f"{path}/cancellation", {"ends_on": ends_on})
-        done.append(f"ends on {ends_on}")
-    elif current["ends_on"] and ends_on == "":
-        BILLING.delete(f"{path}/cancellation")
-        done.append("continues")
-    return ", ".join(done) or "unchanged"
+def _mention_waiting_invoices() -> None:
+    if count := BILLING.get("/waiting-invoices/summary", totals=False)["terms"]:
+        click.echo(f"Invoices that wait for your decision: {count}. See `garant invoice waiting`.", err=True)
 
 
 @app.command("change")
 @click.argument("subscription")
-@click.argument("effective_on", metavar="YYYY-MM-DD")
-@click.option("--price", help='Price of one term, like "1200.00".')
+@click.argument("effective_on", type=DATE, metavar="YYYY-MM-DD")
+@click.option("--price", type=AMOUNT, help='Price of one term, like "1200.00".')
 @click.option("--deployment", type=DEPLOYMENTS)
 @click.option(
     "--target",
@@ -152,7 +158,7 @@ def change_subscription(
 
 @app.command("cancel")
 @click.argument("subscription")
-@click.argument("ends_on", metavar="[YYYY-MM-DD]", required=False)
+@click.argument("ends_on", type=DATE, metavar="[YYYY-MM-DD]", required=False)
 @click.option("--withdraw", is_flag=True, help="Withdraw the cancellation: the subscription continues.")
 @key_option
 def cancel_subscription(subscription: str, ends_on: str | None, withdraw: bool, key: str | None) -> None:
@@ -168,7 +174,7 @@ def cancel_subscription(subscription: str, ends_on: str | None, withdraw: bool, 
 
 @app.command("invoice-from")
 @click.argument("subscription")
-@click.argument("date", metavar="YYYY-MM-DD")
+@click.argument("date", type=DATE, metavar="YYYY-MM-DD")
 def set_invoice_from(subscription: str, date: str) -> None:
     """Invoice only terms that start on or after a date.
 

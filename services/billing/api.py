@@ -21,6 +21,7 @@ from services.billing.credit_balances import LedgerEntry
 from services.billing.credits_api import credit_routes, ledger_routes, review_routes
 from services.billing.customer_api import customer_routes
 from services.billing.final_invoices import find_final_invoice
+from services.billing.imports.api import import_routes, waiting_invoice_routes
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_email_api import invoice_email_routes
 from services.billing.invoice_preview import preview_invoice
@@ -79,6 +80,8 @@ def build_api(
         vat_routes(rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only),
         restore_routes(engine, rules, clock),
+        import_routes(engine, rules, clock),
+        waiting_invoice_routes(engine, rules, clock),
     ):
         api.include_router(routes, dependencies=needs_token)
     return api

@@ -23,6 +23,7 @@ from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
 from services.billing.credit_notes import issue_credit_notes
 from services.billing.credit_transfers import plan_transfers, transfer_credits
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
+from services.billing.imports.contact_handovers import hand_over_contacts
 from services.billing.invoice_emails import send_invoice_emails
 from services.billing.invoice_schedule import list_pending_invoices
 from services.billing.issue_invoices import issue_due_invoices
@@ -97,6 +98,7 @@ async def _run(
         "invoice emails": send_invoice_emails(
             engine, support, clock, partial(heartbeat.beat, "invoice emails")
         ),
+        "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
         "invoices": _issue_invoices(settings, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }

@@ -40,7 +40,7 @@ from services.billing.settlements import list_unsettled, read_unsettled
 from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import read_subscription
 from services.billing.tables import credit_notes, values_of
-from services.billing.vat import VatRate
+from services.billing.vat import VatRate, total_with_vat
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import NotFound
@@ -104,6 +104,15 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
             settlement = {"settlement_key": f"{number}/{index}", "note": CREDIT_NOTE + number}
             record_use(connection, now, number, credit, -credit.amount, kind="settlement", **settlement)
         return number
+
+
+def preview_credit_note(
+    connection: Connection, subscription: Subscription, parties: Parties, zone: str
+) -> Amount | None:
+    """What the credit note after the subscription's end would give back now, with VAT; None if nothing."""
+    credits = _left_at_end(read_unsettled(connection, subscription))
+    lines = list(_credit_lines(connection, subscription, credits, parties, zone))
+    return Amount(-total_with_vat(lines)) if lines else None
 
 
 def _credit_lines(

@@ -3,30 +3,43 @@ they are kept here and never on the log."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from pydantic import ValidationError
 from sqlalchemy import ColumnElement, Connection, Row, delete, select
 
+from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.parties import Customer, InvoiceBlocked, InvoicingRules, Seller, find_seller
 from services.billing.tables import customers
 from shared.author import current_author
-from shared.database import Clock, upsert
+from shared.database import Clock, insert_missing, upsert
 from shared.errors import NotFound
 from shared.text_search import contains_text
 
 
 def put_customer(connection: Connection, account: str, details: Customer, clock: Clock) -> None:
     """Stores the details, or replaces those that are known. Invoices that were issued stay as they are."""
-    row = {
+    upsert(connection, customers, _row(account, details, clock))
+
+
+def put_customers(connection: Connection, by_account: Mapping[str, Customer], clock: Clock) -> None:
+    """Like `put_customer`, with one statement for all that are new."""
+    rows = {account: _row(account, by_account[account], clock) for account in sorted(by_account)}
+    new = set(insert_missing(connection, customers, list(rows.values())))
+    for account, row in rows.items():
+        if account not in new:
+            upsert(connection, customers, row)
+
+
+def _row(account: str, details: Customer, clock: Clock) -> dict[str, object]:
+    return {
         "account": account,
         "name": details.name,
         "details": details.model_dump_json(exclude_defaults=True),
         "changed_at": clock(),
         "author": current_author(),
     }
-    upsert(connection, customers, row)
 
 
 def read_customer(connection: Connection, account: str) -> Customer:
@@ -82,7 +95,7 @@ def find_parties(
     if seller is None or not accounts:
         return {}
     query = select(customers.c.account, customers.c.details)
-    if len(accounts) == 1:
+    if len(accounts) <= MAX_IN_QUERY:
         query = query.where(customers.c.account.in_([account for account, _ in accounts]))
     details = dict(connection.execute(query).all())
     return {key: _check_parties(rules, seller, *key, details.get(key[0])) for key in accounts}

@@ -13,7 +13,7 @@ from services.billing.customers import Parties, find_parties
 from services.billing.invoice_draft import InvoiceDraft, PriceChange, draft_invoice
 from services.billing.invoiced_terms import read_charged_rates
 from services.billing.invoices import Invoice
-from services.billing.parties import InvoicingRules
+from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.price_settlement import read_fee, read_price_changes
 from services.billing.subscription_state import Subscription, Term
 from services.billing.vat import VatRate
@@ -32,32 +32,49 @@ def preview_invoice(
     The fee is the price on the term's first date; the next invoice settles price changes inside the term. A
     term that has begun is invoiced whole.
     """
-    started = subscription.started
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
     held = [one.open for one in balances if one.held and (one.account, one.currency) == subscription.payer]
     changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
-    rates: Sequence[VatRate] = ()
     charged: Sequence[VatRate] = ()
     if isinstance(parties, Parties):
         rates = parties.seller.rates_for(parties.customer)
         charged = read_charged_rates(connection, subscription, rates, term)
     else:
         changes = [structs.replace(one, by_rate=()) for one in changes]  # no line has VAT
-    draft = draft_invoice(
+    fee, credits = (
+        read_fee(connection, subscription, term, entries),
+        deductible_credits(balances, subscription),
+    )
+    draft = draft_for_parties(subscription, term, fee, parties, rules, credits, changes, charged)
+    return structs.replace(draft, held=Amount(sum(held)))
+
+
+def draft_for_parties(
+    subscription: Subscription,
+    term: Term,
+    fee: Amount,
+    parties: Parties | InvoiceBlocked | None,
+    rules: InvoicingRules,
+    credits: Sequence[CreditBalance] = (),
+    changes: Sequence[PriceChange] = (),
+    charged: Sequence[VatRate] = (),
+) -> InvoiceDraft:
+    """The invoice of `term` with the VAT and rounding that these `parties` have. Reads nothing."""
+    currency = subscription.started.currency
+    return draft_invoice(
         subscription.id,
         term,
-        read_fee(connection, subscription, term, entries),
-        started.currency,
-        deductible_credits(balances, subscription),
+        fee,
+        currency,
+        credits,
         changes,
-        round_to_5_cents=rules.round_to_5_cents and started.currency == "CHF" and parties is not None,
-        vat_rates=rates,
+        round_to_5_cents=rules.round_to_5_cents and currency == "CHF" and parties is not None,
+        vat_rates=parties.seller.rates_for(parties.customer) if isinstance(parties, Parties) else (),
         zone=rules.zone,
         charged_rates=charged,
     )
-    return structs.replace(draft, held=Amount(sum(held)))
 
 
 def _choose_price_changes(

@@ -4,7 +4,8 @@ A term's invoice is issued when the months before the term are closed and their 
 it is a draft. Where that takes longer than `issue_after_hours` after the term began, it is issued without
 them. More than two terms of a subscription at once need approval, because then a clock is wrong, or another
 system invoiced the customer before. A final invoice waits for the subscription's last month, and for the days
-in which it can be waived.
+in which it can be waived. Terms that began before their subscription was imported are left out until a
+person has decided on them (see `imports/waiting_terms.py`).
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from sqlalchemy import Connection, func, select
 from services.billing.closed_months import find_booked_months
 from services.billing.customers import find_parties
 from services.billing.final_invoices import IS_FINAL, FinalInvoice, find_final_invoice, read_candidates
+from services.billing.imports.holds import ImportHold, read_holds
 from services.billing.invoices import REPLACED_BY
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.subscription_state import Subscription, Term
@@ -64,6 +66,8 @@ class PendingInvoice(Struct, frozen=True):
     final: FinalInvoice | None = None
     not_before: Instant | None = None
     """Until when a final invoice waits in any case."""
+    released_terms: int = 0
+    """How many of the `uninvoiced_terms` a person has released after an import."""
 
     @property
     def place(self) -> str:
@@ -74,7 +78,8 @@ class PendingInvoice(Struct, frozen=True):
     def needs_approval(self) -> bool:
         """Whether somebody must approve it: too many terms are due at once, or it would bring back a final
         invoice that somebody has voided."""
-        return self.uninvoiced_terms > MAX_TERMS_AT_ONCE or (self.final is not None and self.final.was_voided)
+        is_too_many = self.uninvoiced_terms - self.released_terms > MAX_TERMS_AT_ONCE
+        return is_too_many or (self.final is not None and self.final.was_voided)
 
     def is_due(self, now: Instant) -> bool:
         """Whether the invoice is to be issued now."""
@@ -114,10 +119,11 @@ def list_pending_invoices(
     closed = find_booked_months(connection, {month for month in months.values() if month})
     parties = find_parties(connection, rules, {one.payer for one, _ in uninvoiced})
     held = find_held_subscriptions(connection)
+    holds = read_holds(connection)
     pending = []
     for subscription, terms in uninvoiced:
         problem = InvoiceBlocked(HELD) if subscription.id in held else parties.get(subscription.payer)
-        month = months[subscription.id]
+        month, hold = months[subscription.id], holds.get(subscription.id)
         is_closed = month is None or (subscription.id, month) in closed
         invoice = PendingInvoice(
             subscription,
@@ -126,6 +132,7 @@ def list_pending_invoices(
             waits_for_month=None if is_closed else month,
             issue_at=_stop_waiting_at(terms[0][0], rules),
             blocked_by=str(problem) if isinstance(problem, InvoiceBlocked) else None,
+            released_terms=sum(hold.is_released(term) for term in terms) if hold else 0,
         )
         final = finals.get(subscription.id)
         pending.append(invoice if final is None else _as_final(invoice, final, rules))
@@ -173,9 +180,10 @@ def _list_terms(
     cancelled = defaultdict[str, set[date]](set)
     for id, term_start in connection.execute(_cancelled_terms):
         cancelled[id].add(term_start)
+    holds = read_holds(connection)
     chosen = read_candidates(connection, account) if only_final else read_subscriptions(connection, ids)
     for id, subscription in chosen.items():
-        terms = _uninvoiced_terms(subscription, last.get(id), first.get(id), cancelled[id])
+        terms = list_open_terms(subscription, last.get(id), first.get(id), cancelled[id], holds.get(id))
         begun = list(takewhile(lambda term: term[0] <= through, terms))
         if begun or (subscription.ends_on is not None and subscription.ends_on <= through):
             yield subscription, begun
@@ -183,25 +191,36 @@ def _list_terms(
 
 def next_term(connection: Connection, subscription: Subscription) -> Term | None:
     """The oldest term that is not invoiced; None where the subscription ends before it."""
+    return next(read_uninvoiced_terms(connection, subscription), None)
+
+
+def read_uninvoiced_terms(connection: Connection, subscription: Subscription) -> Iterator[Term]:
+    """The terms that are to be invoiced, oldest first; endless where the subscription has no end."""
     is_its = invoices.c.subscription == subscription.id
     last = connection.execute(select(func.max(invoices.c.term_start)).where(is_its, ~IS_FINAL)).scalar_one()
     cancelled = [one.term_start for one in connection.execute(_cancelled_terms.where(is_its))]
     first = read_invoice_from(connection, subscription.id)
-    return next(_uninvoiced_terms(subscription, last, first, cancelled), None)
+    hold = read_holds(connection, [subscription.id]).get(subscription.id)
+    return list_open_terms(subscription, last, first, cancelled, hold)
 
 
-def _uninvoiced_terms(
+def list_open_terms(
     subscription: Subscription,
     last_invoiced: date | None,
     invoice_from: date | None,
     cancelled: Collection[date],
+    hold: ImportHold | None,
 ) -> Iterator[Term]:
-    return (
-        term
-        for term in subscription.terms()
-        if (last_invoiced is None or term[0] > last_invoiced or term[0] in cancelled)
-        and (invoice_from is None or term[0] >= invoice_from)
-    )
+    """The terms that are to be invoiced, by what is known of its invoices. Reads nothing."""
+    for term in subscription.terms():
+        last = last_invoiced
+        if hold is not None and hold.covers(term):
+            if invoice_from is None:
+                continue
+            last = hold.last_invoiced  # later terms may have been invoiced while this one waited
+        is_open = last is None or term[0] > last or term[0] in cancelled
+        if is_open and (invoice_from is None or term[0] >= invoice_from):
+            yield term
 
 
 def _last_month_before(subscription: Subscription, term_start: date) -> date | None:

@@ -114,7 +114,7 @@ def issue_final_invoice(
             raise InvoiceBlocked(HELD)
         if final.blocked_by:
             raise InvoiceBlocked(final.blocked_by)
-        return _issue(connection, current, final.term, rules, clock)
+        return issue_term(connection, current, final.term, rules, clock)
 
 
 def _issue_final_if_unchanged(
@@ -143,13 +143,13 @@ def _issue_next(
                 return None
             if find_held_subscriptions(connection, subscription):
                 raise InvoiceBlocked(HELD)
-            return _issue(connection, current, term, rules, clock)
+            return issue_term(connection, current, term, rules, clock)
     except InvoiceBlocked as problem:
         log.warning("billing.invoice.blocked", subscription=subscription, reason=str(problem))
         return None
 
 
-def _issue(
+def issue_term(
     connection: Connection,
     subscription: Subscription,
     term: Term,
@@ -157,7 +157,7 @@ def _issue(
     clock: Clock,
     replaced: Invoice | None = None,
 ) -> str:
-    """Issues the invoice of `term` and returns its number. Raises InvoiceBlocked."""
+    """Issues the invoice of `term` under the caller's locks. Returns its number. Raises InvoiceBlocked."""
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
     if isinstance(parties, InvoiceBlocked):
         raise parties
@@ -259,7 +259,9 @@ def void_invoice(
                 f"{subscription.id} no longer ends on {invoice.term_start}; void {number} without a "
                 "replacement, and the next invoice charges what is open"
             )
-        return _issue(connection, subscription, (invoice.term_start, invoice.term_end), rules, clock, invoice)
+        return issue_term(
+            connection, subscription, (invoice.term_start, invoice.term_end), rules, clock, invoice
+        )
 
 
 def _reopen_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:

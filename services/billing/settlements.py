@@ -21,6 +21,7 @@ from services.billing.credit_balances import (
 )
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
+from services.billing.imports.holds import has_waiting_terms
 from services.billing.invoice_draft import PriceChange
 from services.billing.invoice_schedule import next_term
 from services.billing.invoices import Invoice, list_invoices_after_end
@@ -79,6 +80,8 @@ def _unsettled_credits(
     if subscription is None:
         return find_unsettled(balances, account=None, currency=None, ended=False)
     ended = subscription.ends_on is not None and next_term(connection, subscription) is None
+    if ended and not credits_only and has_waiting_terms(connection, subscription):
+        ended = False  # an invoice may still come, and deduct the credits
     prices = []
     if credits_only:
         # The other system knows nothing of terms that were invoiced here, and no invoice follows from here.

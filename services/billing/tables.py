@@ -207,6 +207,29 @@ invoice_starts = Table(
 last row of a subscription counts. NULL: the subscription was restored from Kafka, which does not have that
 date, and is not invoiced until somebody sets it."""
 
+import_holds = Table(
+    "import_holds",
+    metadata,
+    Column("subscription", ForeignKey("subscriptions.subscription"), primary_key=True),
+    Column("imported_on", Date, nullable=False),
+    Column("decision", String(20)),
+    Column("decided_by", String(200)),
+    CheckConstraint("decision IN ('released', 'invoiced-elsewhere')", name="known_decision"),
+)
+"""Subscriptions that had begun when they were imported without `invoice_from`. Their terms that began by
+`imported_on` are not invoiced until `invoice_starts` has a date. `decision` is NULL where somebody gave that
+date by hand."""
+
+contact_handovers = Table(
+    "contact_handovers",
+    metadata,
+    Column("handover", String(40), primary_key=True),
+    Column("contacts", Text, nullable=False),
+    Column("queued_at", _INSTANT, nullable=False),
+    author_column(),
+)
+"""The contacts of imported rows as JSON, until support has them."""
+
 closed_months = Table(
     "closed_months",
     metadata,

@@ -11,6 +11,7 @@ from sqlalchemy import Engine
 
 from services.support import metrics
 from services.support.contacts.api import contact_routes
+from services.support.contacts.import_contacts import contact_import_routes
 from services.support.email.api import outbox_routes
 from services.support.inbox.api import message_routes, quarantine_routes
 from services.support.notifications.api import notification_routes
@@ -67,6 +68,7 @@ def build_api(
         outbox_routes(engine, clock),
         notification_routes(engine, settings, clock),  # before /contacts/{contact}
         contact_routes(engine, clock),
+        contact_import_routes(engine, clock),
         staff_routes(engine),
         rejection_routes(engine, clock),
         reply_template_routes(engine),

@@ -11,6 +11,7 @@ from typing import Literal
 from msgspec import Struct, json
 
 from shared.customer_import.findings import Finding
+from shared.events import SubscriptionEvent
 from shared.money import format_amount, parse_amount
 
 InvoiceState = Literal["due", "waiting", "approval", "blocked", "later"]
@@ -47,8 +48,8 @@ class RowResult(Struct):
 
 
 class PlannedInvoice(Struct, frozen=True):
-    """A document that follows from the import. One that is `waiting` or needs `approval` stands for `count`
-    invoices from `term_start` to `term_end` (exclusive), and `total` is their sum."""
+    """A document that follows from the import. Unless it is `due` or `later`, it stands for `count` invoices
+    from `term_start` to `term_end` (exclusive), and `total` is their sum."""
 
     subscription: str
     account: str
@@ -84,6 +85,8 @@ class Report(Struct):
     warnings: list[Finding] = []
     invoices: list[PlannedInvoice] = []
     emails: list[PlannedEmail] = []
+    events: list[SubscriptionEvent] = []
+    """Of a preview: what billing would publish, for whoever computes the credits that follow."""
     is_applied: bool = False
 
     @property

@@ -11,7 +11,8 @@ from tests.commands.helper import TOKEN, garant, garant_json, run, serve_api
 HEADER = "subscription,account,price,currency,term,starts_on,ends_on,deployment,language,targets"
 
 
-def test_a_file_is_imported_again_and_again(billing: Billing, tmp_path: Path) -> None:
+def test_a_file_is_imported_again_and_again(billing: Billing, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("GARANT_STATUS_URL", "nowhere")  # the import needs only billing
     file = tmp_path / "subscriptions.csv"
 
     def imported(*lines: str) -> list[str]:
@@ -39,4 +40,4 @@ def test_a_file_is_imported_again_and_again(billing: Billing, tmp_path: Path) ->
         refused = run(f"subscription import {file}")
         assert refused.exit_code == 1
         assert "line 2: 'a lot' is not an amount" in refused.output
-        assert "S-1: unchanged" in refused.output
+        assert "S-1: changed targets" in refused.output

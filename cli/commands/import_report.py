@@ -1,0 +1,122 @@
+"""Prints what a customer import did, or would do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+import click
+from msgspec import to_builtins
+from rich.console import Console
+from rich.progress import Progress as ProgressBar
+
+from cli.commands.output import one_line
+from shared.customer_import.columns import ADDRESS_COLUMNS
+from shared.customer_import.findings import Finding
+from shared.customer_import.report import PlannedInvoice, Report, RowResult, sum_totals
+from shared.customer_import.run_import import Progress
+
+_HEADINGS = {
+    "due": "Issued automatically, within a day",
+    "waiting": "Waiting for your decision, because they began before the import",
+    "approval": "Waiting for approval (`garant invoice drafts`)",
+    "blocked": "Blocked",
+    "later": "Issued later, on the first date shown or after it",
+}
+
+
+@contextmanager
+def show_progress() -> Iterator[Progress]:
+    """A progress bar on standard error, if that is a terminal."""
+    console = Console(stderr=True)
+    with ProgressBar(console=console, transient=True, disable=not console.is_terminal) as bar:
+        task = bar.add_task("customers", total=None)
+        yield lambda done, total: bar.update(task, completed=done, total=total)
+
+
+def print_results(report: Report, *, is_preview: bool) -> None:
+    """Prints a line for each row: on standard output what is applied, and on standard error what is not."""
+    for row in report.rows:
+        for problem in row.problems:
+            click.echo(one_line(f"line {row.line}: {problem.message}"), err=True)
+        for warning in row.warnings:
+            click.echo(one_line(f"warning: line {row.line}: {warning.message}"), err=True)
+        if not row.problems and (is_preview or report.is_applied):
+            click.echo(f"{row.subscription}: {_describe_row(row)}")
+            for change in row.changes if is_preview and not row.is_new else ():
+                click.echo(one_line(f"  {change.column}: {change.before or '-'} -> {change.after or '-'}"))
+    for warning in report.warnings:
+        click.echo(one_line(f"warning: {warning.message}"), err=True)
+
+
+def _describe_row(row: RowResult) -> str:
+    """Scripts read these words."""
+    names = ["address" if one.column in ADDRESS_COLUMNS else one.column for one in row.changes]
+    changed = " and ".join(dict.fromkeys(name for name in names if name != "ends_on"))
+    done = ["started"] if row.is_new else [f"changed {changed}"] if changed else []
+    done += [
+        f"ends on {one.after}" if one.after else "continues" for one in row.changes if one.column == "ends_on"
+    ]
+    return ", ".join(done) or "unchanged"
+
+
+def print_documents(report: Report) -> None:
+    """Prints the invoices and emails of a preview."""
+    for state, heading in _HEADINGS.items():
+        if invoices := [one for one in report.invoices if one.state == state]:
+            totals = sum_totals(invoices).items()
+            sums = ", ".join(f"{currency} {total}" for currency, total in totals)
+            click.echo(f"\n{heading}: {sum(one.count for one in invoices)}, {sums}")
+            _print_invoices(invoices)
+    if not any(one.state == "due" for one in report.invoices):
+        click.echo("\nNo invoice is issued now.")
+    click.echo(f"\nEmails: {len(report.emails) or 'none'}")
+    for email in report.emails:
+        about = f"document of {email.subscription}" if email.subscription else f"{email.kind} notification"
+        click.echo(f"  {email.to}: {about}")
+
+
+def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
+    """Without `print_rows`, which would take longer than the import itself for 10,000 of them."""
+    width = max(len(one.subscription) for one in invoices)
+    for one in invoices:
+        notes = [one.kind.replace("-", " ")] if one.kind != "invoice" else []
+        notes += [f"{one.count} invoices"] if one.count > 1 else []
+        notes += [f"with {one.price_settlement} for price changes"] if one.price_settlement != "0.00" else []
+        notes.append(one.blocked_by or (f"to {one.email}" if one.email else "not emailed"))
+        period = f"{one.term_start} to {one.term_end}"
+        click.echo(
+            one_line(
+                f"  {one.subscription:{width}}  {period}  {one.currency} {one.total:>12}  {'; '.join(notes)}"
+            )
+        )
+
+
+def describe_counts(report: Report) -> str:
+    """Such as "3 started, 1 refused"."""
+    return ", ".join(f"{count} {outcome}" for outcome, count in sorted(report.counts.items())) or "no rows"
+
+
+def report_as_json(report: Report) -> dict[str, Any]:
+    """The report for programs."""
+    return {
+        "applied": report.is_applied,
+        "counts": dict(report.counts),
+        "rows": [
+            {
+                **to_builtins(row),
+                "outcome": row.outcome,
+                "problems": _with_messages(row.problems),
+                "warnings": _with_messages(row.warnings),
+            }
+            for row in report.rows
+        ],
+        "warnings": _with_messages(report.warnings),
+        "invoices": to_builtins(report.invoices),
+        "emails": to_builtins(report.emails),
+    }
+
+
+def _with_messages(findings: Sequence[Finding]) -> list[dict[str, Any]]:
+    return [{**to_builtins(one), "message": one.message} for one in findings]

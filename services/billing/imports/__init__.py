@@ -1,0 +1,1 @@
+"""Imports of subscriptions with their billing details, and the invoices that wait after one."""

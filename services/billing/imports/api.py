@@ -1,0 +1,124 @@
+"""The part of billing's HTTP API that imports many subscriptions at once, and decides on the invoices that
+wait after that."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import islice
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Query, Response
+from msgspec import to_builtins
+from sqlalchemy import Engine
+
+from services.billing.imports import messages
+from services.billing.imports.contact_handovers import finish_handover, list_contacts, queue_handover
+from services.billing.imports.plan_rows import plan_import
+from services.billing.imports.preview_documents import preview_import
+from services.billing.imports.store_rows import import_rows
+from services.billing.imports.waiting_terms import (
+    Decision,
+    WaitingTerms,
+    decide_waiting_terms,
+    list_waiting_terms,
+    sum_waiting,
+)
+from services.billing.parties import InvoicingRules
+from shared.calendar import local_date
+from shared.codec import encode
+from shared.database import Clock, read_transaction, write_transaction
+from shared.http import AnyId
+from shared.paging import PAGED, CutPage
+
+
+def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """The routes for imports."""
+    routes = APIRouter(tags=["imports"])
+
+    @routes.post("/imports/check", response_model=messages.CheckedResponse)
+    def check(body: messages.ImportRows) -> dict[str, Any]:
+        """Shows what would become of each row. Changes nothing."""
+        with read_transaction(engine) as connection:
+            plan = plan_import(connection, body.rows, local_date(clock(), rules.zone))
+        return {"rows": to_builtins(plan.results)}
+
+    @routes.post("/imports/preview", response_model=messages.PreviewResponse)
+    def preview(body: messages.ImportRows) -> dict[str, Any]:
+        """Shows what would become of each row, and the invoices that would follow. Changes nothing."""
+        plan, invoices = preview_import(engine, body.rows, rules, clock)
+        events = [encode(event).decode() for row in plan.rows for event in row.events]
+        return {"rows": to_builtins(plan.results), "invoices": to_builtins(invoices), "events": events}
+
+    @routes.post("/imports", response_model=messages.ImportedResponse)
+    def apply(body: messages.ImportRows) -> dict[str, Any]:
+        """Starts, changes and ends subscriptions, and stores billing details, in one transaction. A row is
+        applied wholly or not at all. The same request again changes nothing."""
+        with write_transaction(engine) as connection:
+            plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock)
+            contacts = list_contacts(plan)
+            handover = queue_handover(connection, contacts, clock) if contacts else None
+        return {"rows": to_builtins(plan.results), "handover": handover, "contacts": contacts}
+
+    @routes.delete("/contact-handovers/{handover}", status_code=204)
+    def finish(handover: AnyId) -> Response:
+        """Notes that support has the contacts of an import, so that billing need not hand them over."""
+        finish_handover(engine, handover)
+        return Response(status_code=204)
+
+    return routes
+
+
+def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """The routes for waiting invoices. Where another system issues the invoices, none is listed."""
+    routes = APIRouter(tags=["invoices"])
+
+    @routes.get("/waiting-invoices", responses=PAGED, response_model=list[messages.WaitingResponse])
+    def list_all(page: Annotated[messages.WaitingQuery, Query()], cut: CutPage) -> list[dict[str, Any]]:
+        """Lists the subscriptions whose terms began before they were imported, and wait for a person."""
+        with read_transaction(engine) as connection:
+            every = () if rules.credits_only else list_waiting_terms(connection, page.after, page.account)
+            waiting = cut(list(islice(every, page.limit + 1)), page, lambda one: one.subscription.id)
+            totals = sum_waiting(connection, waiting, rules)
+        return [
+            {
+                "subscription": one.subscription.id,
+                "account": one.subscription.started.account,
+                "imported_on": one.imported_on,
+                "terms": len(one.terms),
+                "term_start": one.terms[0][0],
+                "term_end": one.terms[-1][1],
+                "currency": one.subscription.started.currency,
+                "total": total,
+            }
+            for one, total in zip(waiting, totals, strict=True)
+        ]
+
+    @routes.get("/waiting-invoices/summary", response_model=messages.WaitingSummaryResponse)
+    def summary(totals: bool = True) -> dict[str, Any]:
+        """Counts the invoices that wait after an import. Without `totals` that is quicker."""
+        sums = Counter[str]()
+        with read_transaction(engine) as connection:
+            waiting = [] if rules.credits_only else list(list_waiting_terms(connection))
+            if totals:
+                for one, total in zip(waiting, sum_waiting(connection, waiting, rules), strict=True):
+                    sums[one.subscription.started.currency] += total
+        return _count(waiting) | {"totals": [{"currency": one, "total": sums[one]} for one in sorted(sums)]}
+
+    def decide(decision: Decision, body: messages.DecideWaiting) -> dict[str, Any]:
+        return _count(decide_waiting_terms(engine, decision, body.subscription, clock, body.terms))
+
+    @routes.post("/waiting-invoices/release", response_model=messages.TermCountResponse)
+    def release(body: messages.DecideWaiting) -> dict[str, Any]:
+        """Has the invoice run issue and email the waiting invoices, however many they are."""
+        return decide("released", body)
+
+    @routes.post("/waiting-invoices/invoiced-elsewhere", response_model=messages.TermCountResponse)
+    def mark_invoiced(body: messages.DecideWaiting) -> dict[str, Any]:
+        """Notes that another system has invoiced the waiting terms, so that they get no invoice here."""
+        return decide("invoiced-elsewhere", body)
+
+    return routes
+
+
+def _count(waiting: list[WaitingTerms]) -> dict[str, Any]:
+    return {"subscriptions": len(waiting), "terms": sum(len(one.terms) for one in waiting)}

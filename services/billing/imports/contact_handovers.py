@@ -1,0 +1,95 @@
+"""Sees to it that support gets the contacts of imported rows.
+
+They are stored in the transaction of their rows. Whoever imports passes them on and deletes them here; if
+that process dies or support is away, billing does it. So no row stays half applied.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+from collections.abc import Callable
+
+import structlog
+from sqlalchemy import Connection, Engine, Row, delete, insert, select
+
+from services.billing.imports.plan_rows import ImportPlan
+from services.billing.tables import contact_handovers
+from shared.database import Clock, read_transaction, write_transaction
+from shared.support_client import REFUSED, SupportAway, SupportClient
+from shared.time import SECOND
+
+log = structlog.get_logger()
+
+_LEFT_TO_CALLER_MS = 20 * SECOND
+_CHECK_EVERY_S = 10.0
+
+
+def list_contacts(plan: ImportPlan) -> list[dict[str, str]]:
+    """The contacts of the rows that are applied, as support takes them."""
+    return [
+        {
+            "account": one.result.account,
+            "language": one.row.language or _known_language(one.subscription.started.language),
+            **contact.model_dump(),
+        }
+        for one in plan.rows
+        for contact in one.row.contacts
+    ]
+
+
+def _known_language(language: str) -> str:
+    """Another system may have published any language tag."""
+    return language[:2] if language[:2] in ("de", "fr", "it") else "en"
+
+
+def queue_handover(connection: Connection, contacts: list[dict[str, str]], clock: Clock) -> str:
+    """Stores the contacts, and returns the id of their handover."""
+    id = secrets.token_hex(16)
+    connection.execute(
+        insert(contact_handovers).values(handover=id, contacts=json.dumps(contacts), queued_at=clock())
+    )
+    return id
+
+
+def finish_handover(engine: Engine, id: str) -> None:
+    """Forgets contacts that support has."""
+    with write_transaction(engine) as connection:
+        connection.execute(delete(contact_handovers).where(contact_handovers.c.handover == id))
+
+
+async def hand_over_contacts(
+    engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
+) -> None:
+    """Hands over what is left until it is cancelled or the database fails. Several instances may do so at
+    once: support adds a contact only once."""
+    while True:
+        beat()
+        try:
+            if await hand_over_next(engine, support, clock):
+                continue
+        except SupportAway as error:
+            log.warning("billing.contacts.waiting", reason=str(error))
+        await asyncio.sleep(_CHECK_EVERY_S)
+
+
+async def hand_over_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:
+    """Hands over the oldest contacts that were left; False where there are none. Raises SupportAway."""
+    left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_CALLER_MS)
+    if left is None:
+        return False
+    status, answer = await support.request(
+        "POST", "/contact-imports", {"contacts": json.loads(left.contacts)}
+    )
+    if status in REFUSED or any(one["outcome"] == "taken" for one in answer["contacts"]):
+        log.error("billing.contacts.refused", advice="import the file again to see which")
+    await asyncio.to_thread(finish_handover, engine, left.handover)
+    return True
+
+
+def _read_oldest(engine: Engine, queued_by: int) -> Row[str, str] | None:
+    c = contact_handovers.c
+    oldest = select(c.handover, c.contacts).where(c.queued_at <= queued_by).order_by(c.queued_at).limit(1)
+    with read_transaction(engine) as connection:
+        return connection.execute(oldest).first()

@@ -1,0 +1,138 @@
+"""What the routes for imports are sent, and what they answer."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Annotated, Any, Literal
+
+from pydantic import BaseModel, Field, StringConstraints, field_validator, model_validator
+
+from services.billing.api_requests import Day, Id, Money, RequestBody, Targets
+from services.billing.api_responses import Money as MoneyText
+from services.billing.credit_ledger import MAX_IN_QUERY
+from shared.customer_import.columns import ADDRESS_COLUMNS
+from shared.http import AnyId, Text
+from shared.locale import Language
+from shared.paging import PageById
+
+
+class ImportedContact(RequestBody):
+    address: Annotated[str, StringConstraints(max_length=254, pattern=r"^[!-~]+@[!-~]+$")]
+    name: Annotated[Text, StringConstraints(max_length=300)] = ""
+
+
+class ImportRow(RequestBody):
+    """A subscription as it should be. What is left out stays as it is, or gets its default."""
+
+    subscription: Id
+    account: Id | None = None
+    price: Money | None = None
+    currency: Annotated[str, StringConstraints(pattern=r"^[A-Z]{3}$")] | None = None
+    term: Literal["year", "month"] | None = None
+    starts_on: Day | None = None
+    ends_on: Day | None = None
+    continues: bool = Field(default=False, description="Without `ends_on`: withdraw the cancellation")
+    deployment: Literal["cloud", "on-premises"] | None = None
+    targets: Targets | None = None
+    language: Language | None = None
+    invoice_from: Day | None = Field(
+        default=None, description="Without it, terms of a new subscription that have begun wait for a person"
+    )
+    customer: dict[str, Text] = Field(
+        default={}, description="Billing details, as in PUT /customers/ID; an empty one stays as it is"
+    )
+    contacts: list[ImportedContact] = Field(default=[], max_length=100, description="For support")
+
+    @field_validator("customer")
+    @classmethod
+    def _check_fields(cls, customer: dict[str, str]) -> dict[str, str]:
+        if not customer.keys() <= set(ADDRESS_COLUMNS):
+            raise ValueError(f"its fields are {', '.join(ADDRESS_COLUMNS)}")
+        return customer
+
+
+class ImportRows(RequestBody):
+    """Rows of an import, each for another subscription. Those of one account belong in one request."""
+
+    rows: list[ImportRow] = Field(max_length=MAX_IN_QUERY)
+
+    @model_validator(mode="after")
+    def _check_distinct(self) -> ImportRows:
+        if len({row.subscription for row in self.rows}) != len(self.rows):
+            raise ValueError("a subscription is named twice")
+        return self
+
+
+class RowResponse(BaseModel):
+    """What becomes of a row; with `problems` it is refused as a whole."""
+
+    subscription: str
+    account: str
+    is_new: bool
+    changes: list[dict[str, Any]] = Field(description="Each with column, before and after")
+    problems: list[dict[str, Any]] = Field(description="Each with code, column and values")
+    warnings: list[dict[str, Any]] = Field(description="What is not applied; like problems")
+
+
+class CheckedResponse(BaseModel):
+    rows: list[RowResponse]
+
+
+class PreviewResponse(CheckedResponse):
+    invoices: list[dict[str, Any]] = Field(description="The invoices and credit notes that would follow")
+    events: list[str] = Field(description="What would be published, as JSON")
+
+
+class ImportedResponse(CheckedResponse):
+    handover: str | None = Field(
+        description="Billing hands `contacts` to support within a minute, unless the caller does that and "
+        "deletes /contact-handovers/HANDOVER"
+    )
+    contacts: list[dict[str, str]]
+
+
+class WaitingQuery(PageById):
+    """The subscriptions to list."""
+
+    account: AnyId | None = None
+
+
+class WaitingResponse(BaseModel):
+    """The terms of a subscription that began before its import, and wait for a person."""
+
+    subscription: str
+    account: str
+    imported_on: date
+    terms: int = Field(description="How many; each would get an invoice")
+    term_start: date
+    term_end: date = Field(description="The first date after the last of them")
+    currency: str
+    total: MoneyText = Field(description="The sum of their invoices, with VAT and before credits")
+
+
+class CurrencyTotal(BaseModel):
+    currency: str
+    total: MoneyText
+
+
+class TermCountResponse(BaseModel):
+    subscriptions: int
+    terms: int
+
+
+class WaitingSummaryResponse(TermCountResponse):
+    totals: list[CurrencyTotal]
+
+
+class DecideWaiting(RequestBody):
+    """The waiting terms of one `subscription`, or `all` of them."""
+
+    subscription: Id | None = None
+    all: bool = False
+    terms: int | None = Field(default=None, description="How many you saw; another number by now is a 409")
+
+    @model_validator(mode="after")
+    def _check_choice(self) -> DecideWaiting:
+        if self.all == (self.subscription is not None):
+            raise ValueError("give either a subscription or all")
+        return self

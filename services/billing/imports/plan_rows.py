@@ -1,0 +1,229 @@
+"""Compares the rows of an import with what billing has, and plans the changes. Nothing is stored."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Sequence
+from datetime import date, timedelta
+from typing import Any
+
+from msgspec import Struct
+from pydantic import ValidationError
+from sqlalchemy import Connection, select
+
+from services.billing.imports.messages import ImportRow
+from services.billing.parties import Customer
+from services.billing.subscription_state import Subscription, apply_event
+from services.billing.subscriptions import read_subscriptions
+from services.billing.tables import customers, invoice_starts
+from shared.calendar import term_of
+from shared.customer_import.findings import finding
+from shared.customer_import.report import Change, RowResult
+from shared.errors import InvalidRequest
+from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from shared.money import format_amount, parse_amount
+
+_NEEDED_TO_START = ("account", "price", "term", "starts_on")
+_FIXED = ("account", "term", "currency", "starts_on")
+_NEEDED_IN_ADDRESS = ("name", "postal_code", "town")
+
+
+class RowPlan(Struct):
+    """A row that can be applied: the `subscription` after its `events`, and an `invoice_from` to store."""
+
+    row: ImportRow
+    result: RowResult
+    subscription: Subscription
+    events: list[SubscriptionEvent]
+    invoice_from: date | None = None
+
+    def add(self, event: SubscriptionEvent) -> None:
+        self.subscription = apply_event(self.subscription, event)
+        self.events.append(event)
+
+
+class ImportPlan(Struct):
+    """The `results` of all rows in their order, the `rows` that are not refused, and the billing details that
+    change, by account."""
+
+    results: list[RowResult]
+    rows: list[RowPlan]
+    customers: dict[str, Customer]
+
+
+def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) -> ImportPlan:
+    """What importing the rows on the local date `today` would do."""
+    ids = [row.subscription for row in rows]
+    known, c = read_subscriptions(connection, ids), invoice_starts.c
+    starts = select(c.subscription, c.invoice_from).where(c.subscription.in_(ids)).order_by(c.sequence)
+    invoice_from = dict(connection.execute(starts).all())
+    results = [RowResult(0, row.subscription, row.account or "") for row in rows]
+    by_account = defaultdict[str, list[RowPlan]](list)
+    for row, result in zip(rows, results, strict=True):
+        current = known.get(row.subscription)
+        plan = (
+            _plan_start(row, result, today) if current is None else _plan_change(row, result, current, today)
+        )
+        if plan is not None:
+            _plan_end(plan, today)
+            _plan_invoice_from(plan, invoice_from)
+            if not result.problems:
+                by_account[result.account].append(plan)
+    details = select(customers.c.account, customers.c.details).where(
+        customers.c.account.in_(list(by_account))
+    )
+    stored = dict(connection.execute(details).all())
+    changed = {
+        account: customer
+        for account, plans in by_account.items()
+        if (customer := _plan_customer(plans, json.loads(stored.get(account, "{}")))) is not None
+    }
+    for result in results:
+        if result.problems:
+            result.is_new, result.changes, result.warnings = False, [], []
+    accepted = [plan for plans in by_account.values() for plan in plans if not plan.result.problems]
+    return ImportPlan(results, accepted, changed)
+
+
+def _plan_start(row: ImportRow, result: RowResult, today: date) -> RowPlan | None:
+    if not (row.account and row.price and row.term and row.starts_on):
+        result.problems += [
+            finding("missing_column", name) for name in _NEEDED_TO_START if not getattr(row, name)
+        ]
+        return None
+    started = SubscriptionStarted(
+        account=row.account,
+        subscription=row.subscription,
+        deployment=row.deployment or "cloud",
+        targets=tuple(row.targets or ()),
+        price=parse_amount(row.price),
+        currency=row.currency or "CHF",
+        term=row.term,
+        starts_on=row.starts_on,
+        language=row.language or "en",
+    )
+    result.is_new = True
+    if started.targets and started.starts_on <= today:
+        result.warnings.append(finding("credits_may_follow"))
+    return RowPlan(row, result, apply_event(None, started), [started])
+
+
+def _plan_change(row: ImportRow, result: RowResult, current: Subscription, today: date) -> RowPlan:
+    started, plan = current.started, RowPlan(row, result, current, [])
+    result.account = started.account
+    for name in _FIXED:
+        if getattr(row, name) not in (None, getattr(started, name)):
+            values = {"current": getattr(started, name), "wanted": getattr(row, name)}
+            result.problems.append(finding("cannot_change", name, subscription=current.id, **values))
+    day, changed = max(today, started.starts_on), dict[str, Any]()
+    if row.deployment is not None and row.deployment != current.deployment_on(day):
+        changed["deployment"] = row.deployment
+        result.changes.append(Change("deployment", current.deployment_on(day), row.deployment))
+    if row.targets is not None and set(row.targets) != set(current.targets_on(day)):
+        changed["targets"] = tuple(row.targets)
+        result.changes.append(Change("targets", " ".join(current.targets_on(day)), " ".join(row.targets)))
+    if row.price is not None and (price := parse_amount(row.price)) != current.price_on(day):
+        changed["price"] = price
+        result.changes.append(Change("price", format_amount(current.price_on(day)), format_amount(price)))
+    if changed:
+        plan.add(SubscriptionChanged(started.account, current.id, day, **changed))
+    return plan
+
+
+def _plan_end(plan: RowPlan, today: date) -> None:
+    before, ends_on, result = plan.subscription, plan.row.ends_on, plan.result
+    if ends_on == before.ends_on or (ends_on is None and not plan.row.continues):
+        return
+    try:
+        plan.add(SubscriptionCancelled(result.account, before.id, ends_on))
+    except InvalidRequest as error:
+        result.problems.append(finding("invalid", "ends_on", reason=error))
+        return
+    result.changes.append(Change("ends_on", str(before.ends_on or ""), str(ends_on or "")))
+    if before.ends_on is not None and before.ends_on <= today and before.ends_on < (ends_on or date.max):
+        result.warnings.append(finding("credits_may_follow"))
+    if ends_on is not None:
+        _, term_end = term_of(ends_on, before.started.starts_on, before.term_months)
+        if term_end == ends_on + timedelta(days=1):
+            values = {"subscription": before.id, "ends_on": ends_on, "next_day": term_end}
+            result.warnings.append(finding("ends_a_day_early", "ends_on", **values))
+
+
+def _plan_invoice_from(plan: RowPlan, stored: dict[str, date | None]) -> None:
+    id, wanted = plan.row.subscription, plan.row.invoice_from
+    if wanted is None or wanted == stored.get(id):
+        return
+    if id in stored and stored[id] is None:
+        plan.result.problems.append(finding("restored", "invoice_from", subscription=id))
+    plan.invoice_from = wanted
+    if not plan.result.is_new:
+        plan.result.changes.append(Change("invoice_from", str(stored.get(id) or ""), str(wanted)))
+
+
+def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | None:
+    """The account's billing details after its rows, if they change. Each row may have a part of them."""
+    given = {name: value for plan in plans for name, value in plan.row.customer.items() if value}
+    with_address = [plan for plan in plans if any(plan.row.customer.values())]
+    details = stored | given
+    if missing := [name for name in _NEEDED_IN_ADDRESS if name not in details]:
+        for plan in with_address:
+            columns = ", ".join(name for name, value in plan.row.customer.items() if value)
+            plan.result.warnings.append(
+                finding("incomplete_address", columns=columns, missing=", ".join(missing))
+            )
+        _plan_language(plans, {})
+        return None
+    with_language = _plan_language(plans, details)
+    if not given and not with_language:
+        _name_kept_values(plans, stored, given)
+        return None
+    try:
+        customer = Customer.model_validate(details)
+    except ValidationError as error:
+        problems = [
+            finding("invalid", str(one["loc"][0]), reason=one["msg"].removeprefix("Value error, "))
+            for one in error.errors()
+        ]
+        for plan in with_address + with_language:
+            plan.result.problems = list(problems)
+        return None
+    _name_kept_values(plans, stored, given)
+    before = {"country": "CH"} | stored if stored else {}
+    for plan in with_address:
+        for name in filter(plan.row.customer.get, plan.row.customer):
+            if (after := getattr(customer, name)) != before.get(name, ""):
+                plan.result.changes.append(Change(name, before.get(name, ""), after))
+    if not stored and "country" not in given:
+        with_address[0].result.warnings.append(finding("country_assumed"))
+    return None if customer.model_dump(exclude_defaults=True) == stored else customer
+
+
+def _name_kept_values(plans: list[RowPlan], stored: dict[str, str], given: dict[str, str]) -> None:
+    result = plans[0].result
+    for name in plans[0].row.customer:
+        if name in stored and name not in given:
+            result.warnings.append(finding("value_kept", name, account=result.account))
+
+
+def _plan_language(plans: list[RowPlan], details: dict[str, str]) -> list[RowPlan]:
+    """A subscription keeps its language, but that in the billing `details` comes first. Sets it there if the
+    rows agree, and returns those for which it changes."""
+    wanted = {plan.row.language for plan in plans if plan.row.language}
+    of_account, changed = details.get("language"), []
+    for plan in plans:
+        language, current = plan.row.language, of_account or plan.subscription.started.language
+        if language is None or language == current:
+            continue
+        if details and len(wanted) == 1:
+            details["language"] = language
+            plan.result.changes.append(Change("language", current, language))
+            changed.append(plan)
+        else:
+            values = {
+                "subscription": plan.subscription.id,
+                "account": plan.result.account,
+                "current": current,
+            }
+            plan.result.warnings.append(finding("language_kept", "language", **values))
+    return changed

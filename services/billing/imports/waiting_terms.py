@@ -1,0 +1,137 @@
+"""Lists the terms that wait after an import, and records what a person decides on them.
+
+Either decision sets the subscription's `invoice_from`: to its start, or to the day after the import.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
+from typing import Literal
+
+from msgspec import Struct
+from sqlalchemy import Connection, Engine, insert, select, update
+
+from services.billing.credit_ledger import MAX_IN_QUERY
+from services.billing.customers import Parties, find_parties
+from services.billing.imports.holds import IS_WAITING, read_holds
+from services.billing.invoice_preview import draft_for_parties
+from services.billing.parties import InvoiceBlocked, InvoicingRules
+from services.billing.subscription_state import Subscription, Term
+from services.billing.subscriptions import read_subscription, read_subscriptions
+from services.billing.tables import import_holds, invoice_starts, subscriptions
+from shared.author import current_author
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.errors import Conflict
+from shared.money import Amount
+
+Decision = Literal["released", "invoiced-elsewhere"]
+
+
+class WaitingTerms(Struct, frozen=True):
+    """The terms of a subscription that wait, oldest first."""
+
+    subscription: Subscription
+    imported_on: date
+    terms: list[Term]
+
+
+def list_waiting_terms(
+    connection: Connection, after: str = "", account: str | None = None
+) -> Iterator[WaitingTerms]:
+    """Each subscription after the id `after` that has waiting terms, by id."""
+    c = import_holds.c
+    query = select(c.subscription).where(IS_WAITING, c.subscription > after).order_by(c.subscription)
+    if account is not None:
+        query = query.join(subscriptions).where(subscriptions.c.account == account)
+    ids = connection.scalars(query).all()
+    for start in range(0, len(ids), MAX_IN_QUERY):
+        yield from _read_waiting(connection, ids[start : start + MAX_IN_QUERY])
+
+
+def _read_waiting(connection: Connection, ids: Sequence[str]) -> list[WaitingTerms]:
+    holds, found = read_holds(connection, ids), read_subscriptions(connection, ids)
+    return [
+        WaitingTerms(found[id], holds[id].imported_on, terms)
+        for id in ids
+        if id in holds and (terms := holds[id].waiting_terms(found[id]))
+    ]
+
+
+def sum_waiting(
+    connection: Connection, waiting: Sequence[WaitingTerms], rules: InvoicingRules
+) -> list[Amount]:
+    """What the invoices of each would come to, see `sum_fees`."""
+    parties = find_parties(connection, rules, {one.subscription.payer for one in waiting})
+    return [
+        sum_fees(one.subscription, one.terms, parties.get(one.subscription.payer), rules) for one in waiting
+    ]
+
+
+def sum_fees(
+    subscription: Subscription,
+    terms: Sequence[Term],
+    parties: Parties | InvoiceBlocked | None,
+    rules: InvoicingRules,
+) -> Amount:
+    """The sum of the invoices of `terms`, with VAT and before credits and price settlements."""
+    rates = parties.seller.rates_for(parties.customer) if isinstance(parties, Parties) else ()
+    # Years of monthly terms have few different totals, so one term stands for all that are alike.
+    alike, examples = Counter[object](), dict[object, tuple[Term, Amount]]()
+    for term in terms:
+        fee = subscription.price_on(term[0])
+        first, last = (sum(rate.since <= day for rate in rates) for day in term)
+        key = (fee, first) if first == last else term
+        alike[key] += 1
+        examples.setdefault(key, (term, fee))
+    return Amount(
+        sum(
+            n * draft_for_parties(subscription, *examples[key], parties, rules).total
+            for key, n in alike.items()
+        )
+    )
+
+
+def decide_waiting_terms(
+    engine: Engine, decision: Decision, subscription: str | None, clock: Clock, seen: int | None = None
+) -> list[WaitingTerms]:
+    """Decides on the waiting terms of a subscription, or of all, and returns them. Raises NotFound, and
+    Conflict where their number is not the one that the person has `seen`."""
+    with read_transaction(engine) as connection:
+        if subscription is None:
+            waiting = list(list_waiting_terms(connection))
+        else:
+            waiting = _read_waiting(connection, [read_subscription(connection, subscription).id])
+    count = sum(len(one.terms) for one in waiting)
+    if waiting and seen not in (None, count):
+        raise Conflict(f"{count} invoices are waiting now, not {seen}; look at them again")
+    ids, decided = sorted(one.subscription.id for one in waiting), list[WaitingTerms]()
+    for start in range(0, len(ids), MAX_IN_QUERY):
+        with write_transaction(engine) as connection:
+            decided += _decide(connection, ids[start : start + MAX_IN_QUERY], decision, clock)
+    return decided
+
+
+def _decide(connection: Connection, ids: list[str], decision: Decision, clock: Clock) -> list[WaitingTerms]:
+    for id in ids:
+        lock_name(connection, id)
+    waiting = _read_waiting(connection, ids)  # somebody else may have decided meanwhile
+    if not waiting:
+        return []
+    starts = [
+        {
+            "subscription": one.subscription.id,
+            "invoice_from": one.terms[0][0]
+            if decision == "released"
+            else one.imported_on + timedelta(days=1),
+            "set_at": clock(),
+        }
+        for one in waiting
+    ]
+    connection.execute(insert(invoice_starts), starts)
+    decided = import_holds.c.subscription.in_([one.subscription.id for one in waiting])
+    connection.execute(
+        update(import_holds).where(decided).values(decision=decision, decided_by=current_author())
+    )
+    return waiting

@@ -1,0 +1,147 @@
+"""Adds the contacts of a customer import, many at once. A contact is recognised by its address."""
+
+from __future__ import annotations
+
+import secrets
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Any, Literal
+
+from fastapi import APIRouter
+from pydantic import AfterValidator, BaseModel, Field
+from sqlalchemy import Connection, Engine, Row, insert, select, update
+
+from services.support.api_fields import EmailAddress, Id, Line, RequestBody
+from services.support.contacts.contacts import IS_CONTACT
+from services.support.notifications.pending_notifications import PENDING
+from services.support.tables import addresses, contacts, notifications
+from shared.author import current_author
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.email_address import normalize_address
+from shared.locale import Language
+
+_MAX_IN_QUERY = 500
+
+
+class ImportedContact(RequestBody):
+    """A person of an account. A known contact keeps its language, and its name unless one is given."""
+
+    account: Id
+    address: Annotated[EmailAddress, AfterValidator(lambda text: normalize_address(text).lower())]
+    name: Line = ""
+    language: Language = "en"
+
+
+class ImportContacts(RequestBody):
+    """The contacts to add. With `dry_run` nothing changes."""
+
+    contacts: list[ImportedContact] = Field(max_length=50_000)
+    dry_run: bool = False
+
+
+class ContactOutcome(BaseModel):
+    outcome: Literal["new", "renamed", "unchanged", "taken", "removed"] = Field(
+        description="taken: the address is in another account. removed: staff removed this contact from the "
+        "account. Neither is added"
+    )
+    account: str = Field(description="The account that has the address")
+    name: str = Field(description="The name that the contact had")
+    notifications: list[str] = Field(description="The kinds of those that wait, and that a new contact gets")
+
+
+class ImportedContacts(BaseModel):
+    contacts: list[ContactOutcome] = Field(description="In the order of the request")
+    others: dict[str, int] = Field(description="By account, how many contacts it has that were not sent")
+
+
+def contact_import_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(tags=["people"])
+
+    @routes.post("/contact-imports")
+    def import_all(body: ImportContacts) -> ImportedContacts:
+        """Add the contacts that are new, in one transaction. The same request again changes nothing."""
+        if body.dry_run:
+            with read_transaction(engine) as connection:
+                return _compare(connection, body.contacts, _find_owners(connection, body.contacts))
+        with write_transaction(engine) as connection:
+            lock_name(connection, "contacts")
+            owners = _find_owners(connection, body.contacts)
+            result = _compare(connection, body.contacts, owners)
+            _store(connection, list(zip(body.contacts, result.contacts, strict=True)), owners, clock)
+            return result
+
+    return routes
+
+
+def _in_parts(values: set[str]) -> Iterator[list[str]]:
+    ordered = sorted(values)
+    return (ordered[start : start + _MAX_IN_QUERY] for start in range(0, len(ordered), _MAX_IN_QUERY))
+
+
+def _find_owners(connection: Connection, wanted: Sequence[ImportedContact]) -> dict[str, Row[Any]]:
+    """The contact who has each address, or had it until being removed."""
+    query = select(addresses.c.address, contacts).join_from(addresses, contacts)
+    return {
+        row.address: row
+        for part in _in_parts({one.address for one in wanted})
+        for row in connection.execute(query.where(addresses.c.address.in_(part)))
+    }
+
+
+def _compare(
+    connection: Connection, wanted: Sequence[ImportedContact], owners: dict[str, Row[Any]]
+) -> ImportedContacts:
+    waiting, others = defaultdict[str, list[str]](list), defaultdict[str, int](int)
+    named, n = {row.contact for row in owners.values()}, notifications.c
+    for part in _in_parts({one.account for one in wanted}):
+        for_customers = n.account.in_(part), n.state.in_(PENDING), n.kind.in_(("quota", "terms"))
+        for account, kind in connection.execute(
+            select(n.account, n.kind).where(*for_customers).order_by(n.kind)
+        ):
+            waiting[account].append(kind)
+        present = select(contacts.c.account, contacts.c.contact).where(
+            contacts.c.account.in_(part), IS_CONTACT
+        )
+        for account, contact in connection.execute(present):
+            others[account] += contact not in named
+    first_account, outcomes = dict[str, str](), list[ContactOutcome]()
+    for one in wanted:
+        owner, kinds = owners.get(one.address), list[str]()
+        if owner is None or (owner.removed_at is not None and owner.account != one.account):
+            account, name = first_account.setdefault(one.address, one.account), ""
+            outcome, kinds = ("new", waiting[account]) if account == one.account else ("taken", [])
+        elif owner.account != one.account:
+            outcome, account, name = "taken", owner.account, ""
+        else:
+            account, name = owner.account, owner.name or ""
+            is_renamed = one.name not in ("", name)
+            outcome = "removed" if owner.removed_at is not None else "renamed" if is_renamed else "unchanged"
+        values = {"outcome": outcome, "account": account, "name": name, "notifications": kinds}
+        outcomes.append(ContactOutcome.model_validate(values))
+    return ImportedContacts(contacts=outcomes, others={account: n for account, n in others.items() if n})
+
+
+def _store(
+    connection: Connection,
+    compared: list[tuple[ImportedContact, ContactOutcome]],
+    owners: dict[str, Row[Any]],
+    clock: Clock,
+) -> None:
+    new: dict[str, dict[str, Any]] = {}
+    for one, result in compared:
+        if result.outcome == "renamed":
+            renamed = update(contacts).where(contacts.c.contact == owners[one.address].contact)
+            connection.execute(renamed.values(name=one.name, author=current_author()))
+        elif result.outcome == "new":
+            id = f"{one.account[:80]}-{secrets.token_hex(6)}"  # events keep it, so it names nobody
+            row = {"contact": id, "account": one.account, "name": "", "language": one.language}
+            row = new.setdefault(one.address, row | {"notifications": True, "created_at": clock()})
+            row["name"] = row["name"] or one.name
+    if not new:
+        return
+    for part in _in_parts(new.keys() & owners.keys()):
+        connection.execute(addresses.delete().where(addresses.c.address.in_(part)))
+    connection.execute(insert(contacts), list(new.values()))
+    rows = [{"address": address, "contact": row["contact"], "place": 0} for address, row in new.items()]
+    connection.execute(insert(addresses), rows)

@@ -1,0 +1,103 @@
+"""The columns of a customer import, and the words that people write for them in our four languages."""
+
+from __future__ import annotations
+
+
+def _words(text: str) -> tuple[str, ...]:
+    """French writes a number as "n°" and as "no"."""
+    words = text.split(", ")
+    return (*words, *(f"no{word[2:]}" for word in words if word.startswith("n° ")))
+
+
+COLUMNS = {
+    "subscription": _words(
+        "subscription ID, subscription number, subscription no, contract ID, contract number, contract no, "
+        "Abonummer, Abo-Nr, Abo-ID, Abonnementnummer, Vertragsnummer, Vertrags-Nr, numéro d’abonnement, "
+        "n° d’abonnement, numéro de contrat, n° de contrat, numero abbonamento, numero di abbonamento, "
+        "numero contratto, numero di contratto, contract, Abonnement, Abo, Vertrag, contrat, abbonamento, "
+        "contratto"
+    ),
+    "account": _words(
+        "account ID, customer ID, customer number, customer no, client ID, Kundennummer, Kunden-Nr, "
+        "Kunden-ID, Kundenkonto, numéro de client, numéro client, n° de client, n° client, numero cliente, "
+        "codice cliente, Konto, compte, conto, customer, Kunde, client, cliente"
+    ),
+    "price": _words(
+        "net price, fee, Preis, Nettopreis, Gebühr, prix, prix HT, prezzo, amount, Betrag, montant, importo"
+    ),
+    "currency": _words("Währung, devise, monnaie, valuta"),
+    "term": _words(
+        "billing period, billing cycle, billing interval, Abrechnungsperiode, Abrechnungszeitraum, "
+        "Zahlungsintervall, période de facturation, périodicité, periodo di fatturazione, periodicità, "
+        "interval, Intervall, Abrechnung, period, Periode, periodo, Laufzeit, durée, durata"
+    ),
+    "starts_on": _words(
+        "start date, start, starts, Startdatum, Vertragsbeginn, Beginn, date de début, début, "
+        "data di inizio, data inizio, inizio"
+    ),
+    "ends_on": _words(
+        "end date, end, ends, Enddatum, Vertragsende, Ende, date de fin, fin, data di fine, data fine, fine"
+    ),
+    "deployment": _words("Betriebsart, Bereitstellung, Betrieb, déploiement, hébergement, installazione"),
+    "targets": _words(
+        "target, Ziele, Ziel, cibles, cible, obiettivi, obiettivo, servers, server, serveurs, serveur"
+    ),
+    "language": _words("Sprache, langue, lingua"),
+    "invoice_from": _words(
+        "bill from, verrechnen ab, Rechnung ab, fakturieren ab, abrechnen ab, facturer dès, "
+        "facturer à partir du, fatturare dal, fattura dal"
+    ),
+    "name": _words(
+        "company, company name, Firma, Firmenname, raison sociale, société, entreprise, ragione sociale, "
+        "azienda, ditta, customer name, Kundenname, nom, nome"
+    ),
+    "street": _words("Strasse, rue, via, street address, address, Adresse, indirizzo"),
+    "building_number": _words(
+        "house number, street number, Hausnummer, Haus-Nr, numéro de rue, numero civico, civico"
+    ),
+    "postal_code": _words(
+        "postcode, ZIP, ZIP code, PLZ, Postleitzahl, code postal, NPA, CAP, codice postale"
+    ),
+    "town": _words("city, Ort, Stadt, ville, localité, lieu, città, località, luogo"),
+    "country": _words("country code, Land, pays, paese, nazione"),
+    "vat_number": _words(
+        "VAT no, VAT ID, UID, MWST-Nummer, MWST-Nr, USt-IdNr, numéro de TVA, numéro TVA, n° TVA, "
+        "partita IVA, numero IVA"
+    ),
+    "reference": _words("order number, PO number, Referenz, Bestellnummer, riferimento"),
+    "email": _words(
+        "billing email, invoice email, Rechnungs-E-Mail, e-mail de facturation, e-mail di fatturazione, "
+        "email address, E-Mail-Adresse, adresse e-mail, indirizzo e-mail, courriel, mail"
+    ),
+    "contacts": _words("contact, Kontakte, Kontakt, contatti, contatto, support contacts, contact email"),
+}
+"""Each column with its other headers. Where a file has two of them, the earlier one here is read."""
+
+ADDRESS_COLUMNS = (
+    "name",
+    "street",
+    "building_number",
+    "postal_code",
+    "town",
+    "country",
+    "vat_number",
+    "reference",
+    "email",
+)
+"""An account's billing details."""
+
+TERMS = {
+    "year": _words(
+        "yearly, annual, annually, per year, 1 year, 12 months, p.a., Jahr, jährlich, pro Jahr, 1 Jahr, "
+        "12 Monate, an, année, annuel, annuelle, annuellement, par an, 1 an, 12 mois, anno, annuale, annuo, "
+        "1 anno, 12 mesi"
+    ),
+    "month": _words(
+        "monthly, per month, 1 month, Monat, monatlich, pro Monat, 1 Monat, mois, mensuel, mensuelle, "
+        "mensuellement, par mois, 1 mois, mese, mensile, 1 mese"
+    ),
+}
+DEPLOYMENTS = {
+    "cloud": _words("SaaS, hosted, gehostet, hébergé"),
+    "on-premises": _words("on-premise, on-prem, self-hosted, vor Ort, lokal, sur site, in sede, locale"),
+}

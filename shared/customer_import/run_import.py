@@ -1,0 +1,254 @@
+"""Previews and applies a customer import through the APIs of billing, support and the status service.
+
+Every row is checked before the first is applied. Billing then stores each batch in one transaction, together
+with the contacts, which it hands to support itself if this process does not get that far.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from msgspec import convert
+
+from shared.api_client import RequestRefused, ServiceAway, ServiceClient
+from shared.codec import decode_event
+from shared.customer_import.batches import ImportRow, prepare_row, refuse_disagreeing, split_into_batches
+from shared.customer_import.findings import Finding, finding
+from shared.customer_import.report import Change, PlannedEmail, PlannedInvoice, Report, RowResult
+from shared.customer_import.sheet import Sheet
+from shared.customer_import.targets import FoundTargets, find_targets
+from shared.errors import OperatorError
+from shared.events import SubscriptionEvent
+from shared.target_names import TargetNames
+from shared.tokens import TokenMissing
+
+Progress = Callable[[int, int], None]
+"""Gets how many steps are done, and of how many."""
+
+_COUNTED = ("credits_may_follow", "country_assumed")
+"""Warnings that most rows of a file would have, so that they are counted instead."""
+
+
+class Services(NamedTuple):
+    """Support is asked only about a file with contacts, and the status service about one with targets."""
+
+    billing: ServiceClient
+    support: ServiceClient
+    status: ServiceClient
+
+
+class PreviewOutdated(OperatorError):
+    """The import would no longer do what its preview showed."""
+
+
+def preview_import(
+    sheet: Sheet, services: Services, *, known_targets: bool = False, progress: Progress | None = None
+) -> Report:
+    """What `apply_import` would do, with the invoices and emails that would follow. Changes nothing. Raises
+    RequestRefused and TokenMissing."""
+    return _Import(sheet, services, known_targets, progress, passes=1).check(with_documents=True)
+
+
+def apply_import(
+    sheet: Sheet,
+    services: Services,
+    *,
+    known_targets: bool = False,
+    all_or_nothing: bool = False,
+    seen: str | None = None,
+    progress: Progress | None = None,
+) -> Report:
+    """Applies the rows that are not refused; with `all_or_nothing` none if any is. With `known_targets` a
+    target that is not monitored refuses its row.
+
+    Raises PreviewOutdated unless a preview would still have the digest `seen`. Raises RequestRefused and
+    TokenMissing; the rows that were applied by then are whole, and the import can be repeated.
+    """
+    run = _Import(sheet, services, known_targets, progress, passes=2)
+    checked = run.check(with_documents=seen is not None)
+    if seen is not None and seen != checked.digest:
+        raise PreviewOutdated(
+            "Something has changed since the preview. Nothing was imported; preview it again."
+        )
+    if all_or_nothing and checked.counts["refused"]:
+        return Report(checked.rows, checked.warnings)
+    return run.apply()
+
+
+class _Import:
+    def __init__(
+        self, sheet: Sheet, services: Services, known_targets: bool, progress: Progress | None, passes: int
+    ) -> None:
+        self._services, self._progress = services, progress
+        self._rows, self._warnings = [prepare_row(row) for row in sheet.rows], list(sheet.warnings)
+        self._find_targets(known_targets)
+        self._find_accounts()
+        refuse_disagreeing([row for row in self._rows if row.is_wanted])
+        _refuse_shared_addresses([row for row in self._rows if row.is_wanted])
+        self._batches = list(split_into_batches(self._rows))
+        self._answers: dict[int, RowResult] = {}
+        self._done, self._total = 0, passes * sum(map(len, self._batches))
+
+    def _find_targets(self, must_be_known: bool) -> None:
+        rows = [row for row in self._rows if "targets" in row.source.values]
+        if not rows:
+            return
+        try:
+            names = {one["target"]: one["name"] for one in self._services.status.get_all("/targets")}
+        except (RequestRefused, TokenMissing) as error:
+            if must_be_known:
+                raise
+            self._warnings.append(finding("targets_unchecked", reason=error))
+            names = None
+        known, found = TargetNames(names or {}), dict[str, FoundTargets]()
+        for row in rows:
+            text = row.source.values["targets"]
+            if text not in found:
+                found[text] = find_targets(text, known)
+            row.body["targets"], unknown, problems = found[text]
+            row.result.problems += problems
+            if names is not None:
+                (row.result.problems if must_be_known else row.result.warnings).extend(unknown)
+
+    def _find_accounts(self) -> None:
+        """A row need not name the account of a subscription that billing has."""
+        if rows := [row for row in self._rows if row.is_wanted and not row.result.account]:
+            known = {
+                one["subscription"]: one["account"]
+                for one in self._services.billing.get_all("/subscriptions")
+            }
+            for row in rows:
+                row.result.account = known.get(row.result.subscription, "")
+
+    def check(self, with_documents: bool) -> Report:
+        invoices, events = dict[PlannedInvoice, None](), list[SubscriptionEvent]()
+        for batch in self._batches:
+            self._check_contacts([row for row in batch if row.contacts and row.result.account])
+            answer = self._send("/imports/preview" if with_documents else "/imports/check", batch)
+            invoices |= dict.fromkeys(convert(answer.get("invoices", []), list[PlannedInvoice]))
+            decoded = (decode_event(text.encode()) for text in answer.get("events", ()))
+            events += [event for event in decoded if isinstance(event, SubscriptionEvent)]
+        report = self._report()
+        if with_documents:
+            report.invoices, report.events = list(invoices), events
+            report.emails = [
+                PlannedEmail("invoice", one.account, one.email, one.subscription)
+                for one in invoices
+                if one.email and (one.state == "due" or (one.state == "later" and one.kind != "invoice"))
+            ]
+            applied = (
+                row for row, result in zip(self._rows, report.rows, strict=True) if not result.problems
+            )
+            report.emails += dict.fromkeys(email for row in applied for email in row.emails)
+        return report
+
+    def _check_contacts(self, rows: Sequence[ImportRow]) -> None:
+        """Leaves in each row's body the contacts that support lacks."""
+        asked = [(row, contact) for row in rows for contact in row.contacts]
+        if not asked:
+            return
+        contacts = [{"account": row.result.account, **contact._asdict()} for row, contact in asked]
+        answer = self._services.support.post("/contact-imports", {"contacts": contacts, "dry_run": True})
+        for (row, contact), found in zip(asked, answer["contacts"], strict=True):
+            result, outcome, (name, address) = row.result, found["outcome"], contact
+            if outcome == "taken":
+                result.problems.append(
+                    finding("contact_taken", "contacts", address=address, account=found["account"])
+                )
+            elif outcome == "removed":
+                result.warnings.append(finding("contact_removed", "contacts", address=address))
+            elif outcome != "unchanged":
+                row.body.setdefault("contacts", []).append(contact._asdict())
+                before = "" if outcome == "new" else _format_contact(found["name"], address)
+                row.contact_changes.append(Change("contacts", before, _format_contact(name, address)))
+                row.emails += [PlannedEmail(kind, result.account, address) for kind in found["notifications"]]
+            if count := answer["others"].pop(result.account, 0):
+                result.warnings.append(
+                    finding("contacts_kept", "contacts", account=result.account, count=count)
+                )
+
+    def apply(self) -> Report:
+        is_support_away = False
+        for batch in self._batches:
+            try:
+                answer = self._send("/imports", batch)
+            except ServiceAway as error:
+                advice = "Rows that were imported are complete. Import the file again for the others."
+                raise ServiceAway(f"{error} {advice}", error.service, error.status) from None
+            if answer["handover"] is not None and not is_support_away:
+                is_support_away = not self._pass_on_contacts(answer, batch)
+        if is_support_away:
+            self._warnings.append(finding("contacts_follow"))
+        report = self._report()
+        report.is_applied = True
+        return report
+
+    def _pass_on_contacts(self, imported: dict[str, Any], batch: Sequence[ImportRow]) -> bool:
+        """Returns False where that is left to billing."""
+        try:
+            answer = self._services.support.post("/contact-imports", {"contacts": imported["contacts"]})
+            self._services.billing.delete(f"/contact-handovers/{imported['handover']}")
+        except ServiceAway:
+            return False
+        # Somebody may have given an address to another account since the check.
+        pairs = zip(imported["contacts"], answer["contacts"], strict=True)
+        taken = {sent["address"]: found["account"] for sent, found in pairs if found["outcome"] == "taken"}
+        for row in batch:
+            for address in taken.keys() & {contact.address for contact in row.contacts}:
+                row.result.warnings.append(
+                    finding("contact_taken", "contacts", address=address, account=taken[address])
+                )
+        return True
+
+    def _send(self, path: str, batch: Sequence[ImportRow]) -> dict[str, Any]:
+        rows = [row for row in batch if row.is_wanted]
+        answer: dict[str, Any] = self._services.billing.post(path, {"rows": [row.body for row in rows]})
+        for row, result in zip(rows, answer["rows"], strict=True):
+            self._answers[row.result.line] = convert({"line": row.result.line, **result}, RowResult)
+        self._done += len(batch)
+        if self._progress is not None:
+            self._progress(self._done, self._total)
+        return answer
+
+    def _report(self) -> Report:
+        results = {row.result.line: self._combine(row) for row in self._rows}
+        counted = Counter[str]()
+        for row in self._rows:
+            result = results[row.result.line]
+            if row.source.repeats is not None:
+                result.problems = result.problems or results[row.source.repeats].problems
+            counted.update(one.code for one in result.warnings if one.code in _COUNTED)
+            result.warnings = [one for one in result.warnings if one.code not in _COUNTED]
+        warnings = [finding(code, count=counted[code]) for code in _COUNTED if counted[code]]
+        return Report(list(results.values()), self._warnings + warnings)
+
+    def _combine(self, row: ImportRow) -> RowResult:
+        """What was found here, together with billing's answer."""
+        own = row.result
+        answer = self._answers.get(own.line, RowResult(own.line, own.subscription))
+        problems = own.problems + [_name_empty_cell(one, row) for one in answer.problems]
+        changes = [] if problems else answer.changes + row.contact_changes
+        warnings = own.warnings + answer.warnings
+        return RowResult(own.line, own.subscription, own.account, answer.is_new, changes, problems, warnings)
+
+
+def _refuse_shared_addresses(rows: Sequence[ImportRow]) -> None:
+    """An address belongs to one account, or nobody would know whose ticket an email from it is."""
+    owners: dict[str, str] = {}
+    for row in rows:
+        for _, address in row.contacts if row.result.account else ():
+            if (owner := owners.setdefault(address, row.result.account)) != row.result.account:
+                row.result.problems.append(
+                    finding("contact_taken", "contacts", address=address, account=owner)
+                )
+
+
+def _name_empty_cell(problem: Finding, row: ImportRow) -> Finding:
+    is_empty = problem.code == "missing_column" and problem.column in row.source.empty
+    return finding("empty_cell", problem.column) if is_empty else problem
+
+
+def _format_contact(name: str, address: str) -> str:
+    return f"{name} <{address}>" if name else address

@@ -1,0 +1,199 @@
+"""Reads the file of a customer import, and checks what can be checked without asking a service."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from msgspec import Struct, structs
+
+from shared.customer_import.columns import COLUMNS, DEPLOYMENTS, TERMS
+from shared.customer_import.findings import Finding, finding
+from shared.money import format_amount
+from shared.time import FIRST_YEAR, LAST_YEAR
+from shared.user_input.addresses import NamedAddress, read_addresses
+from shared.user_input.countries import read_country
+from shared.user_input.dates import DateOrder, find_date_order, read_date
+from shared.user_input.errors import AmbiguousValue, UnreadableValue
+from shared.user_input.numbers import (
+    DecimalMark,
+    find_currency,
+    find_decimal_mark,
+    read_amount,
+    read_currency,
+)
+from shared.user_input.tables import Row, Table, read_table
+from shared.user_input.words import nearest, read_choice, read_language
+
+MAX_CONTACTS = 100
+"""In one row."""
+
+_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}")
+_DATE_COLUMNS = ("starts_on", "ends_on", "invoice_from")
+_MAX_PRICE = 10**14
+_MAX_TEXT = 300
+
+
+class SheetRow(Struct, frozen=True):
+    """A row of the file. `values` has its cells that are not empty, as billing takes them, and `empty` names
+    the others. `targets` is the cell as it was typed."""
+
+    line: int
+    subscription: str
+    values: dict[str, Any]
+    empty: frozenset[str] = frozenset()
+    problems: tuple[Finding, ...] = ()
+    repeats: int | None = None
+    """The line of an earlier row that is the same."""
+
+
+class Sheet(Struct, frozen=True):
+    """The rows of a file, and `warnings` about its columns."""
+
+    rows: list[SheetRow]
+    warnings: list[Finding]
+
+
+def read_sheet(data: bytes) -> Sheet:
+    """Reads a CSV or xlsx file. Raises TableUnreadable."""
+    table = read_table(data, COLUMNS, required=("subscription",))
+    readers = _choose_readers(table)
+    rows = _mark_duplicates([_read_row(row, readers) for row in table.rows])
+    absent = {
+        word: name
+        for name in COLUMNS
+        if name not in table.columns
+        for word in (name, *(one for one in COLUMNS[name] if len(one) > 5))  # short words resemble anything
+    }
+    warnings = [
+        finding("misspelled_column", header=header, nearest=absent[close])
+        if (close := nearest(header, absent))
+        else finding("ignored_column", header=header)
+        for header in table.ignored_columns
+    ]
+    return Sheet(rows, warnings)
+
+
+def read_id(text: str) -> str:
+    """The id of a subscription, account or target. Raises UnreadableValue."""
+    if not _ID.fullmatch(text):
+        raise UnreadableValue(
+            "id", text, "is not an ID; use up to 100 letters without accents, digits and ._:@-"
+        )
+    return str(text)
+
+
+def describe_error(column: str, error: UnreadableValue) -> Finding:
+    """Why a cell of `column` cannot be read."""
+    if isinstance(error, AmbiguousValue):
+        return finding(
+            "ambiguous", column, typed=error.typed, first=error.readings[0], second=error.readings[1]
+        )
+    return finding("unreadable", column, kind=error.kind, typed=error.typed, reason=error)
+
+
+def _choose_readers(table: Table) -> dict[str, Callable[[str], Any]]:
+    # A column whose own dates do not tell the order follows the file's other dates.
+    of_file = find_date_order(text for name in _DATE_COLUMNS for text in table.column(name))
+    return {
+        **dict.fromkeys(COLUMNS, _read_text),
+        **{
+            name: partial(_read_day, order=find_date_order(table.column(name)) or of_file)
+            for name in _DATE_COLUMNS
+        },
+        "subscription": read_id,
+        "account": read_id,
+        "price": partial(_read_price, mark=find_decimal_mark(table.column("price"))),
+        "currency": read_currency,
+        "term": partial(read_choice, choices=TERMS),
+        "deployment": partial(read_choice, choices=DEPLOYMENTS),
+        "targets": str,
+        "language": read_language,
+        "country": read_country,
+        "email": _read_email,
+        "contacts": _read_contacts,
+    }
+
+
+def _read_row(row: Row, readers: dict[str, Callable[[str], Any]]) -> SheetRow:
+    subscription = str(row.cells["subscription"])
+    if row.problem is not None:
+        return SheetRow(row.line, subscription, {}, problems=(finding("malformed_row", reason=row.problem),))
+    values, problems = dict[str, Any](), list[Finding]()
+    for name, text in row.cells.items():
+        try:
+            if text:
+                values[name] = readers[name](text)
+            elif name in ("subscription", "price") and name not in row.missing:
+                problems.append(finding("empty_cell", name))
+        except UnreadableValue as error:
+            problems.append(describe_error(name, error))
+    if "subscription" in row.missing:
+        problems.append(finding("missing_column", "subscription"))
+    named = find_currency(row.cells["price"]) if "price" in values else None
+    if named and values.setdefault("currency", named) != named:
+        problems.append(
+            finding("currency_disagrees", "price", price_currency=named, currency=values["currency"])
+        )
+    empty = frozenset(name for name, text in row.cells.items() if not text) - row.missing
+    return SheetRow(row.line, subscription, values, empty, tuple(problems))
+
+
+def _read_text(text: str) -> str:
+    if len(text) > _MAX_TEXT:
+        raise UnreadableValue("text", text, "is too long; shorten it")
+    return " ".join(text.split())
+
+
+def _read_day(text: str, order: DateOrder | None) -> str:
+    day = read_date(text, order=order)
+    if not FIRST_YEAR <= day.year <= LAST_YEAR:
+        raise UnreadableValue("date", text, f"is not between {FIRST_YEAR} and {LAST_YEAR}; correct the year")
+    return day.isoformat()
+
+
+def _read_price(text: str, mark: DecimalMark | None) -> str:
+    price = read_amount(text, find_currency(text), decimal_mark=mark)
+    if not 0 <= price < _MAX_PRICE:
+        raise UnreadableValue("amount", text, "is negative or too large for a price; correct it")
+    return format_amount(price)
+
+
+def _read_email(text: str) -> str:
+    found = read_addresses(text)
+    if len(found) != 1:
+        raise UnreadableValue("address", text, "is not one email address; invoices go to exactly one")
+    return found[0].address
+
+
+def _read_contacts(text: str) -> list[NamedAddress]:
+    found = read_addresses(text)
+    if len(found) > MAX_CONTACTS:
+        raise UnreadableValue("address", text, f"has more than {MAX_CONTACTS} contacts; list fewer")
+    for name, _ in found:
+        if len(name) > _MAX_TEXT or not name.isprintable():
+            raise UnreadableValue("address", name, "is too long or has an invisible character; type it again")
+    return [NamedAddress(name, address.lower()) for name, address in found]
+
+
+def _mark_duplicates(rows: list[SheetRow]) -> list[SheetRow]:
+    """Refuses all rows of a subscription unless they are the same: nobody knows which one is meant."""
+    by_id = defaultdict[str, list[SheetRow]](list)
+    for row in rows:
+        if row.subscription:
+            by_id[row.subscription].append(row)
+    marked = {}
+    for id, (first, *later) in by_id.items():
+        other = next(
+            (one for one in later if (one.values, one.problems) != (first.values, first.problems)), None
+        )
+        for row in [first, *later] if other else ():
+            line = other.line if other and row is first else first.line
+            problem = finding("duplicate", "subscription", subscription=id, line=line)
+            marked[row.line] = structs.replace(row, problems=(*row.problems, problem))
+        for row in () if other else later:
+            marked[row.line] = structs.replace(row, repeats=first.line)
+    return [marked.get(row.line, row) for row in rows]

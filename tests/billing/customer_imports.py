@@ -1,0 +1,78 @@
+"""Billing with a seller and support behind their real APIs, and a list of targets, for tests of imports."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from click.testing import Result
+from fastapi import FastAPI
+from sqlalchemy import Engine
+
+from services.billing.api import build_api
+from services.billing.app import issue_and_update_gauges
+from services.billing.invoices import Invoice, read_invoice
+from services.billing.parties import InvoicingRules
+from services.support.api import build_api as build_support_api
+from services.support.settings import SupportSettings
+from shared.api_client import BILLING, STATUS, SUPPORT
+from shared.customer_import.report import Report
+from shared.customer_import.run_import import Services, apply_import, preview_import
+from shared.customer_import.sheet import read_sheet
+from shared.time import DAY
+from tests.billing.helper import Billing
+from tests.billing.seller import rules_with_seller
+from tests.commands.helper import TOKEN, run, serve_api
+from tests.support.helper import support_database
+
+SERVICES = Services(BILLING, SUPPORT, STATUS)
+TARGETS = {"shop": "Online store", "api": "API", "db-1": "Database", "db-2": "Database"}
+SOLD = "subscription,account,price,term,starts_on"
+ADDRESS = "name,postal_code,town,email"
+MUSTER = "Muster AG,8000,Zürich,billing@muster.example"
+
+
+class Vendor:
+    """An installation on 15 January 2026."""
+
+    def __init__(self, billing: Billing, support: Engine, rules: InvoicingRules, folder: Path) -> None:
+        self.billing, self.support, self.rules, self._folder = billing, support, rules, folder
+
+    def preview(self, *lines: str, **options) -> Report:
+        return preview_import(read_sheet("\n".join(lines).encode()), SERVICES, **options)
+
+    def apply(self, *lines: str, services: Services = SERVICES, **options) -> Report:
+        return apply_import(read_sheet("\n".join(lines).encode()), services, **options)
+
+    def run(self, data: str | bytes, *options: str) -> Result:
+        file = self._folder / "customers"
+        file.write_bytes(data if isinstance(data, bytes) else data.encode())
+        return run("subscription import", str(file), *options)
+
+    def issue_due(self, days_later: int = 1) -> list[Invoice]:
+        """Lets time pass, and the invoice run issue all that it will. Returns the invoices."""
+        billing, numbers = self.billing, []
+        billing.clock.now += days_later * DAY
+        while issued := issue_and_update_gauges(billing.engine, self.rules, billing.clock):
+            numbers += issued
+        notes = {one["number"] for one in BILLING.get("/credit-notes")}
+        return [billing.read(read_invoice, number) for number in numbers if number not in notes]
+
+
+@contextmanager
+def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
+    rules, status = rules_with_seller(folder), FastAPI()
+    status.get("/targets")(lambda: [{"target": id, "name": name} for id, name in TARGETS.items()])
+    with (
+        support_database(kind, folder) as support,
+        serve_api(build_api(billing.engine, rules, TOKEN, billing.clock, list, list), "billing"),
+        serve_api(build_support_api(support, SupportSettings(), TOKEN, billing.clock, list, list), "support"),
+        serve_api(status, "status"),
+    ):
+        yield Vendor(billing, support, rules, folder)
+
+
+def codes(report: Report) -> list[list[str]]:
+    """The codes of each row's problems and warnings."""
+    return [[one.code for one in (*row.problems, *row.warnings)] for row in report.rows]

@@ -1,0 +1,152 @@
+"""No invoice or email follows an import that its preview did not show, and terms that began before it wait
+for a person."""
+
+from __future__ import annotations
+
+import pytest
+from sqlalchemy import insert, select
+
+from services.billing.tables import invoice_emails
+from services.support.tables import notifications
+from shared.api_client import BILLING, RequestRefused
+from shared.database import write_transaction
+from shared.money import format_amount
+from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
+from tests.billing.helper import ON_BOTH, credit, lines
+from tests.billing.seller import close_month
+from tests.commands.helper import garant, garant_json, run
+
+HEADER = f"{SOLD},invoice_from,{ADDRESS}"
+
+
+@pytest.fixture
+def vendor(billing, kind, tmp_path):
+    with open_vendor(billing, kind, tmp_path) as vendor:
+        yield vendor
+
+
+def shown(report, *states):
+    chosen = (one for one in report.invoices if one.state in states)
+    return sorted((one.subscription, str(one.term_start), one.total) for one in chosen)
+
+
+def issued(invoices):
+    return sorted((one.subscription, str(one.term_start), format_amount(one.total)) for one in invoices)
+
+
+def recipients(vendor):
+    emails = select(invoice_emails.c.recipient).where(invoice_emails.c.recipient.is_not(None))
+    return sorted(vendor.billing.read(lambda connection: connection.scalars(emails).all()))
+
+
+@ON_BOTH
+def test_the_preview_shows_exactly_what_the_invoice_run_issues(vendor):
+    vendor.billing.start("OLD", account="A-1", price="100.00", term="month", starts_on="2025-12-01")
+    vendor.billing.change_price("2025-12-17", "131.00", "OLD")
+    vendor.billing.book(credit("33.27", subscription="OLD"))
+    sheet = (
+        HEADER,
+        f"S-1,A-1,1200,year,2025-01-01,2026-01-01,{MUSTER}",
+        "S-2,A-2,99.99,month,2023-12-15,,B,1,Bern,b@b.example",
+        "S-3,A-3,100,month,2026-01-01,2026-01-01,,,,",
+        "S-4,A-4,100,month,2025-06-01,2025-06-01,D,1,Bern,d@d.example",
+        "S-5,A-5,100,month,2026-01-01,2026-01-01,E,1,Bern,",
+    )
+    preview = vendor.preview(*sheet)
+    assert (BILLING.get("/invoices"), recipients(vendor)) == ([], [])
+    held_back = [
+        (one.subscription, one.state, one.count)
+        for one in preview.invoices
+        if one.state not in ("due", "later")
+    ]
+    assert held_back == [("S-2", "waiting", 26), ("S-3", "blocked", 1), ("S-4", "approval", 8)]
+    assert "A-3 has no billing address" in vendor.run("\n".join(sheet), "--dry-run").stdout
+
+    vendor.apply(*sheet, seen=preview.digest)
+    invoices = vendor.issue_due()
+    assert issued(invoices) == shown(preview, "due")
+    assert [one[0] for one in issued(invoices)] == ["OLD", "OLD", "S-1", "S-5"]
+    assert min(one.number for one in invoices) == "2026-000001"
+    assert recipients(vendor) == [one.to for one in preview.emails] == ["billing@muster.example"] * 3
+    assert issued(vendor.issue_due(32)) == [one for one in shown(preview, "later") if one[0] != "S-1"]
+
+    (waiting,) = garant_json("invoice waiting")
+    assert shown(preview, "waiting") == [("S-2", "2023-12-15", waiting["total"])]
+    garant("invoice release S-2")
+    released = vendor.issue_due()
+    assert (len(released), format_amount(sum(one.total for one in released))) == (26, waiting["total"])
+
+
+def test_the_preview_shows_settlements_final_invoices_and_refunds(vendor):
+    vendor.apply(HEADER, *(f"S-{n},A-1,1200,year,2026-01-01,2026-01-01,{MUSTER}" for n in (1, 2, 3)))
+    vendor.issue_due(0)
+    sheet = "subscription,price,ends_on", "S-1,1565,", "S-2,1565,2026-02-01", "S-3,835,2026-02-01"
+    preview = vendor.preview(*sheet)
+    assert [(one.kind, one.price_settlement, one.total) for one in preview.invoices] == [
+        ("invoice", "351.00", "2071.20"),
+        ("final-invoice", "17.00", "18.40"),
+        ("credit-note", "0.00", "18.38"),
+    ]
+    assert [one.subscription for one in preview.emails] == ["S-2", "S-3"]
+    vendor.apply(*sheet)
+    assert [total for *_, total in issued(vendor.issue_due(365))] == ["2071.20", "18.40"]
+    assert [one["total"] for one in BILLING.get("/credit-notes")] == ["18.38"]
+
+
+def test_the_preview_names_notifications_that_wait_for_a_contact_and_credits(vendor):
+    waiting = {"notification": "terms/2/A-1", "kind": "terms", "account": "A-1", "state": "no-recipient"}
+    with write_transaction(vendor.support) as connection:
+        connection.execute(
+            insert(notifications).values(**waiting, event="", recorded_at=0, next_attempt_at=0, reason="")
+        )
+    preview = vendor.preview(f"{SOLD},targets,contacts", "S-1,A-1,1,year,2025-06-01,shop,eva@muster.example")
+    assert [(one.kind, one.to) for one in preview.emails] == [("terms", "eva@muster.example")]
+    assert [one.code for one in preview.warnings] == ["credits_may_follow"]
+    assert [event.subscription for event in preview.events] == ["S-1"]
+
+
+@ON_BOTH
+def test_terms_that_began_before_the_import_wait_while_later_ones_are_invoiced(vendor):
+    result = vendor.run(
+        f"{HEADER}\nS-1,A-1,310,month,2026-01-01,,{MUSTER}\nS-2,A-1,100,month,2026-01-15,,,,,"
+    )
+    assert "Invoices that wait for your decision: 2" in result.stderr
+    assert vendor.issue_due() == []
+    assert "nothing to issue" in garant("invoice issue --through 2026-01-31 --subscription S-1")
+    vendor.billing.change_price("2026-01-22", "620.00")
+    vendor.billing.book(credit("10.00"))
+    (february,) = vendor.issue_due(20)
+    assert lines(february)[:2] == [("fee", "620.00"), ("S-1/uptime/2025-11", "-10.00")]
+    summary = {"subscriptions": 2, "terms": 2, "totals": [{"currency": "CHF", "total": "443.20"}]}
+    assert BILLING.get("/waiting-invoices/summary") == summary
+
+    with pytest.raises(RequestRefused, match="2 invoices are waiting now, not 1"):
+        BILLING.post("/waiting-invoices/release", {"all": True, "terms": 1})
+    assert run("invoice release").exit_code == 2
+    assert "released: 1 billing period(s)" in garant("invoice release S-1")
+    assert "elsewhere: 1 billing period(s)" in garant("invoice invoiced-elsewhere --all")
+    assert "released: 0" in garant("invoice release --all")
+    assert garant_json("invoice waiting") == []
+    assert issued(vendor.issue_due()) == [("S-1", "2026-01-01", "335.10")]
+    march, other = sorted(vendor.issue_due(28), key=lambda one: one.subscription)
+    assert lines(march)[:2] == [("fee", "620.00"), ("price-settlement", "100.00")]
+    assert str(other.term_start) == "2026-02-15"
+
+
+def test_invoice_from_divides_the_waiting_terms(vendor):
+    vendor.apply(HEADER, f"S-1,A-1,100,month,2025-01-01,,{MUSTER}")
+    vendor.issue_due(20)
+    assert vendor.run("subscription,invoice_from\nS-1,1.1.2026").stdout == "S-1: changed invoice_from\n"
+    assert issued(vendor.issue_due()) == [("S-1", "2026-01-01", "108.10")]
+    assert garant_json("invoice waiting") == []
+
+
+def test_no_credit_note_goes_out_while_terms_of_an_ended_subscription_wait(vendor):
+    vendor.apply(f"{HEADER},targets,ends_on", f"S-1,A-1,100,month,2025-11-01,,{MUSTER},shop,2025-12-01")
+    vendor.billing.book(credit("10.00"))
+    close_month(vendor.billing, "2025-11")
+    vendor.issue_due()
+    assert recipients(vendor) == []
+    garant("invoice invoiced-elsewhere S-1")
+    vendor.issue_due()
+    assert [one["total"] for one in BILLING.get("/credit-notes")] == ["10.81"]
