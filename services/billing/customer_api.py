@@ -8,7 +8,7 @@ from datetime import date
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import BaseModel, Field
+from pydantic import BaseModel, Field, field_validator
 from sqlalchemy import Engine, Row
 
 from services.billing.api_requests import Id
@@ -22,6 +22,7 @@ from services.billing.parties import Customer
 from shared.database import Clock, read_transaction, write_transaction
 from shared.http import AnyId, Text
 from shared.paging import PAGED, CutPage, PageById
+from shared.user_input.countries import country_names
 
 
 class CustomerQuery(PageById):
@@ -29,6 +30,17 @@ class CustomerQuery(PageById):
 
     account: list[AnyId] = Field(default=[], max_length=1_000, description="May be repeated; all if left out")
     search: Text = Field(default="", description="A part of the name")
+
+
+class PutCustomer(Customer):
+    """Billing details to store. Those that were stored earlier may have any two letters as their country."""
+
+    @field_validator("country")
+    @classmethod
+    def _check_is_country(cls, code: str) -> str:
+        if code not in country_names("en"):
+            raise ValueError(f"no country has the code {code}; write its ISO 3166 code, like CH or GB")
+        return code
 
 
 class CustomerNameResponse(BaseModel):
@@ -65,7 +77,7 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
         return cut(found, page, lambda one: one.account)
 
     @routes.put("/customers/{account}")
-    def put(account: Annotated[Id, Path()], body: Customer) -> Customer:
+    def put(account: Annotated[Id, Path()], body: PutCustomer) -> Customer:
         """Stores the billing details of an account: name, address and what else its invoices need."""
         with write_transaction(engine) as connection:
             put_customer(connection, account, body, clock)
