@@ -162,8 +162,8 @@ def test_each_bar_has_the_figure_of_its_day(browser: Browser, served: str) -> No
     titles = [title.replace("\xa0", " ") for title in bars.locator("title").all_text_contents()]
 
     assert len(titles) == 90
-    assert titles[-1] == "28 Nov 2026: 97.837% up, down 24 min, so far"
-    assert titles[28] == "28 Sep 2026: 79.166% up, down 5 h"
+    assert titles[-1] == "28 Nov 2026: 97.837% uptime, down for 24 min, so far"
+    assert titles[28] == "28 Sep 2026: 79.166% uptime, down for 5 h"
     assert bars.get_attribute("aria-label") == "Last 90\xa0days: 2 with downtime, 0 with unmeasured time."
     page.close()
 
