@@ -164,7 +164,7 @@ def test_what_does_not_exist_is_an_error_that_says_where_to_look(engine: Engine,
 
 
 def test_what_billing_refuses_is_said_in_its_words(engine: Engine) -> None:
-    assert "through: " in refusal("invoice issue --through 1900-01-01")
+    assert "subscription: " in refusal("invoice issue --through 2026-01-01 --subscription S/1")
     assert run("subscription cancel S-1").exit_code == 2
 
 
