@@ -10,6 +10,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator
 from enum import IntEnum
+from heapq import heappop, heappush
 from itertools import pairwise
 from operator import attrgetter
 
@@ -250,8 +251,13 @@ def _clip(spans: list[TimelineSpan], start: int, end: int) -> Iterator[TimelineS
 def _correct(spans: list[TimelineSpan], corrections: list[TimelineCorrection]) -> Iterator[TimelineSpan]:
     """Applies `corrections`: of those that cover an instant, the last one in the list counts."""
     edges = sorted({edge for each in corrections for edge in (each.starts_at, each.ends_at)})
+    waiting = sorted(((each.starts_at, -rank) for rank, each in enumerate(corrections)), reverse=True)
+    begun: list[int] = []  # a heap with the one that counts on top: imported history has thousands
     for start, end, state in spans:
-        instants = [start, *(edge for edge in edges if start < edge < end), end]
+        instants = [start, *edges[bisect_right(edges, start) : bisect_left(edges, end)], end]
         for begins, ends in pairwise(instants):
-            covering = [each for each in corrections if each.starts_at <= begins and each.ends_at >= ends]
-            yield begins, ends, _TIMELINE_STATE[covering[-1].state] if covering else state
+            while waiting and waiting[-1][0] <= begins:
+                heappush(begun, waiting.pop()[1])
+            while begun and corrections[-begun[0]].ends_at < ends:
+                heappop(begun)
+            yield begins, ends, _TIMELINE_STATE[corrections[-begun[0]].state] if begun else state
