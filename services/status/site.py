@@ -109,7 +109,8 @@ class Month(Struct, frozen=True):
 class ConditionChange(Struct, frozen=True):
     """A component has a new condition since `at`: an entry of the history and of the feeds.
 
-    The id is stable. `confirmed_at`: when it was certain. `corrected`: staff have stated it."""
+    The id is stable. `confirmed_at`: when it was certain. `corrected`: staff have stated it. `imported`: it
+    comes from a former monitor."""
 
     id: str
     component: str
@@ -119,6 +120,7 @@ class ConditionChange(Struct, frozen=True):
     confirmed_at: int
     causes: tuple[FailureCause, ...] = ()
     corrected: bool = False
+    imported: bool = False
 
 
 class ComponentOutage(Struct, frozen=True):

@@ -23,7 +23,9 @@ class MaintenanceCancelled(Struct, frozen=True, tag=True, tag_field="type"):
     at: Instant
 
 
-class DowntimeCorrected(Struct, frozen=True, tag=True, tag_field="type"):
+class DowntimeCorrected(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
+    """`imported`: it is history from a former monitor. It counts the same, but is no news to anybody."""
+
     target: Id
     starts_at: Instant
     ends_at: Instant
@@ -31,3 +33,4 @@ class DowntimeCorrected(Struct, frozen=True, tag=True, tag_field="type"):
     reason: Text
     author: Text
     at: Instant
+    imported: bool = False

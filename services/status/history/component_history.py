@@ -34,7 +34,7 @@ from services.status.history.conditions import (
     conditions_between,
 )
 from services.status.history.maintenance import is_running
-from services.status.history.target_history import TargetHistory, is_corrected
+from services.status.history.target_history import TargetHistory, is_corrected, staff_corrections
 from services.status.page_config import ComponentConfig
 from services.status.site import (
     DAYS,
@@ -171,7 +171,7 @@ def refresh_month(history: ComponentHistory, terms: TermsVersions, now: PageTime
 
 def _corrections(history: ComponentHistory, now: PageTime) -> tuple[Correction, ...]:
     """What staff corrected of the time that is shown. The same correction of several targets counts once."""
-    every = (one for target in history.targets for one in target.timeline.corrections)
+    every = (one for target in history.targets for one in staff_corrections(target))
     shown = (one for one in every if one.starts_at < now.at and one.ends_at > now.shown_from)
     return tuple(sorted({Correction(one.at, history.config.id, one.starts_at, one.ends_at) for one in shown}))
 

@@ -18,7 +18,9 @@ from services.status.history.target_history import (
     TargetHistory,
     causes_between,
     is_corrected,
+    is_imported,
     shown_causes,
+    staff_corrections,
     state_index,
 )
 from services.status.site import ComponentOutage, Condition, ConditionChange, FailureCause
@@ -76,9 +78,9 @@ def _change(
             confirmed_at.append(target.confirmed_at[index])
             causes.update(target.causes[index])
     corrected_at = [
-        each.at
+        int(each.at)
         for target in targets
-        for each in target.timeline.corrections
+        for each in staff_corrections(target)
         if at in (each.starts_at, each.ends_at)
     ]
     return ConditionChange(
@@ -90,6 +92,7 @@ def _change(
         max(confirmed_at + corrected_at) or at,
         shown_causes(causes) if condition is Condition.DOWN else (),
         bool(corrected_at),
+        not corrected_at and any(is_imported(target, at) for target in targets),
     )
 
 

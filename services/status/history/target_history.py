@@ -55,7 +55,8 @@ class TargetHistory(Struct):
     """`confirmed_at` and `causes` have an element for each state of the timeline. `first_known` is the first
     instant that any event was about, also when that event is forgotten. `corrections` say who corrected what,
     and why: for staff. `announced_at` has for each maintenance when its present times became known: not
-    when they were announced once more. `partition` is that of its last event."""
+    when they were announced once more. `partition` is that of its last event. `imported` is history from a
+    former monitor, which is in the timeline like corrections, but not shown as such."""
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
     confirmed_at: list[int] = []
@@ -64,6 +65,7 @@ class TargetHistory(Struct):
     corrections: list[DowntimeCorrected] = []
     announced_at: dict[str, int] = {}
     partition: int | None = None
+    imported: list[DowntimeCorrected] = []
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
@@ -75,7 +77,7 @@ def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
     elif isinstance(event, DowntimeCorrected):
         if event.ends_at >= event.starts_at:
             since = add_correction(line, event)
-            history.corrections.append(event)
+            (history.imported if event.imported else history.corrections).append(event)
     elif isinstance(event, MaintenanceAnnounced):
         if event.ends_at >= event.starts_at:
             known, times = line.maintenance.get(event.maintenance), (event.starts_at, event.ends_at, None)
@@ -90,10 +92,11 @@ def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
 
 def take_back_correction(history: TargetHistory, event: DowntimeCorrected) -> None:
     """Removes a correction, if it is there, so that it can be applied after the others."""
-    if event in history.corrections:
-        history.corrections.remove(event)
+    stated = history.imported if event.imported else history.corrections
+    if event in stated:
+        stated.remove(event)
         history.timeline.corrections = []
-        for other in history.corrections:
+        for other in (*history.imported, *history.corrections):
             add_correction(history.timeline, other)
 
 
@@ -124,6 +127,7 @@ def forget_before(history: TargetHistory, instant: int) -> None:
             for each in later
         ]
     history.corrections = [each for each in history.corrections if each.ends_at > instant]
+    history.imported = [each for each in history.imported if each.ends_at > instant]
     for name in [name for name, planned in line.maintenance.items() if planned.ends_at <= instant]:
         del line.maintenance[name], history.announced_at[name]
 
@@ -143,8 +147,21 @@ def causes_between(history: TargetHistory, start: int, end: int) -> set[FailureC
 
 
 def is_corrected(history: TargetHistory, start: int, end: int) -> bool:
-    """Whether a correction is about any part of [start, end)."""
-    return any(each.ends_at > start and each.starts_at < end for each in history.timeline.corrections)
+    """Whether a person's correction is about any part of [start, end)."""
+    return any(each.ends_at > start and each.starts_at < end for each in staff_corrections(history))
+
+
+def staff_corrections(history: TargetHistory) -> list[DowntimeCorrected]:
+    """The corrections that people have made, without those of no length."""
+    return [each for each in history.corrections if each.starts_at < each.ends_at]
+
+
+def is_imported(history: TargetHistory, at: int) -> bool:
+    """Whether a change at `at` follows from an import, and not from what was measured."""
+    return any(
+        each.starts_at <= at < each.ends_at or (at == each.ends_at and state_index(history, at) is None)
+        for each in history.imported
+    )
 
 
 def causes_of(evidence: Iterable[Evidence]) -> Causes:

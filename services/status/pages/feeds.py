@@ -115,8 +115,8 @@ def _json_feed(feed: Feed, locale: Locale) -> bytes:
 
 
 def _subjects(site: Site) -> Iterator[tuple[int, Subject]]:
-    """What entries can be about, each with its time (ms)."""
-    yield from ((change.at, change) for change in newest_changes(site, NEWEST))
+    """What entries can be about, each with its time (ms). Imported history is no news."""
+    yield from ((change.at, change) for change in newest_changes(site, NEWEST) if not change.imported)
     for incident in site.incidents:
         yield from ((update.at, PostedUpdate(incident, update)) for update in incident.updates)
     yield from ((window.announced_at, window) for window in site.maintenance)

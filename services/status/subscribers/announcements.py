@@ -46,10 +46,11 @@ class Announcement(Struct, frozen=True):
 
 def find_announcements(site: Site, since: int) -> Iterator[Announcement]:
     """What has become known after `since` (ms), the oldest first within a kind. Changes that follow from a
-    correction are announced as a correction."""
+    correction are announced as a correction, and imported history is not announced."""
     for month in sorted(site.changes):
         for change in reversed(site.changes[month]):
-            if change.confirmed_at > since and change.condition in _KNOWN and not change.corrected:
+            is_measured = not change.corrected and not change.imported
+            if change.confirmed_at > since and change.condition in _KNOWN and is_measured:
                 yield Announcement(f"change/{change.id}", change.confirmed_at, (change.component,), change)
     for incident in reversed(site.incidents):
         for update in reversed(incident.updates):

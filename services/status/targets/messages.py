@@ -141,6 +141,15 @@ class CorrectionResponse(BaseModel):
     at: Time
 
 
+class ImportedHistoryResponse(BaseModel):
+    """The time that history from a former monitor spans, and who imported the last of it when."""
+
+    starts_at: Time
+    ends_at: Time
+    author: str
+    at: Time
+
+
 class TargetDetailsResponse(TargetResponse):
     confirm_down: int | None
     confirm_up: int | None
@@ -148,6 +157,7 @@ class TargetDetailsResponse(TargetResponse):
     months: list[MonthResponse] = Field(description="Up to 13, the newest first")
     outages: list[OutageResponse] = Field(description="The newest first")
     corrections: list[CorrectionResponse] = Field(description="The newest first")
+    imported: ImportedHistoryResponse | None = None
 
 
 class TrialResponse(BaseModel):

@@ -12,6 +12,7 @@ from services.status.event_publisher import EventPublisher, confirm_applied, unt
 from services.status.history.projection import PageProjection
 from services.status.page_config import new_id
 from services.status.site import Condition, Figure
+from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.messages import (
     CorrectionResponse,
@@ -53,6 +54,7 @@ def target_routes(
 ) -> APIRouter:
     """The routes. They are coroutines, because the projection belongs to the event loop."""
     routes = APIRouter(tags=["targets"])
+    routes.include_router(import_routes(projection, views, events, clock))
 
     def find(target: str) -> TargetView:
         view = views.find(target, clock())
@@ -126,6 +128,7 @@ def target_routes(
             ],
             "outages": history.outages,
             "corrections": known.corrections[::-1] if known else [],
+            "imported": known and _imported_period(known.imported),
         }
         return TargetDetailsResponse.model_validate(_target_fields(view, views, projection, now) | details)
 
@@ -238,6 +241,16 @@ def _check_group(projection: PageProjection, group: str | None) -> None:
 def _check_not_in_file(view: TargetView | None) -> None:
     if view is not None and view.source == "file":
         raise Conflict(f"{view.target} is in the configuration file of the agents: change it there")
+
+
+def _imported_period(imported: list[DowntimeCorrected]) -> dict[str, Any] | None:
+    if not imported:
+        return None
+    period = {
+        "starts_at": min(one.starts_at for one in imported),
+        "ends_at": max(one.ends_at for one in imported),
+    }
+    return period | {"author": imported[-1].author, "at": imported[-1].at}
 
 
 def _uptime(figure: Figure) -> dict[str, Any]:

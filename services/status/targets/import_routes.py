@@ -1,0 +1,72 @@
+"""Publishes history from a former monitor. `garant outage import` and the console decide what, and in which
+order: they have the journal, and show the credits first."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Literal
+
+from fastapi import APIRouter
+from pydantic import BaseModel, ConfigDict, Field
+
+from services.status.api_requests import InstantText
+from services.status.event_publisher import EventPublisher
+from services.status.history.projection import PageProjection
+from services.status.history.target_history import TargetHistory, is_corrected
+from services.status.targets.target_view import TargetViews
+from shared.author import current_author
+from shared.database import Clock
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.events import DowntimeCorrected
+from shared.time import MINUTE, Instant
+from shared.topics import UPTIME_CHANGES
+
+
+class ImportedCorrection(BaseModel):
+    """How a former monitor saw a target from `starts_at` until `ends_at`."""
+
+    model_config = ConfigDict(extra="forbid")
+    target: str = Field(min_length=1, max_length=200)
+    starts_at: InstantText
+    ends_at: InstantText
+    state: Literal["up", "down"]
+    reason: str = Field(default="", max_length=1_000, pattern=r"^[^\x00-\x1f]*$")
+
+
+class ImportedCorrections(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    corrections: list[ImportedCorrection] = Field(min_length=1, max_length=100)
+
+
+def import_routes(
+    projection: PageProjection, views: TargetViews, events: EventPublisher, clock: Clock
+) -> APIRouter:
+    """The route. It is a coroutine, because the projection belongs to the event loop."""
+    routes = APIRouter()
+
+    @routes.post("/imported-corrections", status_code=204, dependencies=events.in_turn(UPTIME_CHANGES))
+    async def import_corrections(body: ImportedCorrections) -> None:
+        """Publishes history from a former monitor in this order; of two that overlap the later one counts.
+        Subscribers are not notified. State the observed period as up before its outages."""
+        at = now = clock()
+        for one in body.corrections:
+            if views.find(one.target, now) is None:
+                raise NotFound(f"no target {one.target}; `garant target list` lists them")
+            if not one.starts_at < one.ends_at <= now + MINUTE:
+                raise InvalidRequest("ends_at: it must lie after the start, and not in the future")
+            history = projection.state.targets.get(one.target) or TargetHistory()
+            if is_corrected(history, one.starts_at, one.ends_at):
+                raise Conflict(f"somebody has corrected {one.target} in this time; run the import again")
+            # The clock of another instance may be ahead, and an outage must overrule the period around it.
+            at = max([at, *(earlier.at for earlier in history.imported[-1:])])
+        for one in body.corrections:
+            times = Instant(one.starts_at), Instant(one.ends_at)
+            author = current_author() or "api"
+            await events.publish(
+                DowntimeCorrected(
+                    one.target, *times, one.state, one.reason, author, Instant(at), imported=True
+                )
+            )
+            await asyncio.sleep(0.002)  # the journal orders records of different targets by their millisecond
+
+    return routes
