@@ -27,6 +27,7 @@ from services.billing.imports.contact_handovers import hand_over_contacts
 from services.billing.invoice_emails import send_invoice_emails
 from services.billing.invoice_schedule import list_pending_invoices
 from services.billing.issue_invoices import issue_due_invoices
+from services.billing.limit_preview_api import limit_preview_routes
 from services.billing.parties import InvoicingRules
 from services.billing.restore_database import restore_at_start
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
@@ -44,6 +45,7 @@ from shared.database import (
 )
 from shared.event_outbox import publish_outbox
 from shared.health import Heartbeat, check_port
+from shared.http import guarded
 from shared.leader_election import leadership
 from shared.metrics import update_lag
 from shared.service_runner import KafkaConnection, run_service
@@ -87,6 +89,9 @@ async def _run(
     subscriber = subscribe(connection, engine, clock, heartbeat.busy, settings.limits, topics)
     api = build_api(
         engine, settings.rules, token, clock, heartbeat.stuck, lambda: connection.problems(subscriber)
+    )
+    api.include_router(
+        limit_preview_routes(engine, settings.limits, clock), dependencies=guarded(TOKEN, token)
     )
 
     gate = StartupGate(kafka, engine)
