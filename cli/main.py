@@ -41,6 +41,7 @@ app = LazyGroup(
         },
         "Promises": {
             "target": ("cli.commands.target:app", "See targets; announce maintenance, correct downtime."),
+            "outage": ("cli.outages.command:app", "Import history from a former monitor."),
             "terms": ("cli.commands.terms:app", "Write and publish terms of service."),
             "rejection": ("cli.commands.rejection:app", "See rejected and unreadable events; resolve them."),
             "publish": ("cli.publish:publish", "Publish events from a file."),

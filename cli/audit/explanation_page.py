@@ -20,6 +20,7 @@ from shared.time import format_instant
 
 _MAX_PERIODS = 40
 """How many states of targets are shown; --json has them all."""
+_IMPORTED_MOST = 20
 
 
 def print_explanation(console: Console, found: Explanation, evidence: Sequence[ConfirmedChange]) -> None:
@@ -143,9 +144,19 @@ def _failures(change: ConfirmedChange) -> Table:
 
 
 def _corrections(console: Console, found: Explanation) -> None:
-    if found.corrections:
+    if imported := [one for one in found.corrections if one.imported]:
+        _heading(console, "Imported from a former monitor (up except for the outages)")
+        shown = sorted(imported, key=lambda one: one.starts_at - one.ends_at)[:_IMPORTED_MOST]
+        for one in sorted(shown, key=imported.index):
+            span = _span(one.starts_at, one.ends_at, found.zone)
+            _lines(
+                console, [f"{one.target} {one.state}: {span}", *([f"  {one.reason}"] if one.reason else [])]
+            )
+        if len(imported) > len(shown):
+            _lines(console, [f"and {len(imported) - len(shown)} shorter ones"])
+    if corrections := [one for one in found.corrections if not one.imported]:
         _heading(console, "Corrections by an operator (where two overlap, the later one counts)")
-        for one in found.corrections:
+        for one in corrections:
             span = _span(one.starts_at, one.ends_at, found.zone)
             _lines(console, [f"{one.target} {one.state}: {span}", f"  {one.reason} (by {one.author})"])
     if found.maintenance:

@@ -15,7 +15,11 @@ import click
 from cli.commands.options import author_option, json_option
 from cli.commands.output import print_fields, print_rows
 from cli.commands.page_texts import from_option, until_option
+from cli.commands.target_safeguards import confirm_removal, read_host_and_checks
+from cli.commands.typed_values import SECONDS
+from cli.outages.options import dry_run_option, yes_option
 from shared.api_client import STATUS, quote_path
+from shared.time import MINUTE, parse_instant
 
 app = click.Group(help="Add, see and check targets; announce maintenance, correct downtime.")
 
@@ -48,7 +52,7 @@ def list_targets(as_json: bool) -> None:
 @click.option(
     "--location", "locations", multiple=True, help="Where to probe it from; everywhere if left out."
 )
-@click.option("--interval", "interval_s", type=int, help="Seconds between two probes.")
+@click.option("--interval", "interval_s", type=SECONDS, help="Time between two probes, like 30 or 5min.")
 @click.option("--group", help="Group of the status page that shows it; the first one if left out.")
 @click.option("--not-public", is_flag=True, help="Do not show it on the status page.")
 @click.option(
@@ -66,8 +70,10 @@ def add_target(
 ) -> None:
     """Have the agents probe a server from now on.
 
-    NAME is what customers read on the status page.
+    NAME is what customers read on the status page. HOST is a name, an address, or a URL that is probed as
+    it is.
     """
+    host, checks = read_host_and_checks(host, checks)
     known = STATUS.get("/probing")
     probed = {
         "name": name,
@@ -99,8 +105,13 @@ def _answers_everywhere(probed: dict[str, Any]) -> bool:
 
 @app.command("remove")
 @click.argument("target")
-def remove_target(target: str) -> None:
-    """End the probing of a target. Its history and the credits stay."""
+@click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
+def remove_target(target: str, yes: bool = False) -> None:
+    """End the probing of a target. Its history and the credits stay.
+
+    It first names the subscriptions that depend on the target.
+    """
+    confirm_removal(target, is_confirmed=yes)
     STATUS.delete(f"/targets/{quote_path(target)}")
     click.echo(f"removed: {target}")
 
@@ -131,13 +142,15 @@ def check_targets(config: Path, location: str | None) -> None:
         {
             "target": probe.target,
             "check": probe.check,
+            "prometheus": probe.prometheus.source.location if probe.prometheus else "",
             "outcome": result.outcome,
             "rtt_ms": "" if result.rtt_us is None else f"{result.rtt_us / 1_000:.1f}",
             "error": result.error,
         }
         for probe, result in results
     ]
-    print_rows(rows, ("target", "check", "outcome", "rtt_ms", "error"))
+    where = ("prometheus",) if configuration.prometheus else ()
+    print_rows(rows, ("target", "check", *where, "outcome", "rtt_ms", "error"))
     if any(result.error == "agent: icmp not permitted" for _, result in results):
         try:
             open_socket(socket.AF_INET)[0].close()
@@ -175,11 +188,25 @@ def cancel_maintenance(target: str, maintenance: str) -> None:
 @until_option
 @click.option("--reason", required=True, help="Why. It is kept for ever, so do not name anybody.")
 @author_option
-def correct_downtime(target: str, author: str, **correction: str) -> None:
+@dry_run_option
+@yes_option
+def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **correction: Any) -> None:
     """Correct the state of a target in the past.
 
-    Uptime and credits are computed again at once.
+    The credits that follow are shown first. Uptime and credits are computed again at once.
     """
+    from cli.outages.review import review_correction
+    from services.sla.audit.outage_import.plan import ObservedSpan
+
+    STATUS.get(f"/targets/{quote_path(target)}")  # nobody is asked about a target that does not exist
+    start, end = (parse_instant(correction[name]) for name in ("starts_at", "ends_at"))
+    if dry_run and not start < end <= parse_instant(_now()) + MINUTE:
+        raise click.BadParameter("it must be after --from, and not in the future", param_hint="--until")
+    if start < end:  # else the service refuses it
+        review_correction(ObservedSpan(target, start, end, correction["state"]), dry_run=dry_run, yes=yes)
+    if dry_run:
+        click.echo("Nothing was corrected: this is a dry run.")
+        return
     staff = STATUS._replace(author=author)
     corrected = staff.post(f"/targets/{quote_path(target)}/corrections", correction)
     print_fields({"target": target, **corrected})

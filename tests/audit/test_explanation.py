@@ -180,6 +180,19 @@ def test_a_correction_is_shown_with_its_reason_its_author_and_the_revision_it_ca
     assert "before it was corrected" in page(CORRECTED)
 
 
+def test_imported_history_is_named_as_such_and_only_its_longest_outages_are_listed() -> None:
+    first = parse_instant("2026-10-20T00:00:00.000Z")
+    outages = [
+        replace(CORRECTION, state="down", starts_at=Instant(at), ends_at=Instant(at + 60_000), imported=True)
+        for at in range(first, first + 30 * HOUR, HOUR)
+    ]
+    first_entry, *others = october_with_outages()
+    text = page([first_entry, *((first_entry[0], one) for one in outages), *others], UPTIME)
+    assert "Imported from a former monitor" in text
+    assert (text.count("shop down: "), "and 10 shorter ones" in text) == (20, True)
+    assert "Corrections by an operator" not in text
+
+
 def test_what_is_recorded_first_after_a_months_close_is_not_named_as_its_cause() -> None:
     """Here the end of an outage, of another customer's or of this one's, which then revises the credit."""
     closed = "a month closed, or the service window ended"

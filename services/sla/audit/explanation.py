@@ -338,6 +338,9 @@ def _describe_cause(event: events.Event | None) -> str:
         case events.TargetsObserved() | events.TargetObserved():
             return f"targets observed until {format_instant(event.through)}"
         case events.DowntimeCorrected():
+            if event.imported:
+                since = format_instant(event.starts_at)
+                return f"import by {event.author}: {event.target} {event.state} from {since}"
             return f"correction by {event.author}: {event.reason}"
         case events.MaintenanceAnnounced() | events.MaintenanceCancelled():
             return f"maintenance {event.maintenance} of {event.target}"

@@ -1,0 +1,1 @@
+"""`garant outage`: history from a former monitor, and the credits that follow from it."""

@@ -1,0 +1,153 @@
+"""Prints the credits that would follow from something, for people and for programs."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any
+from urllib.parse import urlsplit
+
+import click
+
+from cli.commands.output import one_line
+from cli.local.find_broker import find_kafka
+from cli.local.run_state import read_run
+from services.sla.audit.credit_holds import mark_held
+from services.sla.audit.credit_preview import CreditChange, CreditPreview, preview_credits
+from shared.api_client import BILLING
+from shared.errors import OperatorError
+from shared.events import Event
+from shared.kafka import wait_for_broker
+from shared.money import format_amount
+from shared.private_files import home_folder
+from shared.settings import KafkaSettings
+
+_COLUMNS = ("customer", "month", "credit", "change", "currency", "before", "after", "")
+_AMOUNTS = ("before", "after")
+_THIS_MACHINE = ("127.0.0.1", "localhost", "::1")
+
+
+def reach_kafka() -> KafkaSettings:
+    """Returns the Kafka of the installation whose services the commands call, without waiting for it. Raises
+    an OperatorError if it does not answer, or if it is not known which one that is."""
+    settings = KafkaSettings()
+    urls = [url for name in ("STATUS", "BILLING") if (url := os.environ.get(f"GARANT_{name}_URL"))]
+    if urls and "bootstrap" not in settings.model_fields_set:
+        # The Kafka on this machine may be that of another installation, with other credits.
+        is_here = all(urlsplit(url).hostname in _THIS_MACHINE for url in urls)
+        if not is_here or read_run(home_folder().absolute()) is None:
+            raise OperatorError("Set GARANT_KAFKA_BOOTSTRAP: credits are computed from the journal on Kafka.")
+    settings = find_kafka()
+    wait_for_broker(settings.model_copy(update={"wait_s": 0.0}))
+    return settings
+
+
+def try_preview(events: Sequence[Event]) -> CreditPreview | None:
+    """Returns the credits that would follow from `events`. Where the journal cannot be read, it says so on
+    standard error and returns None."""
+    try:
+        return mark_held(BILLING, preview_credits(reach_kafka(), events))
+    except OperatorError as error:
+        report_unknown(error)
+        return None
+
+
+def report_unknown(error: OperatorError) -> None:
+    """Says on standard error why no credits are shown."""
+    click.echo(f"warning: The credits that follow cannot be shown. {error}", err=True)
+
+
+def print_credits(preview: CreditPreview, *, err: bool = False) -> None:
+    """Prints the credits by customer and month, their sums, and what to know about them."""
+    for line in (*_table(preview.changes), *_summary(preview)):
+        click.echo(line, err=err)
+
+
+def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
+    """The same for programs. `held` is null where billing could not be asked."""
+    return {
+        "credits": [
+            {
+                **{name: getattr(each, name) for name in ("account", "subscription", "credit", "cause")},
+                **{"month": each.month, "currency": each.currency, "change": each.kind},
+                **{name: format_amount(getattr(each, name)) for name in (*_AMOUNTS, "difference", "highest")},
+                "uptime_percent": each.uptime_percent,
+                "due_to_unmeasured_time": each.is_due_to_gaps,
+                "held": each.held if preview.knows_holds else None,
+            }
+            for each in preview.changes
+        ],
+        "totals": [
+            {
+                "currency": total.currency,
+                "difference": format_amount(total.difference),
+                "held": format_amount(total.held) if preview.knows_holds else None,
+                "expected": format_amount(total.expected),
+            }
+            for total in preview.totals
+        ],
+        "unrecorded_events": preview.unrecorded,
+    }
+
+
+def _table(changes: Sequence[CreditChange]) -> list[str]:
+    if not changes:
+        return []
+    rows = [_COLUMNS, *([one_line(cell) for cell in _row(each)] for each in changes)]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    lines = [
+        "  ".join(
+            cell.rjust(width) if name in _AMOUNTS else cell.ljust(width)
+            for name, cell, width in zip(_COLUMNS, row, widths, strict=True)
+        ).rstrip()
+        for row in rows
+    ]
+    return [*lines, ""]
+
+
+def _row(change: CreditChange) -> tuple[str, ...]:
+    notes = [f"uptime {change.uptime_percent} %"] if change.uptime_percent else []
+    notes += ["on hold"] if change.held else []
+    if change.highest > max(change.before, change.after):
+        notes.append(f"{format_amount(change.highest)} for a moment")
+    amounts = format_amount(change.before), format_amount(change.after)
+    return (
+        change.account,
+        change.month,
+        change.credit,
+        change.kind,
+        change.currency,
+        *amounts,
+        ", ".join(notes),
+    )
+
+
+def _summary(preview: CreditPreview) -> list[str]:
+    kinds = Counter(each.kind for each in preview.changes)
+    counts = ", ".join(f"{count} {kind}" for kind, count in kinds.items())
+    lines = [f"Credits: {counts}." if kinds else "No credit changes."]
+    for total in preview.totals:
+        line = f"Total: {total.currency} {_signed(total.difference)}"
+        if total.held:
+            line += f", of which {format_amount(total.held)} on hold until `garant credit release`"
+        if total.expected:
+            line += f"; {_signed(total.expected)} expected when the open month closes"
+        lines.append(f"{line}.")
+    if preview.revisions and not preview.knows_holds:
+        lines.append("Billing could not be asked which of them its daily limits would put on hold.")
+    if preview.unrecorded:
+        lines.append("This includes events that are published, but not recorded in the journal yet.")
+    lines += [f"warning: An event would be rejected: {one_line(reason)}" for reason in preview.rejected]
+    if gaps := preview.due_to_gaps:
+        lines.append(
+            f"warning: Unmeasured time is the cause of {len(gaps)} of these credits: uptime counts measured "
+            "time only, so a short outage can be all that is known of a month. Give the whole observed "
+            "period instead, for every target of these subscriptions: `garant outage import FILE "
+            "--observed-from DATE --observed-until DATE`."
+        )
+    return lines
+
+
+def _signed(hundredths: int) -> str:
+    return f"{'+' if hundredths > 0 else ''}{format_amount(hundredths)}"

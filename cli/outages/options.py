@@ -1,0 +1,74 @@
+"""The options of the commands that import history."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import click
+
+from cli.commands.options import author_option
+
+Command = TypeVar("Command", bound=Callable[..., Any])
+
+dry_run_option = click.option("--dry-run", is_flag=True, help="Only show the credits that would follow.")
+yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask. Only a terminal is asked.")
+_OPTIONS = (
+    click.option(
+        "--observed-from",
+        required=True,
+        metavar="DATE",
+        help="Since when it was monitored: a date or a time.",
+    ),
+    click.option(
+        "--observed-until", required=True, metavar="DATE", help="Until when. A date includes that day."
+    ),
+    click.option("--zone", default="", help="The time zone of times without one, like UTC or Europe/Zurich."),
+    dry_run_option,
+    yes_option,
+    click.option("--json", "as_json", is_flag=True, help="Print JSON with every field."),
+    author_option,
+)
+
+
+def import_options(command: Command) -> Command:
+    """Adds observed_from, observed_until, zone, dry_run, yes, as_json and author."""
+    for option in reversed(_OPTIONS):
+        command = option(command)
+    return command
+
+
+def check_zone(zone: str) -> str | None:
+    """The name of the zone in --zone; None without one. Raises BadParameter."""
+    from services.sla.audit.outage_import.period import read_zone
+
+    return _read("--zone", lambda: read_zone(zone)) if zone else None
+
+
+def read_period(observed_from: str, observed_until: str, zone: str) -> tuple[int, int]:
+    """The observed period (ms). Without a `zone` its dates are those of the terms. Raises BadParameter."""
+    from services.sla.audit.outage_import.period import read_period_end
+    from shared.terms import BUILT_IN
+    from shared.user_input.dates import read_moment
+
+    name, now = check_zone(zone) or BUILT_IN.zone, time.time_ns() // 1_000_000
+    start = _read("--observed-from", lambda: read_moment(observed_from, name))
+    end = _read("--observed-until", lambda: read_period_end(observed_until, name, now))
+    if not start < end <= now:
+        raise click.BadParameter(
+            "it must be after --observed-from, and not in the future", param_hint="--observed-until"
+        )
+    return start, end
+
+
+Value = TypeVar("Value")
+
+
+def _read(option: str, read: Callable[[], Value]) -> Value:
+    from shared.user_input.errors import UnreadableValue
+
+    try:
+        return read()
+    except UnreadableValue as error:
+        raise click.BadParameter(str(error), param_hint=option) from None

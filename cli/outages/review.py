@@ -1,0 +1,154 @@
+"""Shows what an import or a correction would do, asks whoever is at the terminal, and publishes it."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Sequence
+from typing import Any
+
+import click
+from msgspec.structs import replace
+
+from cli.commands.output import one_line, print_json, print_rows
+from cli.outages.credit_report import credits_as_json, print_credits, reach_kafka, report_unknown
+from services.sla.audit.format_values import format_duration
+from services.sla.audit.outage_import.plan import ImportPlan, ObservedSpan, TargetPlan
+from services.sla.audit.outage_import.problems import ImportRefused
+from services.sla.audit.outage_import.run import (
+    ImportPreview,
+    preview_correction,
+    preview_import,
+    publish_import,
+)
+from services.sla.audit.outage_import.targets import read_known_targets
+from shared import logs
+from shared.api_client import BILLING, STATUS, RequestRefused
+from shared.errors import OperatorError
+from shared.time import format_instant
+
+_KEPT_BECAUSE = {"measured": "Garant measured it", "corrected": "somebody corrected it"}
+_KEPT_MOST = 5
+"""How many spans that are kept are printed for a target."""
+_BILLING_TIMEOUT_S = 10
+
+
+def review_and_import(
+    spans: Sequence[ObservedSpan],
+    *,
+    author: str,
+    dry_run: bool,
+    yes: bool,
+    as_json: bool,
+    ignored_columns: Sequence[str] = (),
+) -> None:
+    """Prints what the import of `spans` does and the credits that follow, and imports them. Raises an
+    OperatorError."""
+    logs.configure()
+    spans = _with_ids(spans)
+    kafka = reach_kafka()
+    preview = preview_import(kafka, BILLING, spans, _now())
+    if not as_json:
+        _print_preview(preview, ignored_columns)
+    is_published = bool(preview.plan.corrections) and not dry_run
+    if is_published and not yes and not as_json and is_interactive():
+        click.confirm("Import this history?", abort=True)
+        if preview_import(kafka, BILLING, spans, _now()).digest != preview.digest:
+            raise OperatorError(
+                "Nothing was imported: the history has changed since this preview. Run it again."
+            )
+    if is_published:
+        _publish(preview.plan, author)
+    if as_json:
+        targets = [_target_as_json(each) for each in preview.plan.targets]
+        fields = {"imported": is_published, "events": len(preview.plan.corrections), "targets": targets}
+        print_json({**fields, "ignored_columns": list(ignored_columns), **credits_as_json(preview.credits)})
+    elif not preview.plan.corrections:
+        click.echo("There is nothing to import.")
+    else:
+        click.echo("Imported." if is_published else "Nothing was imported: this is a dry run.")
+
+
+def review_correction(span: ObservedSpan, *, dry_run: bool, yes: bool) -> None:
+    """Prints the credits that would follow from a correction, and asks at a terminal. Where they cannot be
+    computed a dry run fails, and anything else goes on: the status service alone can correct."""
+    logs.configure()
+    try:
+        billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
+        preview = preview_correction(reach_kafka(), billing, span, _now())
+        print_credits(preview, err=not dry_run)  # scripts read the correction from standard output
+    except OperatorError as error:
+        if dry_run:
+            raise
+        report_unknown(error)
+    if not dry_run and not yes and is_interactive():
+        click.confirm(f"Correct {span.target}?", abort=True)
+
+
+def is_interactive() -> bool:
+    """Whether somebody sees a question and can answer it."""
+    return sys.stdin.isatty() and sys.stdout.isatty()
+
+
+def _with_ids(spans: Sequence[ObservedSpan]) -> list[ObservedSpan]:
+    known = read_known_targets(STATUS)
+    ids = {name: known.find(name) for name in dict.fromkeys(span.target for span in spans)}
+    if unknown := [known.describe_unknown(name) for name, id in ids.items() if id is None]:
+        raise ImportRefused(unknown)
+    return [replace(span, target=ids[span.target]) for span in spans]
+
+
+def _publish(plan: ImportPlan, author: str) -> None:
+    hidden = not sys.stderr.isatty()
+    try:
+        with click.progressbar(length=len(plan.corrections), file=sys.stderr, hidden=hidden) as bar:
+            publish_import(STATUS._replace(author=author), plan, bar.update)
+    except RequestRefused as error:
+        raise OperatorError(
+            f"The import was interrupted: {error}\nRun the same command again to complete it. Until then, "
+            "outages may be missing from the history."
+        ) from None
+
+
+def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str]) -> None:
+    rows = [
+        {
+            "target": each.target,
+            "outages": each.outages,
+            "downtime": format_duration(each.down_ms) if each.down_ms else "",
+            "new_history": format_duration(each.new_ms) if each.new_ms else "none",
+        }
+        for each in preview.plan.targets
+    ]
+    print_rows(rows, ("target", "outages", "downtime", "new_history"))
+    if ignored_columns:
+        click.echo(f"Columns that are not read: {one_line(list(ignored_columns))}")
+    for each in preview.plan.targets:
+        if each.replaced_ms:
+            click.echo(f"{each.target}: replaces {format_duration(each.replaced_ms)} of an earlier import")
+        for kept in sorted(each.kept, key=lambda one: -one.differs_ms)[:_KEPT_MOST]:
+            span = f"{format_instant(kept.starts_at)} to {format_instant(kept.ends_at)}"
+            differs = (
+                f"; the import differs for {format_duration(kept.differs_ms)}" if kept.differs_ms else ""
+            )
+            click.echo(f"{each.target}: {span} is kept, because {_KEPT_BECAUSE[kept.because]}{differs}")
+        if len(each.kept) > _KEPT_MOST:
+            click.echo(f"{each.target}: {len(each.kept) - _KEPT_MOST} more are kept; --json lists them")
+    click.echo()
+    print_credits(preview.credits)
+
+
+def _target_as_json(plan: TargetPlan) -> dict[str, Any]:
+    kept = [
+        {
+            **{name: format_instant(getattr(each, name)) for name in ("starts_at", "ends_at")},
+            **{"because": each.because, "differs_ms": each.differs_ms},
+        }
+        for each in plan.kept
+    ]
+    names = ("target", "outages", "down_ms", "new_ms", "replaced_ms")
+    return {**{name: getattr(plan, name) for name in names}, "kept": kept}
+
+
+def _now() -> int:
+    return time.time_ns() // 1_000_000

@@ -1,0 +1,243 @@
+"""The credits that would follow from events, before these are published: the SLA projection applies them to
+a copy of the present history. Nothing is published or stored."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from copy import copy
+from fractions import Fraction
+from typing import Any, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from services.sla.audit.present_history import PresentHistories, apply_event
+from services.sla.projections import credits
+from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
+from services.sla.projections.timeline import NEVER, Timeline, add_correction
+from services.sla.projections.uptime import next_close
+from shared import calendar
+from shared.events import CreditGranted, DowntimeCorrected, Event, EventRejected
+from shared.kafka import open_reader
+from shared.settings import KafkaSettings
+from shared.time import DAY, MINUTE, Instant, parse_instant
+
+REPORT_OVERDUE_MS = 90 * MINUTE
+"""A target that is probed is reported when its state changes, and once an hour."""
+
+ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
+"""What becomes of a credit:
+
+- temporary: one event raises it, and a later one takes that back.
+- expected: its month is not closed yet. It is granted then, if the targets are up from now on.
+"""
+
+
+class CreditChange(Struct, frozen=True):
+    """A credit's total `before` and `after` the events, and the `highest` between them (hundredths).
+
+    `month` is like "2026-11". `is_due_to_gaps`: the month would have met its commitment if its unmeasured
+    time were known to be up. `held`: billing would hold it because of a daily limit.
+    """
+
+    account: str
+    subscription: str
+    credit: str
+    cause: Literal["uptime", "outage"]
+    period: str
+    month: str
+    currency: str
+    before: int
+    after: int
+    highest: int
+    kind: ChangeKind
+    uptime_percent: str | None = None
+    is_due_to_gaps: bool = False
+    held: bool = False
+
+    @property
+    def difference(self) -> int:
+        return self.after - self.before
+
+
+class CurrencyTotal(Struct):
+    """What the changes in one currency add up to (hundredths). `held` is a part of `difference`; what is
+    `expected` of open months is not."""
+
+    currency: str
+    difference: int = 0
+    held: int = 0
+    expected: int = 0
+
+
+class CreditPreview(Struct, frozen=True):
+    """`changes` are in the order of customers and months, `revisions` in that in which billing would get
+    them. `rejected` says why events would be rejected. `unrecorded` events were published but not in the
+    journal yet; they are taken into account. `knows_holds`: billing was asked what it would hold."""
+
+    changes: list[CreditChange] = []
+    revisions: list[CreditGranted] = []
+    rejected: list[str] = []
+    unrecorded: int = 0
+    knows_holds: bool = False
+
+    @property
+    def totals(self) -> list[CurrencyTotal]:
+        """The sums by currency."""
+        totals: dict[str, CurrencyTotal] = {}
+        for change in self.changes:
+            total = totals.setdefault(change.currency, CurrencyTotal(change.currency))
+            if change.kind == "expected":
+                total.expected += change.difference
+            else:
+                total.difference += change.difference
+                total.held += max(change.difference, 0) if change.held else 0
+        return [totals[currency] for currency in sorted(totals)]
+
+    @property
+    def due_to_gaps(self) -> list[CreditChange]:
+        """The credits that rise only because so little of their month was measured."""
+        return [change for change in self.changes if change.is_due_to_gaps and change.difference > 0]
+
+
+def preview_credits(
+    settings: KafkaSettings, events: Sequence[Event], now: int | None = None
+) -> CreditPreview:
+    """Returns what would follow if `events` were published in this order at `now` (ms). Raises an
+    OperatorError where the journal cannot be read."""
+    with open_reader(settings) as reader:
+        return preview_on(PresentHistories(settings, reader), events, now or time.time_ns() // 1_000_000)
+
+
+def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -> CreditPreview:
+    """The same with histories that are open. Only the partitions that the events concern are read."""
+    accounts = [getattr(event, "account", None) for event in events]
+    homes = [None if account is None else histories.partition_of(account) for account in accounts]
+    partitions = {home for home in homes if home is not None}
+    partitions |= histories.partitions_depending_on(_named(events, "target"))
+    if any(_concerns_all(event) for event in events):
+        partitions = set(histories.partitions)
+    parts, unrecorded = [], 0
+    for partition in sorted(partitions):
+        projection, waiting = histories.read(partition, now)
+        own = [event for event, home in zip(events, homes, strict=True) if home in (None, partition)]
+        parts.append(preview_partition(projection, own, now))
+        unrecorded += waiting
+    return CreditPreview(
+        sorted((change for part in parts for change in part.changes), key=_by_customer),
+        [revision for part in parts for revision in part.revisions],
+        list(dict.fromkeys(reason for part in parts for reason in part.rejected)),
+        unrecorded,
+    )
+
+
+def preview_partition(projection: SlaProjection, events: Sequence[Event], now: int) -> CreditPreview:
+    """Applies `events` to the projection of one partition, which is of no other use afterwards."""
+    history = projection.history
+    expected_before = _expected_credits(history, events, now)
+    emitted = [each for event in events for each in apply_event(projection, event, now)]
+    revisions = [each for each in emitted if isinstance(each, CreditGranted)]
+    by_credit: dict[str, list[CreditGranted]] = defaultdict(list)
+    for revision in revisions:
+        by_credit[revision.credit].append(revision)
+    changes = [change for each in by_credit.values() if (change := _granted_change(history, each))]
+    expected_after = _expected_credits(history, events, now)
+    for credit, change in (expected_before | expected_after).items():
+        before = expected_before[credit].after if credit in expected_before else 0
+        after = change.after if credit in expected_after else 0
+        if before != after:
+            changes.append(replace(change, before=before, after=after, highest=max(before, after)))
+    rejected = [each.reason for each in emitted if isinstance(each, EventRejected)]
+    return CreditPreview(sorted(changes, key=_by_customer), revisions, rejected)
+
+
+def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:
+    """What the revisions of one credit amount to; None if it ends where it began and never rose."""
+    last = revisions[-1]
+    before, highest = revisions[0].total - revisions[0].amount, max(each.total for each in revisions)
+    kind: ChangeKind = "new" if not before else "changed" if last.total else "withdrawn"
+    if before == last.total:
+        if highest <= before:
+            return None
+        kind = "temporary"
+    view = SubscriptionView(history.subscriptions[last.subscription], history.targets, history.terms)
+    return _change(view, last, before, max(before, highest), kind)
+
+
+def _change(
+    view: SubscriptionView, credit: CreditGranted, before: int, highest: int, kind: ChangeKind
+) -> CreditChange:
+    ids = credit.account, credit.subscription, credit.credit
+    month, percent, is_due_to_gaps = credit.period, None, False
+    if credit.cause == "outage":
+        month = credits.month_name(calendar.local_date(parse_instant(credit.period), view.zone))
+    else:
+        first = next(day for day in view.subscription.months if credits.month_name(day) == month)
+        figures = view.subscription.months[first].figures
+        allowed_percent = 100 - Fraction(view.terms_of(first).terms.uptime.target_percent)
+        would_be_met = figures.down_ms * 100 <= (figures.window_ms - figures.excluded_ms) * allowed_percent
+        percent, is_due_to_gaps = figures.uptime_percent, figures.met is False and would_be_met
+    amounts = before, int(credit.total), int(highest)
+    return CreditChange(
+        *ids, credit.cause, credit.period, month, credit.currency, *amounts, kind, percent, is_due_to_gaps
+    )
+
+
+def _expected_credits(history: History, events: Sequence[Event], now: int) -> dict[str, CreditChange]:
+    """The uptime credits that the open months would end with if all targets were up from `now` on, for the
+    subscriptions that `events` concern."""
+    targets, names = _named(events, "target"), _named(events, "subscription")
+    concerns_all = any(_concerns_all(event) for event in events)
+    today = calendar.local_date(now, history.terms.zone)
+    timelines: dict[str, Timeline] = {}
+    cache: dict[Any, Any] = {}
+    expected = {}
+    for name, subscription in history.subscriptions.items():
+        own = all_targets(subscription)
+        if not (concerns_all or name in names or own & targets):
+            continue
+        for target in own - timelines.keys():
+            timelines[target] = _staying_up(history.targets.get(target) or Timeline(), now)
+        view = SubscriptionView(_copy_credits(subscription), timelines, history.terms, cache)
+        while (closing := next_close(view)) is not None and closing[1] <= today:
+            for each in credits.on_due(view, closing[0]):
+                if isinstance(each, CreditGranted) and each.period == credits.month_name(closing[1]):
+                    expected[each.credit] = _change(view, each, 0, each.total, "expected")
+    return expected
+
+
+def _staying_up(timeline: Timeline, now: int) -> Timeline:
+    """A copy in which the last reported state lasts until `now`, and the target is up from then on."""
+    is_probed = timeline.observed_until > now - REPORT_OVERDUE_MS
+    through = max(timeline.through, now) if is_probed else timeline.through
+    future = replace(timeline, through=through, corrections=list(timeline.corrections))
+    add_correction(
+        future, DowntimeCorrected("", Instant(now), Instant(now + 62 * DAY), "up", "", "", Instant(NEVER))
+    )
+    return future
+
+
+def _copy_credits(subscription: SubscriptionHistory) -> SubscriptionHistory:
+    return replace(
+        subscription,
+        months={month: copy(closed) for month, closed in subscription.months.items()},
+        uptime_credits=dict(subscription.uptime_credits),
+        outage_credits=dict(subscription.outage_credits),
+    )
+
+
+def _named(events: Iterable[Event], field: str) -> set[str]:
+    return {getattr(event, field) for event in events if hasattr(event, field)}
+
+
+def _concerns_all(event: Event) -> bool:
+    return not hasattr(event, "account") and not hasattr(event, "target")
+
+
+def _by_customer(change: CreditChange) -> tuple[str, str, str]:
+    return change.account, change.month, change.credit

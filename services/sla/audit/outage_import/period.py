@@ -1,0 +1,30 @@
+"""The period that a former monitor has observed, as people type it."""
+
+from __future__ import annotations
+
+from shared import calendar
+from shared.user_input.dates import read_date, read_moment
+from shared.user_input.errors import UnreadableValue
+
+
+def read_zone(text: str) -> str:
+    """The name of a time zone, in any case. Raises UnreadableValue."""
+    from zoneinfo import available_timezones
+
+    names = {name.casefold(): name for name in available_timezones()}
+    if text.strip().casefold() not in names:
+        raise UnreadableValue("zone", text, "is not a time zone; write it like UTC or Europe/Zurich")
+    return names[text.strip().casefold()]
+
+
+def read_period_end(text: str, zone: str, now: int) -> int:
+    """Until when it has observed (ms). A date includes that day, and today ends `now`. Raises
+    UnreadableValue."""
+    instant = read_moment(text, zone)
+    if ":" in text:
+        return instant
+    try:
+        day = read_date(text)
+    except UnreadableValue:
+        return instant
+    return now if day == calendar.local_date(now, zone) else calendar.next_day_start(day, zone)

@@ -1,0 +1,61 @@
+"""What can be wrong with an import of outages. The console has these messages in its languages."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct
+from msgspec.structs import asdict
+
+from shared.errors import OperatorError
+from shared.user_input.errors import UnreadableValue
+
+SHOWN_MOST = 50
+MESSAGES = {
+    "file": "the file {text}",
+    "row": "{text}",
+    "value": "{column}: {error}",
+    "no_start_column": "the file has no column start; add it, or rename the one that has the beginning",
+    "no_target_column": "the file has no column target; add it, or name its one target with --target",
+    "no_targets": "the file has no rows; name the targets that had no outage with --target",
+    "no_target": "the target is missing; add it",
+    "unknown_target": "there is no target {typed!r}; add it first, or use --target '{typed}=ID'",
+    "near_target": "there is no target {typed!r}; if it is {other}, use --target '{typed}={other}'",
+    "several_targets": "{typed!r} can be any of {other}; write the ID",
+    "no_start": "the start is missing; add it",
+    "no_end": "neither end nor duration is given; add one of them",
+    "no_time_of_day": "{typed!r} has no time of day; write it like 2027-02-01 14:30",
+    "no_zone": "{typed!r} names no time zone; give that of the file, like --zone UTC or --zone Europe/Zurich",
+    "ends_before_start": "it ends before it starts; correct the times, or add the date of its end",
+    "outside_period": "the outage is not within the observed period; extend the period, or change the row",
+    "overlap": "it overlaps line {other}, of the same target; join the two",
+}
+
+
+class Problem(Struct, frozen=True):
+    """`kind` is a key of MESSAGES, and the other fields are what its message names. `line` is 0 where it is
+    not about one row."""
+
+    kind: str
+    line: int = 0
+    error: UnreadableValue | None = None
+    column: str = ""
+    typed: str = ""
+    other: str = ""
+    text: str = ""
+
+    @property
+    def message(self) -> str:
+        """What is wrong and what to do, in English."""
+        message = MESSAGES[self.kind].format(**asdict(self))
+        return f"line {self.line}: {message}" if self.line else message
+
+
+class ImportRefused(OperatorError):
+    """Nothing is imported, because of these `problems`."""
+
+    def __init__(self, problems: Sequence[Problem]) -> None:
+        lines = [problem.message for problem in problems[:SHOWN_MOST]]
+        lines += [f"and {len(problems) - SHOWN_MOST} more"] if len(problems) > SHOWN_MOST else []
+        super().__init__("\n  ".join(["Nothing was imported.", *lines]))
+        self.problems = problems

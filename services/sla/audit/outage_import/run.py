@@ -1,0 +1,130 @@
+"""Previews an import on the present history, and has the status service publish it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from hashlib import sha256
+from typing import Any
+
+from msgspec import Struct
+
+from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
+from services.sla.audit.credit_preview import CreditPreview, preview_on
+from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, ObservedSpan, plan_import
+from services.sla.audit.present_history import PresentHistories
+from services.sla.projections.timeline import Timeline
+from shared.api_client import ServiceClient
+from shared.codec import Undecodable, decode_event, encode
+from shared.errors import OperatorError
+from shared.events import DowntimeCorrected
+from shared.kafka import offsets_since, open_reader, read_topic
+from shared.settings import KafkaSettings
+from shared.time import DAY, Instant, format_instant
+from shared.topics import UPTIME_CHANGES
+
+_AT_ONCE = 50
+"""Corrections in one request. Others who correct or announce something wait for its end."""
+
+
+class SubscriptionsUnpublished(OperatorError):
+    """Billing knows of subscriptions that a preview would miss."""
+
+
+class ImportPreview(Struct, frozen=True):
+    """What an import would publish, and the credits that would follow."""
+
+    plan: ImportPlan
+    credits: CreditPreview
+
+    @property
+    def digest(self) -> str:
+        """Is the same as long as the import would have the same effect."""
+        return digest_of(self.plan.corrections, self.credits)
+
+
+def digest_of(corrections: Sequence[ObservedSpan], credits: CreditPreview | None) -> str:
+    """Names what a person confirms: the corrections, and the credits if they were shown. The end of a period
+    is left out, because "today" ends later each time; its outages and credits say the rest."""
+    stated = [
+        (each.target, each.starts_at, each.state, each.state != "up" and each.ends_at) for each in corrections
+    ]
+    changes = credits and [(each.credit, each.before, each.after, each.highest) for each in credits.changes]
+    return sha256(encode((stated, changes))).hexdigest()
+
+
+def preview_import(
+    settings: KafkaSettings, billing: ServiceClient, spans: Sequence[ObservedSpan], now: int
+) -> ImportPreview:
+    """Returns what the import of `spans` at `now` (ms) would do. Raises SubscriptionsUnpublished, and an
+    OperatorError where the journal cannot be read."""
+    _check_published(billing)
+    with open_reader(settings) as reader:
+        histories = PresentHistories(settings, reader)
+        history = histories.read(0, now)[0].history  # every partition has every target
+        timelines = {name: history.targets.get(name) or Timeline() for name in {one.target for one in spans}}
+        imported = set(_imported_corrections(settings, timelines, reader))
+        plan = plan_import(spans, timelines, history.terms, imported, now)
+        at = max([now, *(key[3] for key in imported)])
+        events = [correction_event(span, at) for span in plan.corrections]
+        return ImportPreview(plan, mark_held(billing, preview_on(histories, events, now)))
+
+
+def preview_correction(
+    settings: KafkaSettings, billing: ServiceClient, span: ObservedSpan, now: int
+) -> CreditPreview:
+    """Returns the credits that would follow from a single correction. Raises like `preview_import`."""
+    _check_published(billing)
+    with open_reader(settings) as reader:
+        preview = preview_on(PresentHistories(settings, reader), [correction_event(span, now)], now)
+    return mark_held(billing, preview)
+
+
+def publish_import(
+    status: ServiceClient, plan: ImportPlan, advance: Callable[[int], object] = lambda _: None
+) -> None:
+    """Publishes the plan's corrections in order, and counts them with `advance`. Raises RequestRefused; a new
+    plan then has what is left."""
+    for first in range(0, len(plan.corrections), _AT_ONCE):
+        corrections = [
+            {
+                "target": span.target,
+                "starts_at": format_instant(span.starts_at),
+                "ends_at": format_instant(span.ends_at),
+                "state": span.state,
+                "reason": span.reason,
+            }
+            for span in plan.corrections[first : first + _AT_ONCE]
+        ]
+        status.post("/imported-corrections", {"corrections": corrections})
+        advance(len(corrections))
+
+
+def correction_event(span: ObservedSpan, at: int) -> DowntimeCorrected:
+    """The correction as the projection sees it: who states it, and why, changes no credit."""
+    times = Instant(span.starts_at), Instant(span.ends_at)
+    return DowntimeCorrected(span.target, *times, span.state, "", "", Instant(at))
+
+
+def _check_published(billing: ServiceClient) -> None:
+    if missing := wait_for_subscriptions(billing):
+        raise SubscriptionsUnpublished(
+            f"Billing has not published {missing} changes of subscriptions yet, so their credits cannot be "
+            "shown. Try again in a moment."
+        )
+
+
+def _imported_corrections(
+    settings: KafkaSettings, timelines: Mapping[str, Timeline], reader: Any
+) -> Iterator[CorrectionKey]:
+    """Those of the corrections in `timelines` that an import has published. Only their events say so."""
+    stated_at = [each.at for timeline in timelines.values() for each in timeline.corrections]
+    if not stated_at:
+        return
+    starts = offsets_since(settings, UPTIME_CHANGES, max(min(stated_at) - DAY, 0), reader)
+    for record in read_topic(settings, UPTIME_CHANGES, starts, reader):
+        try:
+            event = decode_event(record.value) if record.value and b'"imported"' in record.value else None
+        except Undecodable:
+            continue
+        if isinstance(event, DowntimeCorrected) and event.imported and event.target in timelines:
+            yield event.target, event.starts_at, event.ends_at, event.at

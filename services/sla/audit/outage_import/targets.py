@@ -1,0 +1,57 @@
+"""The targets that history can be imported for."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+
+from services.sla.audit.outage_import.problems import Problem
+from shared.api_client import RequestRefused, ServiceClient
+from shared.probe_checks import TARGET
+from shared.target_names import TargetNames
+
+_SHOWN_MOST = 100
+"""Characters of a name in a message."""
+
+
+class KnownTargets:
+    """`names` and `hosts` are those of the listed targets, by id. `exists` says whether an id is that of one
+    which is no longer listed."""
+
+    def __init__(
+        self,
+        names: Mapping[str, str],
+        hosts: Mapping[str, str] | None = None,
+        exists: Callable[[str], bool] = lambda _: False,
+    ) -> None:
+        self._names, self._hosts, self._exists = TargetNames(names), TargetNames(hosts or {}), exists
+
+    def find(self, typed: str) -> str | None:
+        """The id of the one target with this id, name or host."""
+        if self._names.candidates(typed):
+            return self._names.find(typed)
+        return self._hosts.find(typed) or (typed if self._exists(typed) else None)
+
+    def describe_unknown(self, typed: str, line: int = 0) -> Problem:
+        """Why `find` has found none."""
+        shown = typed[:_SHOWN_MOST]
+        if several := self._names.candidates(typed) or self._hosts.candidates(typed):
+            return Problem("several_targets", line, typed=shown, other=", ".join(several))
+        near = self._names.nearest(typed)
+        return Problem("near_target" if near else "unknown_target", line, typed=shown, other=near or "")
+
+
+def read_known_targets(status: ServiceClient) -> KnownTargets:
+    """The targets that the status service knows. Raises RequestRefused."""
+
+    def exists(typed: str) -> bool:
+        try:
+            return bool(re.fullmatch(TARGET, typed) and status.get(f"/targets/{typed}"))
+        except RequestRefused as refusal:
+            if refusal.status != 404:
+                raise
+            return False
+
+    listed = status.get_all("/targets")
+    hosts = {one["target"]: one["host"] for one in listed if one["host"]}
+    return KnownTargets({one["target"]: one["name"] for one in listed}, hosts, exists)

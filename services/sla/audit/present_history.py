@@ -1,0 +1,92 @@
+"""The history of a journal partition as it is now: its last snapshot, the journal after it, and the events
+that are published but not recorded yet."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import chain
+from typing import Any
+
+from services.sla.audit.journal import KafkaJournal
+from services.sla.journal_routing import JournalRoutes, account_of, read_routes
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from services.sla.sla_snapshots import restore_history
+from shared.codec import Undecodable, decode_event, encode, encode_entry
+from shared.events import ClockAdvanced, EmittedEvent, Event, SubscriptionChanged, SubscriptionStarted
+from shared.kafka import Record, partition_offsets, read_topic
+from shared.settings import KafkaSettings
+from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES, Topic
+
+
+class PresentHistories:
+    """Reads the histories of the installation that `settings` name, through the connection `reader`. Raises
+    JournalMissing, and the errors of `read_topic`."""
+
+    def __init__(self, settings: KafkaSettings, reader: Any) -> None:
+        self._journal = KafkaJournal(settings)
+        self.partitions = range(len(self._journal.partition_sizes()))
+        self._settings = settings.model_copy(update={"account_partitions": len(self.partitions)})
+        self._reader = reader
+        self._routes: JournalRoutes = read_routes(self._settings)
+        self._subscription_records = list(read_topic(settings, SUBSCRIPTION_EVENTS, reader=reader))
+        self._uptime_partitions = partition_offsets(settings, UPTIME_CHANGES, reader=reader)[UPTIME_CHANGES]
+
+    def partition_of(self, account: str | None, published_in: int = -1) -> int:
+        """The journal partition that has the events of an account."""
+        return self._routes.partitions_for(SUBSCRIPTION_EVENTS, published_in, account)[0]
+
+    def partitions_depending_on(self, targets: set[str]) -> set[int]:
+        """The partitions with a subscription that has one of these targets at any time."""
+        return {
+            self.partition_of(event.account, record.partition)
+            for record in (self._subscription_records if targets else ())
+            if isinstance(event := _decode(record), SubscriptionStarted | SubscriptionChanged)
+            and isinstance(event.targets, tuple)
+            and not targets.isdisjoint(event.targets)
+        }
+
+    def read(self, partition: int, now: int) -> tuple[SlaProjection, int]:
+        """Returns the projection of a partition at `now` (ms), and how many of its events the journal has not
+        recorded yet. Tickets that are not recorded yet are left out: no credit depends on them."""
+        projection = SlaProjection(restore_history(self._settings, partition))
+        history = projection.history
+        for record in self._journal.read_partition(partition, history.position + 1):
+            projection.apply(record.offset, record.value or b"")
+        of_accounts = (
+            record
+            for record in self._subscription_records
+            if record.offset >= _next_offset(history, SUBSCRIPTION_EVENTS, record.partition)
+            and self.partition_of(account_of(record.value), record.partition) == partition
+        )
+        waiting = chain(
+            self._unrecorded(history, TERMS_EVENTS, (0,)),
+            self._unrecorded(history, UPTIME_CHANGES, self._uptime_partitions),
+            of_accounts,
+        )
+        events = [event for record in waiting if (event := _decode(record)) is not None]
+        for event in (*events, ClockAdvanced()):
+            apply_event(projection, event, now)
+        return projection, len(events)
+
+    def _unrecorded(self, history: History, topic: Topic, partitions: Iterable[int]) -> list[Record]:
+        starts = {number: _next_offset(history, topic, number) for number in partitions}
+        records = read_topic(self._settings, topic, starts, self._reader)
+        return sorted(records, key=lambda record: record.timestamp_ms)
+
+
+def apply_event(projection: SlaProjection, event: Event, now: int) -> list[EmittedEvent]:
+    """Applies an event as if the journal recorded it at `now` (ms), and returns the events that it causes."""
+    entry = encode_entry(now, encode(event))
+    return [emitted for emitted, _ in projection.apply(projection.history.position + 1, entry)]
+
+
+def _next_offset(history: History, topic: Topic, partition: int) -> int:
+    return history.sources.get(f"{topic.name}/{partition}", -1) + 1
+
+
+def _decode(record: Record) -> Event | None:
+    try:
+        return decode_event(record.value or b"")
+    except Undecodable:
+        return None

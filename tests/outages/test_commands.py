@@ -1,0 +1,132 @@
+"""`garant outage import` and `garant target correct` against running services: no credit follows that the
+preview did not show."""
+
+from __future__ import annotations
+
+from datetime import date
+
+import pytest
+
+from cli.outages import review
+from services.billing.api import build_api
+from services.billing.credit_limits import CreditLimits
+from services.billing.limit_preview_api import limit_preview_routes
+from services.sla.audit.credit_preview import preview_credits
+from shared.codec import decode_credit
+from shared.events import SubscriptionStarted, TargetStateChanged
+from shared.kafka import partition_offsets
+from shared.money import Amount, format_amount
+from shared.time import parse_instant
+from shared.topics import CREDITS, UPTIME_CHANGES
+from tests.billing.helper import RULES, Billing, billing_database
+from tests.commands import helper
+from tests.commands.helper import garant, garant_json, refusal, run, serve_api
+from tests.databases import SetClock
+from tests.sla.service import SlaProcess, credits_by_name, values
+from tests.status.test_service import TOKEN, StatusPage
+from tests.status.test_targets import publish
+from tests.waiting import eventually
+
+TABLE = """target,start,end,reason
+shop,2025-03-04 09:00,2025-03-04 09:05,restart
+shop,2025-05-10 00:00,2025-05-11 06:00,disk full
+mail,2025-05-10 00:10,2025-05-11 05:00,disk full
+mail,2025-07-01 08:00,2025-07-01 13:00,
+"""
+PERIOD = ("--observed-from", "1.1.2025", "--observed-until", "31.10.2025", "--zone", "UTC")
+SHORT = ("--from", "2025-03-04T09:00:00Z", "--until", "2025-03-04T09:05:00Z", "--reason", "restart")
+
+
+def subscription(number, *targets):
+    ids = f"A-{number}", f"S-{number}"
+    return SubscriptionStarted(*ids, "cloud", targets, Amount(120_000), "CHF", "year", date(2025, 1, 1), "de")
+
+
+@pytest.fixture
+def billing(topics, tmp_path, monkeypatch):
+    """The status service, and billing's API with a daily limit of CHF 7 for a customer."""
+    page = StatusPage(tmp_path / "home")
+    page.start()
+    monkeypatch.setenv("GARANT_STATUS_URL", f"http://127.0.0.1:{page.api_port}")
+    monkeypatch.setenv("GARANT_STATUS_TOKEN", TOKEN)
+    with billing_database("sqlite", tmp_path) as engine:
+        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
+        billing.limits = CreditLimits(Amount(700), None, "Europe/Zurich")
+        api = build_api(engine, RULES, helper.TOKEN, billing.clock, list, list)
+        api.include_router(limit_preview_routes(engine, billing.limits, billing.clock))
+        try:
+            page.wait_until_ready()
+            with serve_api(api, "billing"):
+                yield billing
+        finally:
+            page.stop()
+
+
+def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_path, monkeypatch):
+    since = parse_instant("2025-10-01T00:00:00Z")
+    publish(topics, *(TargetStateChanged(name, since, "up", since, ()) for name in ("shop", "mail")))
+    publish(topics, subscription(1, "shop"), subscription(2, "shop", "mail"), subscription(3, "mail"))
+    file = tmp_path / "outages.csv"
+    file.write_text(TABLE)
+    eventually(lambda: run("target correct mail up", *SHORT, "--dry-run").exit_code == 0)
+
+    alone = garant("target correct shop down", *SHORT, "--dry-run")
+    assert "uptime 0.000 %" in alone
+    assert "Total: CHF +6.58." in alone
+    assert "--observed-from" in alone
+
+    shown = garant_json("outage import", str(file), *PERIOD, "--dry-run")  # no SLA service has run yet
+    promised = {one["credit"]: one["after"] for one in shown["credits"]}
+    assert promised == {
+        "S-1/outage/2025-05-10T00:00:00.000Z": "6.58",
+        "S-2/outage/2025-05-10T00:00:00.000Z": "6.58",
+        "S-2/uptime/2025-07": "3.29",
+        "S-3/outage/2025-05-10T00:10:00.000Z": "6.58",
+        "S-3/uptime/2025-07": "3.29",
+    }
+    assert shown["totals"] == [{"currency": "CHF", "difference": "26.32", "held": "6.58", "expected": "0.00"}]
+    assert (shown["imported"], shown["unrecorded_events"] > 0) == (False, True)
+
+    sla = SlaProcess(tmp_path / "sla.log")
+    try:
+        with monkeypatch.context() as terminal:
+            terminal.setattr(review, "is_interactive", lambda: True)
+            assert run("outage import", str(file), *PERIOD, typed="n\n").exit_code == 1
+            assert run("target correct shop down", *SHORT, typed="n\n").exit_code == 1
+            assert count_records(topics) == 2
+            assert "Imported." in garant("outage import", str(file), *PERIOD, typed="y\n")
+        eventually(lambda: credits_by_name(topics) == promised)
+        granted = [decode_credit(value) for value in values(topics, CREDITS)]
+        assert sorted(one.credit for one in granted) == sorted(promised)
+        held = {one.credit for one in granted if billing.book(one) == "held"}
+        assert held == {one["credit"] for one in shown["credits"] if one["held"]}
+
+        count = count_records(topics)
+        assert "nothing to import" in garant("outage import", str(file), *PERIOD)
+        assert count_records(topics) == count
+
+        latecomer = subscription(4, "mail")
+        later = {one.credit: format_amount(one.after) for one in preview_credits(topics, [latecomer]).changes}
+        assert len(later) == 2
+        publish(topics, latecomer)
+        eventually(lambda: credits_by_name(topics) == promised | later)
+
+        file.write_text(TABLE.replace("07-01 13:00", "07-01 09:00"))
+        mended = garant_json("outage import", str(file), *PERIOD)
+        assert [(one["change"], one["month"]) for one in mended["credits"]] == 3 * [("withdrawn", "2025-07")]
+        eventually(lambda: not any("uptime" in name for name in credits_by_name(topics)))
+    finally:
+        sla.kill()
+
+    file.write_text(TABLE.replace("mail,", "mial,"))
+    assert "there is no target 'mial'" in refusal("outage import", str(file), *PERIOD)
+    monkeypatch.delenv("GARANT_KAFKA_BOOTSTRAP")  # a script that can only reach the status service
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path))
+    corrected = run("target correct shop down", *SHORT)
+    assert (corrected.exit_code, corrected.stdout.splitlines()[0]) == (0, "target: shop")
+    assert "cannot be shown" in corrected.stderr
+    assert "GARANT_KAFKA_BOOTSTRAP" in refusal("target correct shop up", *SHORT, "--dry-run")
+
+
+def count_records(topics):
+    return sum(end for _, end in partition_offsets(topics, UPTIME_CHANGES)[UPTIME_CHANGES].values())

@@ -1,0 +1,181 @@
+"""What an import publishes, in which order, and the credits that its preview shows."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from services.sla.audit.credit_preview import preview_partition
+from services.sla.audit.outage_import.plan import KeptSpan, ObservedSpan, plan_import
+from services.sla.audit.outage_import.run import correction_event
+from services.status.pages.feeds import _subjects
+from services.status.subscribers.announcements import find_announcements
+from shared.codec import encode
+from shared.terms import Exact
+from shared.time import DAY, HOUR, MINUTE
+from tests.sla.story import (
+    Story,
+    corrected,
+    granted,
+    instant,
+    observed,
+    published,
+    started,
+    state,
+    terms_with,
+    totals,
+)
+from tests.status.projected_page import ProjectedPage
+
+START, END, NOW = (int(instant(f"2026-{day} 00:00")) for day in ("10-01", "12-01", "12-10"))
+
+
+def history(*outages, target="app", end=END):
+    """October and November: up except for `outages`, each a start in hours and a length in ms."""
+    edges = [edge for hours, ms in outages for edge in (START + hours * HOUR, START + hours * HOUR + ms)]
+    pairs = enumerate(pairwise([START, *edges, end]))
+    return [ObservedSpan(target, *span, "down" if number % 2 else "up") for number, span in pairs]
+
+
+def customers(*targets):
+    story = Story().at(NOW)
+    for number, own in enumerate(targets or [("app",)], 1):
+        story.record(started(f"S-{number}", f"A-{number}", own, starts_on="2026-10-01"))
+    return story
+
+
+class Importer:
+    def __init__(self, story):
+        self.story, self.imported = story, set()
+
+    def plan(self, spans):
+        known = self.story.projection.history
+        return plan_import(spans, known.targets, known.terms, self.imported, self.story.now)
+
+    def events(self, spans):
+        return [correction_event(one, self.story.now) for one in self.plan(spans).corrections]
+
+    def run(self, spans, most=None):
+        events = self.events(spans)[:most]
+        self.imported |= {(one.target, one.starts_at, one.ends_at, one.at) for one in events}
+        return self.story.record(*events)
+
+
+def preview(story, *events):
+    return preview_partition(story.projection, events, story.now)
+
+
+def shown(found):
+    return [(one.credit, one.kind, one.before, one.after) for one in found.changes]
+
+
+def test_a_short_outage_costs_nothing_with_its_period_and_a_month_without():
+    story = customers()
+    assert not granted(Importer(story).run(history((100, 5 * MINUTE))))
+    alone = preview(customers(), corrected(START + 100 * HOUR, START + 100 * HOUR + 5 * MINUTE, "down"))
+    assert shown(alone) == [("S-1/uptime/2026-10", "new", 0, 329)]
+    assert [one.uptime_percent for one in alone.due_to_gaps] == ["0.000"]
+
+
+OUTAGES = st.lists(
+    st.tuples(st.integers(0, 27).map(lambda n: 50 * n), st.integers(1, 48 * 60).map(lambda n: n * MINUTE)),
+    max_size=6,
+    unique_by=lambda one: one[0],
+).map(sorted)
+
+
+@settings(max_examples=40, derandomize=True)
+@given(OUTAGES, st.integers(0, 7), st.booleans())
+def test_an_interrupted_import_never_overpays_and_ends_as_if_garant_had_measured(outages, most, is_exact):
+    terms = published(terms_with(uptime_credit=Exact() if is_exact else None))
+    spans, story, measured = history(*outages), customers(), Story()
+    story.record(terms)
+    importer = Importer(story)
+    revisions = granted([*importer.run(spans, most), *importer.run(spans)])
+    assert all(one.amount > 0 for one in revisions)
+    assert importer.plan(spans).corrections == []
+    measured.record(terms, started(starts_on="2026-10-01"))
+    measured.observe(START, END, *((one.starts_at, one.ends_at) for one in spans if one.state == "down"))
+    measured.pass_time(NOW)
+    assert totals(story.emitted) == totals(measured.emitted)
+
+
+def test_a_common_outage_of_several_targets_is_granted_once():
+    spans = [*history((5, HOUR), (101, 30 * HOUR), target="a"), *history((100, 2 * HOUR), target="b")]
+    story = customers(("a", "b"))
+    story.record(published(terms_with(uptime_credit=Exact())))
+    assert all(one.amount > 0 for one in granted(Importer(story).run(spans)))
+    assert list(totals(story.emitted)) == ["S-1/outage/2026-10-05T02:00:00.000Z", "S-1/uptime/2026-10"]
+
+
+def test_a_credit_that_no_order_avoids_is_shown_as_temporary():
+    """Each target alone breaks the month; together they are one long outage, which has its own credit."""
+    spans = [*history((100, 20 * HOUR), target="a"), *history((115, 20 * HOUR), target="b")]
+    story = customers(("a", "b"))
+    outage, month = preview(story, *Importer(story).events(spans)).changes
+    assert (outage.kind, outage.after) == ("new", 658)
+    assert (month.kind, month.after, month.highest) == ("temporary", 0, 329)
+
+
+def test_what_was_measured_or_corrected_is_kept_and_reported():
+    story, since = customers(), START + 40 * DAY
+    story.record(state(since, "up"), observed(NOW - MINUTE), corrected(START, START + HOUR, "unmeasured"))
+    plan = Importer(story).plan(history((41 * 24, 30 * HOUR), end=NOW))
+    assert plan.corrections == [ObservedSpan("app", START + HOUR, since, "up")]
+    assert plan.targets[0].kept == [
+        KeptSpan(START, START + HOUR, "corrected", HOUR),
+        KeptSpan(since, NOW, "measured", 30 * HOUR),
+    ]
+
+
+def test_a_mended_file_replaces_the_earlier_import():
+    story = customers()
+    importer = Importer(story)
+    importer.run(history((100, 50 * HOUR), (800, 5 * HOUR)))
+    mended = history((100, 30 * HOUR))
+    assert importer.plan(mended).targets[0].replaced_ms == 25 * HOUR
+    assert shown(preview(story, *importer.events(mended))) == [
+        ("S-1/outage/2026-10-05T02:00:00.000Z", "changed", 986, 658),
+        ("S-1/uptime/2026-11", "withdrawn", 329, 0),
+    ]
+
+
+def test_customers_that_come_after_the_outages_have_their_credits_shown():
+    story = Story().at(NOW)
+    Importer(story).run(history((800, 5 * HOUR)))
+    found = preview(story, started(starts_on="2026-10-01"), started(starts_on="2026-10-01"))
+    assert shown(found) == [("S-1/uptime/2026-11", "new", 0, 329)]
+    assert found.rejected == ["subscription S-1 has already started"]
+
+
+def test_the_credit_of_an_open_month_is_shown_as_expected():
+    story = customers()
+    events = Importer(story).events(history((63 * 24, 5 * HOUR), end=NOW))
+    found = preview(story, *events)
+    assert shown(found) == [("S-1/uptime/2026-12", "expected", 0, 329)]
+    assert [(one.difference, one.expected) for one in found.totals] == [(0, 329)]
+    later = customers()
+    later.record(*events)
+    later.observe(NOW, "2027-01-02 00:00")
+    assert totals(later.emitted) == {"S-1/uptime/2026-12": "3.29"}
+
+
+def test_the_status_page_counts_imported_history_but_announces_none_of_it():
+    spans = history((100, 5 * HOUR), (69 * 24, HOUR), end=NOW)
+    events = [replace(one, imported=True) for one in Importer(customers()).events(spans)]
+    page = ProjectedPage({"shop": ["app"]}, NOW)
+    site = page.record(state(NOW, "up"), observed(NOW + HOUR), *events).at(NOW + HOUR)
+    shop = site.components["shop"]
+    assert [one.down_ms for one in shop.outages] == [HOUR, 5 * HOUR]
+    assert [one.figure.uptime_percent for one in shop.months[1:]] == ["100.000", "99.328"]
+    assert not any(one.corrected for one in (*shop.outages, *shop.months, *shop.days))
+    assert (list(find_announcements(site, 0)), list(_subjects(site))) == ([], [])
+    site = page.record(state(NOW + HOUR, "down")).at(NOW + HOUR)
+    assert [one.kind for one in find_announcements(site, 0)] == ["change"]
+
+
+def test_a_correction_that_is_not_imported_keeps_its_bytes():
+    assert b"imported" not in encode(corrected(START, END, "up"))
