@@ -32,6 +32,12 @@ Choice = TypeVar("Choice", bound=str)
 Value = TypeVar("Value")
 
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}")
+_DATE_FIELDS = {"date": r"\d{4}-\d\d-\d\d", "datetime-local": r"\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?"}
+
+
+def is_id(text: str) -> bool:
+    """Whether `text` can be the id of an account, a subscription or a target."""
+    return _ID.fullmatch(text) is not None
 
 
 def local_moment(ms: int, zone_name: str) -> str:
@@ -55,6 +61,8 @@ class Form:
     def __init__(self, values: Mapping[str, str], locale: Locale) -> None:
         self.values = values
         self.errors: dict[str, str] = {}
+        self.questions: dict[str, str] = {}
+        """For each field that `ask` has asked about, the value to confirm."""
         self._locale = locale
 
     @property
@@ -179,6 +187,21 @@ class Form:
     def refuse(self, name: str, message: str, /, **values: object) -> None:
         """Shows the translation of `message` beside the field `name`."""
         self.errors.setdefault(name, self._locale.text(message, **values))
+
+    def ask(self, name: str, value: str, message: str, /, **values: object) -> None:
+        """Refuses the field `name` with `message`, unless its `ui.confirmation` was ticked for this very
+        `value`."""
+        self.questions[name] = value
+        if self.values.get(f"{name}_confirmed") != value:
+            self.refuse(name, message, **values)
+
+    def fits_date_field(self, name: str, type: str) -> bool:
+        """Whether a browser's field of this `type` can show what was sent: it drops anything else."""
+        if not (typed := self.values.get(name)):
+            return True
+        with suppress(ValueError):
+            return bool(datetime.fromisoformat(typed) and re.fullmatch(_DATE_FIELDS[type], typed))
+        return False
 
     @contextmanager
     def sending(self) -> Iterator[None]:

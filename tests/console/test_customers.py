@@ -9,15 +9,18 @@ from pathlib import Path
 from urllib.parse import unquote
 
 import pytest
+from fastapi import FastAPI, Response
 from playwright.sync_api import Browser, Page, Route, expect
 
+from services.billing.api import build_api as build_billing_api
 from services.console.staff_request import NOTICE_COOKIE
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.api_client import BILLING, SUPPORT
+from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, serve_api
-from tests.console.conftest import find_accessibility_problems, signed_in
-from tests.console.console import form_token, new_console, sign_in
+from tests.console.conftest import StartConsole, find_accessibility_problems, signed_in
+from tests.console.console import OWN, form_token, new_console, sign_in
 from tests.databases import SetClock
 from tests.support.helper import ANNA, FRIDAY, add_customers, store_email, support_database
 from tests.waiting import eventually
@@ -95,7 +98,7 @@ def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
     page.get_by_label("Name").fill("Regula Ammann")
     page.get_by_label("Email addresses").fill("regula")
     page.get_by_role("button", name="Save").click()
-    expect(page.get_by_text("One of these email addresses is invalid.")).to_be_visible()
+    expect(page.get_by_text("is not an email address")).to_be_visible()
     expect(page.get_by_label("Email addresses")).to_be_focused()
     page.get_by_label("Email addresses").fill(f"regula@{id}.example")
     page.get_by_role("button", name="Save").click()
@@ -262,3 +265,180 @@ def test_an_invoice_is_issued_voided_and_replaced(page: Page) -> None:
     expect(page.get_by_role("link", name="credit note")).to_be_visible()
     page.goto("/invoices/credit-notes")
     expect(page.get_by_role("link", name=f"for invoice {voided['replaced_by']}")).to_be_visible()
+
+
+def fill_new_customer(page: Page, price: str = "1200") -> str:
+    """Fills in the form for a new customer, and returns its id."""
+    id = f"customer-{secrets.token_hex(4)}"
+    page.goto("/customers/subscriptions/new")
+    for name, typed in (("account", id), ("subscription", id), ("price", price)):
+        page.locator(f"#field-{name}").fill(typed)
+    return id
+
+
+def send(page: Page) -> None:
+    """Sends the page's form, and waits until the answer is shown."""
+    answers = page.evaluate("answers")
+    page.locator("[data-key='Control+enter']").click()
+    page.wait_for_function("before => answers > before", arg=answers)
+
+
+@pytest.mark.parametrize(
+    ("price", "targets", "stored"),
+    [("1'200.–", "Demo application", "1200.00"), ("28,800.00", "Demo-App", "28800.00")],
+)
+def test_price_and_target_are_read_as_people_write_them(
+    page: Page, price: str, targets: str, stored: str
+) -> None:
+    id = fill_new_customer(page, price)
+    page.get_by_label("Targets").fill(targets)
+    send(page)
+    started = BILLING.get(f"/subscriptions/{id}")
+    assert (started["price"], started["targets"]) == (stored, ["demo-app"])
+
+
+def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> None:
+    id = fill_new_customer(page, "1,000")
+    page.get_by_label("Targets").fill("Demo aplication")
+    send(page)
+    expect(page.locator("#field-price-error")).to_contain_text("1000 or 1.00")
+    expect(page.locator("#field-targets-error")).to_contain_text("Demo application (demo-app)")
+    expect(page.get_by_label("anyway")).to_have_count(0)
+
+    page.locator("#field-price").fill("CHF 1000")
+    page.get_by_label("Targets").fill("next-year")
+    send(page)
+    assert find_accessibility_problems(page) == []
+    page.get_by_label("Use next-year anyway").check()
+    page.get_by_label("Targets").fill("last-year")  # that was not confirmed
+    send(page)
+    page.get_by_label("Use last-year anyway").check()
+    send(page)
+    assert BILLING.get(f"/subscriptions/{id}")["targets"] == ["last-year"]
+
+    page.goto(f"/customers/subscriptions/{id}/change")
+    expect(page.get_by_label("last-year Not monitored")).to_be_checked()
+    page.locator("#field-price").fill("10000")
+    send(page)
+    expect(page.locator("#field-price-error")).to_contain_text("from CHF 1,000.00 to CHF 10,000.00")
+    page.locator("#field-effective_on").fill(str(TODAY))
+    page.get_by_label("10,000.00 is correct").check()
+    send(page)
+    changed = BILLING.get(f"/subscriptions/{id}", on=str(TODAY + timedelta(days=1)))
+    assert (changed["price"], changed["targets"]) == ("10000.00", ["last-year"])
+
+
+def test_a_new_customer_cannot_take_an_id_that_is_used(page: Page) -> None:
+    used, of_support = start_subscription(), f"callers-{secrets.token_hex(4)}"
+    SUPPORT.put(f"/contacts/{of_support}", {"account": of_support, "name": "Eva", "language": "de"})
+    id = fill_new_customer(page)
+    for account, subscription, wrong in (
+        (of_support.upper(), id, ["account"]),
+        (id, used.upper(), ["subscription"]),
+        (used, used, ["account", "subscription"]),
+        (used, id, ["account"]),
+        (used.upper(), id, ["account"]),
+    ):
+        page.locator("#field-account").fill(account)
+        page.locator("#field-subscription").fill(subscription)
+        send(page)
+        expect(page.get_by_text("id is taken")).to_have_count(len(wrong))
+        assert [one.get_attribute("name") for one in page.locator("[aria-invalid]").all()] == wrong
+    assert len(events_of(used)) == 1
+    page.get_by_role("button", name=f"Add to {used} instead").click()
+    page.wait_for_url(f"**/customers/{used}/address")
+    assert BILLING.get(f"/subscriptions/{id}")["account"] == used
+
+
+def test_a_country_is_picked_and_shows_its_vat(page: Page) -> None:
+    id = start_subscription()
+    page.goto(f"/customers/{id}/address")
+    expect(page.locator("#vat")).to_contain_text("Switzerland: invoices include 8.1")
+    page.locator("#field-name").fill("A very long name " * 5)
+    page.get_by_label("Country").select_option(label="Seychelles")
+    expect(page.locator("#vat")).to_contain_text("Seychelles: no Swiss VAT")
+    send(page)
+    expect(page.locator("#field-name-error")).to_contain_text("70")
+    expect(page.get_by_label("Country")).to_have_value("SC")
+
+    typed = {"name": "Müller AG", "postal_code": "3920", "town": "Zermatt", "country": "Schweiz"}
+    more = {"email": "Eva M <eva@mueller.example>", "form": form_token(page.content())}
+    saved = page.request.post(f"/customers/{id}/address", form={**typed, **more}, headers=OWN)
+    assert "Switzerland: invoices include 8.1" in saved.text()
+    stored = BILLING.get(f"/customers/{id}")
+    assert (stored["country"], stored["email"]) == ("CH", "eva@mueller.example")
+
+
+def test_a_contact_is_pasted_from_a_mail_program(page: Page) -> None:
+    id = start_subscription()
+    page.goto(f"/customers/{id}/contacts/new")
+    page.locator("#field-addresses").fill(f"Eva M <eva@{id}.example>")
+    send(page)
+    (contact,) = SUPPORT.get("/contacts", account=id)
+    assert (contact["name"], contact["addresses"]) == ("Eva M", [f"eva@{id}.example"])
+
+
+def test_a_date_is_pasted_and_half_a_date_is_not_sent(page: Page) -> None:
+    id, year = start_subscription(), TODAY.year + 2
+    page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    page.goto(f"/customers/subscriptions/{id}/cancel")
+    field = page.locator("#field-ends_on")
+    field.press("Backspace")
+    page.locator("#content form").evaluate("form => form.requestSubmit()")
+    assert page.locator("form.htmx-request").count() + page.evaluate("answers") == 0
+
+    page.evaluate("text => navigator.clipboard.writeText(text)", f"03/04/{year}")
+    field.press("Control+v")
+    send(page)
+    expect(page.locator("#field-ends_on-error")).to_contain_text(f"{year}-03-04 or {year}-04-03")
+    expect(field).to_have_value(f"03/04/{year}")
+    field.fill(f"31.12.{year}")
+    send(page)
+    assert BILLING.get(f"/subscriptions/{id}")["ends_on"] == f"{year}-12-31"
+
+
+def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
+    browser: Browser, start_console: StartConsole, tmp_path: Path
+) -> None:
+    rows = [
+        {"target": f"t-{n}", "name": f"Bäckerei {n}", "source": "file", "promised_percent": None}
+        for n in range(1_000)
+    ]
+    status, clock = FastAPI(), SetClock(FRIDAY)
+    status.get("/targets")(lambda: rows or Response(status_code=503))
+    with (
+        billing_database("sqlite", tmp_path) as engine,
+        serve_api(build_billing_api(engine, RULES, TOKEN, clock, list, list), "billing"),
+        serve_api(unavailable(status), "status"),
+        serve_api(unavailable(FastAPI()), "support"),
+        serve_api(unavailable(FastAPI()), "sla"),
+        signed_in(browser, start_console(), "Bruno", viewport={"width": 360, "height": 740}) as page,
+    ):
+        id, keys = start_subscription(), page.keyboard
+        page.goto(f"/customers/subscriptions/{id}/change")
+        expect(page.locator(".offered label:visible")).to_have_count(6)
+        page.get_by_label("Targets").fill("backerei 734")
+        keys.press("Enter")
+        keys.type("baeckerei 99")
+        for key in ("ArrowDown", "ArrowDown", "Enter"):  # past the one that is ticked or offered first
+            keys.press(key)
+        page.get_by_label("Bäckerei 0 t-0").check()
+        picked = ["t-734", "t-299", "t-0"]
+        expect(page.locator("[name=picked]")).to_have_value(" ".join(picked))
+        assert page.evaluate("document.documentElement.scrollWidth") <= 360
+
+        listed, rows[:] = rows[:], []
+        page.locator("#field-price").fill("1300")
+        send(page)
+        expect(page.locator("#field-targets-error")).to_contain_text("status service is unreachable")
+        expect(page.locator(".offered :checked")).to_have_count(3)
+        rows += listed
+        send(page)
+        changed = BILLING.get("/subscription-events", account=id)[-1]["event"]
+        assert (changed["price"], changed["targets"]) == ("1300.00", picked)
+
+
+def unavailable(api: FastAPI) -> FastAPI:
+    """Lets an API answer 503 wherever it has no route."""
+    api.api_route("/{path:path}", methods=["GET", "POST", "PUT"])(lambda: Response(status_code=503))
+    return api

@@ -6,9 +6,10 @@ from __future__ import annotations
 from datetime import UTC, datetime, time, timedelta
 from zoneinfo import ZoneInfo
 
+import pytest
 from playwright.sync_api import Page, expect
 
-from shared.api_client import STATUS
+from shared.api_client import BILLING, STATUS
 from shared.calendar import day_start
 from shared.codec import decode_event
 from shared.events import DowntimeCorrected
@@ -16,7 +17,7 @@ from shared.kafka import read_topic
 from shared.settings import KafkaSettings
 from shared.time import HOUR, MINUTE, format_instant
 from shared.topics import UPTIME_CHANGES
-from tests.console.conftest import public_page
+from tests.console.conftest import find_accessibility_problems, public_page
 from tests.garant_up import garant_in
 from tests.waiting import eventually
 
@@ -34,7 +35,6 @@ def test_a_server_is_tried_added_and_seen_within_seconds(olga: Page, installatio
     expect(olga.get_by_label("Name")).to_have_value("Webshop Müller")
 
     olga.get_by_label("Host").fill(f"http://127.0.0.1:{port}/")  # as it is copied from a browser
-    olga.get_by_label("HTTP check").select_option("http")
     olga.get_by_label("Ports").fill(installation["GARANT_DEMO_TCP_PORT"])
     olga.get_by_role("button", name="Run test").click()
     expect(olga.get_by_text("Reachable from all locations.")).to_be_visible()
@@ -48,8 +48,8 @@ def test_a_server_is_tried_added_and_seen_within_seconds(olga: Page, installatio
     (added,) = STATUS.get("/targets", q="Webshop")
     assert (added["author"], added["state"], added["source"]) == ("olga", "up", "console")
 
+    olga.get_by_role("link", name="Remove").click()
     olga.get_by_role("button", name="Remove").click()
-    olga.locator("#remove").get_by_role("button", name="Remove").click()
     expect(olga.get_by_text("is no longer monitored")).to_be_visible()
     eventually(lambda: "Webshop Müller" not in public_page(installation))
 
@@ -144,3 +144,46 @@ def test_a_correction_can_be_undone_and_stated_again(olga: Page) -> None:
     corrections = STATUS.get("/targets/demo-app")["corrections"]
     found = [one["state"] for one in corrections if outage.items() <= one.items()]
     assert found == ["up", "down", "up"]
+
+
+@pytest.mark.parametrize(
+    ("pasted", "path"), [("/health?x=1", "/health?x=1"), ("/my page", "/my%20page"), ("", "/")]
+)
+def test_a_pasted_url_is_probed_as_it_is(
+    olga: Page, installation: dict[str, str], pasted: str, path: str
+) -> None:
+    port = installation["GARANT_DEMO_HTTP_PORT"]
+    olga.goto("/targets/new")
+    olga.get_by_label("Name").fill("Pasted")
+    olga.get_by_label("Host").fill(f"http://127.0.0.1:{port}{pasted}")
+    olga.locator("[value=try]").click()
+    expect(olga.locator("#trial tbody th")).to_have_text(f"http:{port}{path}")
+    expect(olga.locator("#trial td .state")).to_have_count(3)  # the agents have reported under that name
+    shown = [olga.locator(f"#field-{name}").input_value() for name in ("host", "web", "page")]
+    assert shown == ["127.0.0.1", "http", f":{port}{path}"]
+
+
+def test_a_wrong_url_is_refused_at_its_own_field(olga: Page) -> None:
+    for typed in (":24080 /health", ":99999/", ":port/", f"/{'x' * 300}"):
+        olga.goto("/targets/new")
+        olga.get_by_label("Name").fill("Pasted")
+        olga.get_by_label("Host").fill(f"http://127.0.0.1{typed}")
+        olga.locator("[value=try]").click()
+        expect(olga.locator(".error")).to_have_id("field-host-error")
+        expect(olga.get_by_label("Host")).to_have_value(f"http://127.0.0.1{typed}")
+
+
+def test_removing_a_target_first_names_its_subscriptions(olga: Page, installation: dict[str, str]) -> None:
+    garant, port = garant_in(installation), installation["GARANT_DEMO_HTTP_PORT"]
+    garant("target", "add", "Ledger", f"http://127.0.0.1:{port}/my page?x=1", "--not-public")
+    assert [one["check"] for one in STATUS.get("/targets/ledger")["checks"]] == [f"http:{port}/my%20page?x=1"]
+    sold = {"deployment": "cloud", "targets": ["ledger"], "price": "1.00", "term": "year", "language": "de"}
+    later = str(datetime.now(UTC).date() + timedelta(days=400))
+    BILLING.post("/subscriptions", {**sold, "account": "bank", "subscription": "bank-1", "starts_on": later})
+    olga.goto("/targets/ledger")
+    olga.get_by_role("link", name="Remove").click()
+    expect(olga.get_by_text("subscription depends on this target")).to_be_visible()
+    expect(olga.get_by_role("listitem").filter(has_text="bank-1")).to_be_visible()
+    assert find_accessibility_problems(olga) == []
+    removed = garant("target", "remove", "ledger")
+    assert removed.index("bank-1") < removed.index("removed: ledger")

@@ -81,10 +81,12 @@ def settle(request: StaffRequest, credit: str) -> Response:
     settled = [one for one in record["entries"] if one["kind"] == "settlement"]
     if settled and record["status"] == "deducted":
         return _already_done(request, credit, settled[-1]["author"], settled[-1]["booked_at"])
-    amount, reference = form.amount("amount"), read_reason(form, "reference")
+    amount, reference = form.amount("amount", record["currency"]), read_reason(form, "reference")
+    sign = "-" if record["open"].startswith("-") else ""
+    if amount and sign:
+        amount = amount.removeprefix("-")  # the page shows it with its sign, the field without
     if not form.errors:
         with form.sending():
-            sign = "-" if record["open"].startswith("-") else ""
             body = {
                 "settlement": f"console-{form.key}",
                 "credit": credit,

@@ -41,11 +41,12 @@ def show_contact(request: StaffRequest, account: str, contact: str) -> Response:
 def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
     """Saves the person, who may write to support from each of the addresses."""
     form = request.form
-    addresses = form.text("addresses", 10_000, required=False).replace(",", " ").split()
+    addresses = form.addresses("addresses", required=False) or []
+    named = next((one.name for one in addresses if one.name), "")
     body = {
         "account": account,
-        "name": form.text("name", 300),
-        "addresses": addresses,
+        "name": form.text("name", 300, required=not named) or named,
+        "addresses": [one.address for one in addresses],
         "language": form.choice("language", LANGUAGES),
         "notifications": "notifications" in form.values,
         "subscription": form.values.get("subscription") or None,

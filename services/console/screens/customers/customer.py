@@ -12,11 +12,12 @@ from fastapi.responses import Response
 from msgspec import Struct
 from starlette.exceptions import HTTPException
 
-from services.console.screens.customers.address import read_address
+from services.console.screens.customers.address import describe_vat, read_address
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import RequestRefused, quote_path
 from shared.calendar import add_months, local_date, month_of
+from shared.user_input.countries import country_names
 
 _MONTHS = 12
 _SHOWN_MOST = 5
@@ -91,10 +92,13 @@ def show(request: StaffRequest, account: str) -> Response:
     ]
     started = [one["event"] for one in rows["events"] if one["event"]["type"] == "SubscriptionStarted"]
     currencies = {event["subscription"]: event["currency"] for event in started}
+    country = found["address"]["country"] if found["address"] else ""
     return request.render(
         "customer.html",
         account=account,
         address=found["address"],
+        country=country_names(request.locale.language).get(country, country),
+        vat=describe_vat(request, country),
         subscriptions=sorted(subscriptions, key=lambda one: one.state == "ended"),
         history=[
             Entry(

@@ -4,27 +4,35 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import date
-from functools import partial
 from typing import Any
 
 from fastapi.responses import Response
 
 from services.console.people import Role
+from services.console.screens.customers.new_ids import check_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
+from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import RequestRefused, quote_path
 from shared.calendar import local_date
 from shared.locale import LANGUAGES
+from shared.money import parse_amount
 
 _DEPLOYMENTS = ("cloud", "on-premises")
 _TERMS = ("year", "month")
 _CURRENCIES = ("CHF", "EUR", "USD", "GBP")
-_SUGGESTED_MOST = 200
+_SUSPICIOUS_FACTOR = 5
+"""A price that changes by so much may have a digit too many or too few, also where it was meant to change."""
 
 
 @SCREEN.get("/subscriptions/new")
 def new(request: StaffRequest, account: str = "") -> Response:
     """The form for a new customer, or for one more subscription of `account`."""
+    return _render_start(request, account, TargetPicker(request))
+
+
+def _render_start(request: RequestContext, account: str, picker: TargetPicker, owner: str = "") -> Response:
+    """`owner` is the customer who has the id that was typed for a new one."""
     return request.render(
         "start.html",
         account=account or request.form.values.get("account", ""),
@@ -34,25 +42,30 @@ def new(request: StaffRequest, account: str = "") -> Response:
         terms=[(one, request.locale.text(f"term_{one}")) for one in _TERMS],
         currencies=[(one, one) for one in _CURRENCIES],
         language_choices=LANGUAGE_CHOICES,
-        suggested_targets=_suggest_targets(request),
+        picker=picker,
+        owner=owner,
     )
 
 
 @SCREEN.post("/subscriptions/new", Role.BILLING)
 def start(request: StaffRequest, account: str = "") -> Response:
     """Starts a subscription, and with it the promise."""
-    form = request.form
+    form, picker = request.form, TargetPicker(request)
+    if joined := form.values.get("join"):  # the customer who has the id was meant
+        account, form.values = joined, {**form.values, "account": joined}
+    currency = form.choice("currency", _CURRENCIES)
     body: dict[str, Any] = {
         "account": form.id("account"),
         "subscription": form.id("subscription"),
         "deployment": form.choice("deployment", _DEPLOYMENTS),
-        "targets": form.ids("targets"),
-        "price": _price(request),
-        "currency": form.choice("currency", _CURRENCIES),
+        "targets": picker.read(),
+        "price": _price(request, currency),
+        "currency": currency,
         "term": form.choice("term", _TERMS),
         "starts_on": str(form.day("starts_on")),
         "language": form.choice("language", LANGUAGES),
     }
+    owner = check_ids(request, body["account"], body["subscription"], is_new_customer=not account)
     if not form.errors:
         with form.sending():
             try:
@@ -64,18 +77,25 @@ def start(request: StaffRequest, account: str = "") -> Response:
                 if refusal.status != 409 or form.key in str(refusal):
                     raise
                 form.refuse("subscription", "subscription_exists")
-    return new(request, account)
+                if (
+                    not account
+                    and request.billing.get(_path(body["subscription"]))["account"] == body["account"]
+                ):
+                    owner = body["account"]
+                    refuse_account(request, owner)
+    return _render_start(request, account, picker, owner)
 
 
 @SCREEN.get("/subscriptions/{subscription}/change")
 def show_change(request: StaffRequest, subscription: str) -> Response:
     """The form for another price, deployment or targets."""
+    details = request.billing.get(_path(subscription))
+    return _render_change(request, subscription, TargetPicker(request, details["targets"]))
+
+
+def _render_change(request: RequestContext, subscription: str, picker: TargetPicker) -> Response:
     return _render(
-        request,
-        "change.html",
-        subscription,
-        deployments=_name_deployments(request),
-        suggested_targets=_suggest_targets(request),
+        request, "change.html", subscription, deployments=_name_deployments(request), picker=picker
     )
 
 
@@ -85,11 +105,10 @@ def change(request: StaffRequest, subscription: str) -> Response:
     only the date was typed, what is so today is so from that date on."""
     form, before = request.form, request.billing.get(_path(subscription))
     effective_on = _day_after_start(request, "effective_on", before)
-    typed = {
-        "price": _price(request),
-        "deployment": form.choice("deployment", _DEPLOYMENTS),
-        "targets": form.ids("targets"),
-    }
+    picker, price = TargetPicker(request, before["targets"]), _price(request, before["currency"])
+    typed = {"price": price, "deployment": form.choice("deployment", _DEPLOYMENTS), "targets": picker.read()}
+    if price is not None:
+        _question_price(request, before, price)
     if not form.errors:
         on_that_day = request.billing.get(_path(subscription), on=effective_on)
         differs = {name: value for name, value in typed.items() if value != on_that_day[name]}
@@ -98,7 +117,7 @@ def change(request: StaffRequest, subscription: str) -> Response:
             form.refuse("", "nothing_changed")
         elif _record(request, before, "changes", {**body, "effective_on": effective_on}):
             return request.redirect(address_of(before["account"]), request.locale.text("changed"))
-    return show_change(request, subscription)
+    return _render_change(request, subscription, picker)
 
 
 @SCREEN.get("/subscriptions/{subscription}/cancel")
@@ -173,11 +192,20 @@ def _path(subscription: str) -> str:
     return f"/subscriptions/{quote_path(subscription)}"
 
 
-def _price(request: RequestContext) -> str | None:
-    price = request.form.amount("price")
+def _price(request: RequestContext, currency: str | None) -> str | None:
+    price = request.form.amount("price", currency)
     if price and price.startswith("-"):
         request.form.refuse("price", "form_amount")
+        return None
     return price
+
+
+def _question_price(request: RequestContext, before: Mapping[str, Any], price: str) -> None:
+    """Asks about a price that is far from the present one."""
+    old, new = parse_amount(before["price"]), parse_amount(price)
+    if old and max(old, new) >= _SUSPICIOUS_FACTOR * min(old, new):
+        shown = [request.locale.money(one, before["currency"]) for one in (before["price"], price)]
+        request.form.ask("price", shown[1], "price_far_off", old=shown[0], new=shown[1])
 
 
 def _day_after_start(request: RequestContext, name: str, subscription: Mapping[str, Any]) -> str:
@@ -186,11 +214,6 @@ def _day_after_start(request: RequestContext, name: str, subscription: Mapping[s
     if day is not None and day < first:
         request.form.refuse(name, "before_start", day=request.locale.short_day(first))
     return "" if day is None else day.isoformat()
-
-
-def _suggest_targets(request: RequestContext) -> list[dict[str, Any]]:
-    found = request.call_all({"targets": partial(request.status.get, "/targets", limit=_SUGGESTED_MOST)})
-    return found["targets"] or []
 
 
 def _name_deployments(request: RequestContext) -> list[tuple[str, str]]:

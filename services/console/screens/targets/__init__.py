@@ -3,7 +3,7 @@
 The modules are imported in the order in which their addresses count: `target` has `/targets/{target}`.
 """
 
-from services.console.screens.targets import target_list, trial, target_form, target  # isort: skip
+from services.console.screens.targets import target_list, trial, target_form, removal, target  # isort: skip
 from services.console.screens.targets.screen import SCREEN
 
-__all__ = ["SCREEN", "target", "target_form", "target_list", "trial"]
+__all__ = ["SCREEN", "removal", "target", "target_form", "target_list", "trial"]

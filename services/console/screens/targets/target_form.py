@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import Any
-from urllib.parse import urlsplit
 
 from fastapi.responses import Response
 
+from services.console.forms import Form
 from services.console.people import Role
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.screens.targets.trial import Trial, read_trial
 from services.console.staff_request import RequestContext, StaffRequest
-from shared.probe_checks import HOST, parse_check
+from shared.probe_checks import ParsedCheck, parse_check
+from shared.target_address import check_of_address, read_target_address
 from shared.time import MINUTE, parse_instant
+from shared.user_input.errors import UnreadableValue
+from shared.user_input.urls import read_url
 
 _INTERVALS = (10, 30, 60, 300)
-_PAGE = re.compile(r"(?::(\d{1,5}))?(/[!->@-~]{0,149})")
-"""A page's port, where it is not the usual one, and its path."""
+_SCHEMES = ("https", "http")
 _LOCATION, _PRESENT_MS = "from-", 10 * MINUTE
 
 
@@ -79,20 +82,14 @@ def _check_is_new(request: RequestContext, name: str) -> None:
 
 def _read_settings(request: RequestContext, before: dict[str, Any] | None) -> dict[str, Any]:
     """What was typed. What the form has no field for stays as it was `before`."""
-    form, values = request.form, request.form.values
-    name, host = form.text("name", 200), form.text("host", 253)
-    page = values.get("page", "").strip()
-    if "://" in host:  # the address of a page, as it is copied from a browser
-        parts = urlsplit(host)
-        host, page = parts.hostname or "", parts.path or "/"
-        page = f":{parts.port}{page}" if parts.port else page
-    if host and not re.fullmatch(HOST, host):
-        form.refuse("host", "host_wrong")
+    form = request.form
+    name, host = form.text("name", 200), _read_host(form)
+    values = form.values
     interval = form.choice("interval", [str(one) for one in _list_intervals(before)])
     locations = [one.removeprefix(_LOCATION) for one in values if one.startswith(_LOCATION)]
     if not locations:
         form.refuse("locations", "form_choose")
-    checks = dict.fromkeys([*_read_checks(request, page), *_further_pages(before)])
+    checks = dict.fromkeys([*_read_checks(form), *_further_pages(before)])
     informing = {one["check"] for one in before["checks"] if not one["required"]} if before else set()
     if informing.issuperset(checks):
         informing = set()  # a target is down by some check
@@ -119,21 +116,62 @@ def _further_pages(target: dict[str, Any] | None) -> list[str]:
     return [one for one in checks if parse_check(one).path][1:]
 
 
-def _read_checks(request: RequestContext, page: str) -> list[str]:
-    form, values = request.form, request.form.values
-    checks = ["icmp"] if "ping" in values else []
-    for port in values.get("ports", "").replace(",", " ").split():
-        if not port.isdecimal() or not 1 <= int(port) <= 65_535:
+def _read_host(form: Form) -> str:
+    """The host. What else a pasted URL says moves into the fields for it, where people see what is probed."""
+    typed, values = form.text("host", 2_000), form.values
+    if "host" in form.errors:
+        return ""
+    page = _parse_page("http", values.get("page", ""))
+    try:
+        address = read_target_address(typed)
+        if page and page.port and address.path and not (address.scheme or address.port):
+            address = address._replace(port=page.port)
+        scheme = values["web"] if values.get("web") in _SCHEMES else ""
+        check = check_of_address(address, scheme, page.path if page else "")
+    except UnreadableValue as error:
+        form.refuse("host", "path_too_long" if error.kind == "path" else "host_wrong")
+        return ""
+    moved = {"host": address.host}
+    if check and check.kind == "tcp":
+        moved["ports"] = f"{values.get('ports', '')} {check.port}".strip()
+    elif check:
+        moved["web"] = check.kind
+        if page or address.path:  # else the path that was typed keeps its message
+            moved["page"] = _format_page(check)
+        else:
+            moved["host"] = typed
+    form.values = {**values, **moved}
+    return address.host
+
+
+def _parse_page(scheme: str, typed: str) -> ParsedCheck | None:
+    """The check for "/health" or ":8080/my page"; None for anything else."""
+    page = typed.strip() or "/"
+    if not page.startswith(("/", ":")):
+        return None
+    with suppress(ValueError):
+        return parse_check(f"{scheme}:{page.removeprefix(':')}")
+    with suppress(UnreadableValue):
+        return check_of_address(read_url(f"{scheme}://host{page}"))
+    return None
+
+
+def _format_page(check: ParsedCheck) -> str:
+    return (f":{check.port}" if check.port else "") + check.path
+
+
+def _read_checks(form: Form) -> list[str]:
+    checks = ["icmp"] if "ping" in form.values else []
+    for port in re.findall(r"[^\s,;]+", form.values.get("ports", "")):
+        if not re.fullmatch("[1-9][0-9]{0,4}", port) or int(port) > 65_535:  # 8,080 is not 8 and 80
             form.refuse("ports", "ports_wrong")
         checks.append(f"tcp:{port}")
-    scheme = form.choice("web", ("", "https", "http"))
-    if scheme:
-        match = _PAGE.fullmatch(page or "/")
-        if match is None:
-            form.refuse("page", "page_wrong")
+    if scheme := form.choice("web", ("", *_SCHEMES)):
+        if page := _parse_page(scheme, form.values.get("page", "")):
+            checks.append(page.name)
         else:
-            checks.append(f"{scheme}:{match[1] or ''}{match[2]}")
-    if not checks:
+            form.refuse("page", "page_wrong")
+    if not checks and form.errors.keys().isdisjoint(("host", "page")):
         form.refuse("checks", "check_something")
     return checks
 
@@ -179,7 +217,7 @@ def _first_values(target: dict[str, Any] | None, groups: list[tuple[str, str]]) 
         "ping": "icmp" if any(one.kind == "icmp" for one in checks) else "",
         "ports": " ".join(str(one.port) for one in checks if one.kind == "tcp"),
         "web": page.kind if page else "",
-        "page": (f":{page.port}" if page.port else "") + page.path if page else "/",
+        "page": _format_page(page) if page else "/",
         "interval": str(target["interval_s"]),
         "group": target["page_group"] or "",
     }

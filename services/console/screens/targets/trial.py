@@ -40,8 +40,10 @@ def read_trial(request: RequestContext, trial: Trial) -> dict[str, Any]:
     }
     is_complete = len(found) >= len(trial.checks) * len(trial.locations)
     is_over = request.now > trial.began_at + _PATIENCE_MS
+    up = {key for key, one in found.items() if one.tone == "up"}
     return {
         "trial": trial,
+        "failed": sum(any((check, one) not in up for check in trial.checks) for one in trial.locations),
         "found": found,
         "waits": not is_complete and not is_over,
         "is_well": is_complete and all(one.tone == "up" for one in found.values()),

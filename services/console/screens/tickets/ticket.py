@@ -20,7 +20,7 @@ from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import quote_path
 from shared.calendar import day_start, local_date
-from shared.time import HOUR, Instant, format_instant, parse_instant
+from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 
 _MINUTES_MOST = 1_440
 _MERGEABLE_MOST = 10
@@ -278,7 +278,18 @@ def _fill(text: str, name: str, ticket: str) -> str:
 def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
     """The minutes that were typed, at least `least`, and when they were worked: now, or at noon of an earlier
     day."""
-    minutes, day = request.form.number("minutes", least, _MINUTES_MOST), request.form.day("day")
+    minutes, day = _read_minutes(request, least), request.form.day("day")
     is_earlier = day is not None and day != local_date(request.now, request.zone)
     at = day_start(day, request.zone) + 12 * HOUR if day and is_earlier else request.now
     return {"minutes": minutes, "at": format_instant(Instant(at))}
+
+
+def _read_minutes(request: RequestContext, least: int) -> int | None:
+    """From "90", "1,5 h" or "1:30". A bare "1.5" is refused: it was hardly meant as 90 seconds."""
+    worked_ms = request.form.duration("minutes", MINUTE)
+    if worked_ms is None:
+        return None
+    minutes, rest = divmod(worked_ms, MINUTE)
+    if rest or not least <= minutes <= _MINUTES_MOST:
+        request.form.refuse("minutes", "minutes_wrong", least=least, most=_MINUTES_MOST)
+    return minutes

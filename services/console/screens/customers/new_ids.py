@@ -1,0 +1,47 @@
+"""Refuses an id for a new customer or subscription that is taken, in whatever case."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from services.console.staff_request import RequestContext
+from shared.api_client import RequestRefused
+
+
+def check_ids(request: RequestContext, account: str, subscription: str, *, is_new_customer: bool) -> str:
+    """Says beside each field that its id is taken. Returns the account that has the new customer's id; ""
+    where none has."""
+    form = request.form
+    ids = {"account": account, "subscription": subscription}
+    taken = _find_taken(request, {name: id for name, id in ids.items() if name not in form.errors})
+    if ids in taken["subscriptions"]:
+        return ""  # perhaps the same form again, whose answer got lost: billing tells by its key
+    if taken["subscriptions"]:
+        form.refuse("subscription", "subscription_exists")
+    if not is_new_customer or "account" in form.errors:
+        return ""
+    owner = next(iter(taken["accounts"]), "") or _find_in_support(request, account)
+    if owner:
+        refuse_account(request, owner)
+    return owner
+
+
+def refuse_account(request: RequestContext, owner: str) -> None:
+    """Says which customer has the id."""
+    request.form.refuse("account", "account_exists", name=request.customers.name(owner))
+
+
+def _find_taken(request: RequestContext, ids: dict[str, str]) -> dict[str, list[Any]]:
+    try:
+        taken: dict[str, list[Any]] = request.billing.get("/taken-ids", **ids)
+        return taken
+    except RequestRefused as refusal:
+        if refusal.status != 404:  # during an upgrade billing may not have this route yet
+            raise
+        return {"accounts": [], "subscriptions": []}
+
+
+def _find_in_support(request: RequestContext, account: str) -> str:
+    """Support also knows customers that have only contacts."""
+    found = (one["account"] for one in request.support.get_all("/accounts", search=account))
+    return next((one for one in found if one.lower() == account.lower()), "")

@@ -1,0 +1,83 @@
+"""The field in which a subscription gets its targets. Nobody is credited for a target that nobody probes, so
+they are picked from a list; what is typed instead must name one, or be confirmed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from msgspec import Struct
+
+from services.console.forms import is_id
+from services.console.staff_request import RequestContext
+from shared.target_names import TargetNames
+from shared.user_input.words import spellings
+
+
+class TargetChoice(Struct, frozen=True):
+    """A line of the list. `words` are what finds it."""
+
+    target: str
+    name: str
+    words: str
+    is_picked: bool
+    is_unprobed: bool
+
+
+class TargetPicker:
+    """`present` are the targets that the subscription has: they may stay, whether they are probed or not.
+
+    The browser keeps the ticked ids in the one field `picked`, as a form may have only 1,000 fields."""
+
+    def __init__(self, request: RequestContext, present: Sequence[str] = ()) -> None:
+        self._form, self._present = request.form, list(present)
+        rows = request.call_all({"all": partial(request.status.get_all, "/targets")})["all"]
+        self.is_away = rows is None
+        self._probed = {one["target"]: one["name"] for one in rows or () if one["source"]}
+
+    @property
+    def picked(self) -> list[str]:
+        """The ids that are ticked."""
+        values = self._form.values
+        return list(dict.fromkeys(values.get("picked", "").split())) if values else self._present
+
+    def list_choices(self) -> list[TargetChoice]:
+        """Those that are ticked, then the others by name."""
+        picked = dict.fromkeys(self.picked)
+        by_name = sorted(self._probed, key=lambda id: self._probed[id].casefold())
+        names = {id: self._probed.get(id, id) for id in (*picked, *self._present, *by_name)}
+        return [
+            TargetChoice(
+                target=id,
+                name=name,
+                words=" ".join(sorted(spellings(f"{name} {id}"))),
+                is_picked=id in picked,
+                is_unprobed=not self.is_away and id not in self._probed,
+            )
+            for id, name in names.items()
+        ]
+
+    def read(self) -> list[str]:
+        """The ids that were ticked or typed; in their present order where they are the present ones."""
+        known = TargetNames({id: id for id in self._present} | self._probed)
+        typed = known.split(self._form.text("targets", 100_000, required=False))
+        ids = list(dict.fromkeys([*self.picked, *(known.find(one) or one for one in typed)]))
+        if unknown := [one for one in ids if one not in known.names]:
+            self._question(unknown, known)
+        return self._present if set(ids) == set(self._present) else ids
+
+    def _question(self, unknown: list[str], known: TargetNames) -> None:
+        form = self._form
+        ambiguous = next((one for one in unknown if known.candidates(one)), None)
+        if ambiguous is not None:
+            form.refuse("targets", "target_ambiguous", typed=ambiguous)
+            return
+        impossible = [one for one in unknown if not is_id(one)]
+        values = {"typed": ", ".join(impossible or unknown)[:200]}
+        message = "targets_unchecked" if self.is_away else "target_unknown"
+        if not self.is_away and (close := known.nearest((impossible or unknown)[0])):
+            message, values = "target_nearest", {**values, "name": known.names[close], "target": close}
+        if impossible:
+            form.refuse("targets", message, **values)
+        else:
+            form.ask("targets", ", ".join(unknown), message, **values)
