@@ -42,19 +42,22 @@ from shared.http import add_health
 from shared.metrics import register_process_metrics
 from shared.settings import KafkaSettings
 from shared.tokens import TokenMissing, service_token
+from shared.user_input.tables import MAX_TABLE_BYTES
 
 log = structlog.get_logger()
 
 _REPLY_BYTES = 30_000_000
 """A reply, a note or a new ticket with the largest attachments that support can be set to accept."""
+_IMPORT_BYTES = MAX_TABLE_BYTES + 100_000
+"""The largest table, and the other fields of its form."""
 
 
 async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> None:
     """Runs until SIGTERM or SIGINT. Raises SignInMissing and PortTaken."""
     settings.check_sign_in()
     health.check_port(settings.host, settings.port, "GARANT_CONSOLE_PORT")
-    app, larger = build_app(settings, kafka, home), {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES}
-    await health.serve(app, settings.host, settings.port, larger)
+    larger = {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES, "/.+/import": _IMPORT_BYTES}
+    await health.serve(build_app(settings, kafka, home), settings.host, settings.port, larger)
 
 
 def build_app(
@@ -74,9 +77,11 @@ def build_app(
         updates.cancel()
         await asyncio.wait({updates})
         console.calls.shutdown(wait=False, cancel_futures=True)
+        console.imports.shutdown(wait=False, cancel_futures=True)
 
     app = FastAPI(title="Garant console", openapi_url=None, lifespan=lifespan)
     app.state.console, app.state.live = console, live
+    app.state.kafka = kafka
     app.state.explanations, app.state.comparisons = CreditExplanations(kafka), TermsComparisons(kafka)
     registry = CollectorRegistry()
     register_process_metrics(registry, "console")

@@ -49,6 +49,8 @@ class Console:
         self.settings, self.sessions, self.clock = settings, sessions, clock
         self.calls = ThreadPoolExecutor(32, "call")
         """For services that are asked at the same time."""
+        self.imports = ThreadPoolExecutor(2, "import")
+        """For imports and their previews, each of which holds a whole file in memory."""
 
 
 class RequestContext:
@@ -171,6 +173,11 @@ class RequestContext:
             {"name": one.filename or "", "content": base64.b64encode(one.file.read()).decode()}
             for one in chosen
         ]
+
+    def read_file(self, name: str) -> bytes | None:
+        """The content of the one file that was chosen in the field `name`."""
+        chosen = self._sent.get(name)
+        return chosen.file.read() if isinstance(chosen, UploadFile) and chosen.filename else None
 
     def announce(self, subject: str, *ids: str) -> None:
         """Lets open pages reload what they show of `subject`, where no event tells them."""

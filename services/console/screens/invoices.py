@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import date, timedelta
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
@@ -142,6 +142,51 @@ def issue(request: StaffRequest, subscription: str) -> Response:
                 f"/invoices/{last['number']}", request.locale.text("done_already", **done)
             )
     return show_draft(request, subscription)
+
+
+@SCREEN.get("/waiting")
+def show_waiting(request: StaffRequest, after: str = "") -> Response:
+    """The invoices for billing periods that began before an import: another system may have issued them."""
+    try:
+        summary = request.billing.get("/waiting-invoices/summary")
+        waiting = request.billing.get("/waiting-invoices", after=after, limit=_SHOWN_MOST + 1)
+    except RequestRefused as refusal:
+        if refusal.status != 404:
+            raise
+        summary, waiting = {"terms": 0, "totals": []}, []  # during an upgrade, from an older billing service
+    more = urlencode({"after": waiting[-2]["subscription"]}) if len(waiting) > _SHOWN_MOST else ""
+    request.customers.read_names(one["account"] for one in waiting)
+    totals = [request.locale.money(one["total"], one["currency"]) for one in summary["totals"]]
+    return _render(
+        request,
+        "waiting.html",
+        waiting=waiting[:_SHOWN_MOST],
+        terms=summary["terms"],
+        total=request.locale.listing(totals) if totals else "",
+        more=more,
+        is_first_page=not after,
+    )
+
+
+@SCREEN.post("/waiting/{decision}", Role.BILLING)
+def decide_waiting(request: StaffRequest, decision: Literal["release", "invoiced-elsewhere"]) -> Response:
+    """Decides for one subscription or for all, if as many invoices still wait as the person saw."""
+    form = request.form
+    which = {"all": True} if "all" in form.values else {"subscription": form.values.get("subscription", "")}
+    try:
+        decided = request.billing.post(
+            f"/waiting-invoices/{decision}", {**which, "terms": form.values.get("terms", "")}
+        )
+    except RequestRefused as refusal:
+        if refusal.status not in (404, 409):
+            raise
+        form.refuse("decision", "waiting_changed")
+        return show_waiting(request)
+    request.announce("invoices")
+    invoices = request.locale.count("invoices", decided["terms"])
+    return request.redirect(
+        "/invoices/waiting", request.locale.text(f"decided_{decision}", invoices=invoices)
+    )
 
 
 @SCREEN.get("/credit-notes")

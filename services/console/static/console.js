@@ -181,6 +181,31 @@ function pasteFiles(event) {
   addFiles(form, files);
 }
 
+/* A file that is sent as soon as it is chosen. The field keeps a copy: what is confirmed later is then what was previewed,
+whatever happens on disk, and choosing the same file again is a change. */
+async function sendAtOnce(input) {
+  const [file] = input.files;
+  const isTooLarge = file?.size > Number(input.dataset.most);
+  input.parentElement.querySelector(".error").hidden = !isTooLarge;
+  document.querySelector(input.form.getAttribute("hx-target")).replaceChildren();
+  if (isTooLarge) input.value = "";
+  if (!file || isTooLarge) return;
+  const copy = new DataTransfer();
+  copy.items.add(new File([await file.arrayBuffer()], file.name));
+  input.files = copy.files;
+  input.form.requestSubmit();
+}
+
+/* An answer that takes a while begins with how far it is: see progress_response.py. */
+function showProgress({ detail: { elt, xhr } }) {
+  const bar = elt.matches("form") && elt.querySelector(".working progress");
+  if (!bar) return;
+  bar.value = 0;
+  xhr.addEventListener("progress", () => {
+    bar.value = xhr.responseText.match(/<!--progress (\d+)-->$/)?.[1] ?? bar.value;
+  });
+}
+
 /* What is open or being typed stays as it is when the page around it changes, and so does what a form has said.
 A form with typed text stays even where a reload has none any more: its answer says who was faster. */
 const STAYS = "#notice, form[data-changed]";
@@ -345,6 +370,8 @@ if (document.body.dataset.person !== undefined) {
   document.getElementById("palette").addEventListener("keydown", keyInPalette);
   for (const name of ["dragover", "dragleave", "drop"]) document.addEventListener(name, dropFiles);
   document.addEventListener("paste", pasteFiles);
+  document.addEventListener("change", ({ target }) => { if (target.matches("[data-send-at-once]")) sendAtOnce(target); });
+  document.body.addEventListener("htmx:beforeSend", showProgress);
   document.addEventListener("input", (event) => {
     const form = event.target.closest("form[data-keep]");
     if (form) saveDraft(form);

@@ -5,9 +5,19 @@ from services.console.screens.customers import (
     contacts,
     customer,
     customer_list,
+    import_customers,
     quotas,
     subscriptions,
 )
 from services.console.screens.customers.screen import SCREEN
 
-__all__ = ["SCREEN", "address", "contacts", "customer", "customer_list", "quotas", "subscriptions"]
+__all__ = [
+    "SCREEN",
+    "address",
+    "contacts",
+    "customer",
+    "customer_list",
+    "import_customers",
+    "quotas",
+    "subscriptions",
+]

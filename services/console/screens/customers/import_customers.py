@@ -1,0 +1,97 @@
+"""Imports customers from a spreadsheet: a preview, and then exactly what it showed.
+
+The file stays in the browser, which sends it again with the confirmation.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+from functools import partial
+from hashlib import sha256
+from typing import Any
+
+import structlog
+from fastapi.responses import Response
+
+from services.console.people import Role
+from services.console.progress_response import Progress, respond_with_progress
+from services.console.screens.customers.import_report import describe_report
+from services.console.screens.customers.screen import SCREEN
+from services.console.staff_request import RequestContext, StaffRequest
+from shared.api_client import RequestRefused, ServiceAway
+from shared.customer_import.columns import COLUMNS
+from shared.customer_import.run_import import PreviewOutdated, Services, apply_import, preview_import
+from shared.customer_import.sheet import read_sheet
+from shared.errors import OperatorError
+from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
+
+log = structlog.get_logger()
+
+
+@SCREEN.get("/subscriptions/import")
+def show(request: StaffRequest) -> Response:
+    """The form for the file."""
+    return _render(request)
+
+
+@SCREEN.get("/subscriptions/import/template")
+def download_template(_request: StaffRequest) -> Response:
+    """A file with every column. It has no example row, which somebody might import."""
+    text = io.StringIO()
+    csv.writer(text, delimiter=";").writerow(COLUMNS)
+    headers = {"Content-Disposition": 'attachment; filename="customers.csv"'}
+    # Excel reads and saves UTF-8 only with a byte order mark.
+    return Response(text.getvalue().encode("utf-8-sig"), media_type="text/csv", headers=headers)
+
+
+@SCREEN.post("/subscriptions/import", Role.BILLING)
+def import_file(request: StaffRequest) -> Response:
+    """Previews the file; with the field `seen` of a preview, imports it."""
+    data = request.read_file("file")
+    if data is None:
+        return _render(request, problem=request.locale.text("import_choose"))
+    return respond_with_progress(request.console.imports, partial(_answer, request, data))
+
+
+def _answer(request: RequestContext, data: bytes, progress: Progress) -> Response:
+    text, reason = request.locale.text, ""
+    try:
+        return _preview_or_apply(request, data, progress)
+    except TableUnreadable as error:
+        return _render(request, problem=text("import_unreadable"), reason=f"The file {error}")
+    except ServiceAway as error:
+        problem = text("error_away", detail=request.name_services([error.service]))
+    except (RequestRefused, OperatorError) as error:
+        problem, reason = text("error_refused"), str(error)
+    except Exception as error:  # the response has begun, so the usual error page cannot be sent any more
+        log.error("console.import.failed", error=type(error).__name__, exc_info=error)
+        problem = text("error_failed")
+    advice = text("import_interrupted" if "seen" in request.form.values else "import_again")
+    return _render(request, problem=f"{problem}. {advice}", reason=reason)
+
+
+def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) -> Response:
+    sheet, services = read_sheet(data), Services(request.billing, request.support, request.status)
+    file_digest = sha256(data).hexdigest()
+    seen_file, _, seen_report = request.form.values.get("seen", "").partition(" ")
+    if seen_file == file_digest and seen_report:
+        try:
+            report = apply_import(sheet, services, seen=seen_report, progress=progress)
+        except PreviewOutdated:
+            pass  # nothing was applied; the person gets the preview as it is now
+        else:
+            for subject in ("subscriptions", "contacts", "invoices"):
+                request.announce(subject)
+            return _render(request, **describe_report(request, report))
+    report = preview_import(sheet, services, progress=progress)
+    return _render(
+        request,
+        **describe_report(request, report),
+        seen=f"{file_digest} {report.digest}",
+        is_outdated=bool(seen_file),
+    )
+
+
+def _render(request: RequestContext, **values: Any) -> Response:
+    return request.render("import.html", most_bytes=MAX_TABLE_BYTES, **values)

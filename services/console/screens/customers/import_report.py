@@ -1,0 +1,62 @@
+"""The report of an import in the reader's language, sorted into the lists of its page."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from datetime import timedelta
+from functools import partial
+from typing import Any
+
+from services.console.staff_request import RequestContext
+from shared.customer_import.findings import Finding
+from shared.customer_import.report import PlannedInvoice, Report, sum_totals
+from shared.events import SubscriptionStarted
+from shared.locale import Locale
+from shared.money import format_amount
+
+_STATES = ("due", "waiting", "approval", "blocked", "later")
+
+
+def describe_report(request: RequestContext, report: Report) -> dict[str, Any]:
+    """The values of import_report.html."""
+    locale, rows = request.locale, defaultdict(list)
+    for row in report.rows:
+        rows[row.outcome].append(row)
+    by_state = {state: [one for one in report.invoices if one.state == state] for state in _STATES}
+    return {
+        "report": report,
+        "rows": rows,
+        "ending": [row for row in report.rows if any(c.column == "ends_on" and c.after for c in row.changes)],
+        "warned": [row for row in report.rows if row.warnings and not row.problems],
+        "starts": {
+            event.subscription: _describe_start(locale, event)
+            for event in report.events
+            if isinstance(event, SubscriptionStarted)
+        },
+        "invoices": {state: planned for state, planned in by_state.items() if planned},
+        "totals": partial(_list_totals, locale),
+        "period": partial(_name_period, locale),
+        "explain": partial(explain_finding, locale),
+    }
+
+
+def explain_finding(locale: Locale, finding: Finding) -> str:
+    """What is wrong, and what to do about it."""
+    keys = f"finding_{finding.code}_{finding.values.get('kind')}", f"finding_{finding.code}"
+    key = next((one for one in keys if one in locale.translations), None)
+    return locale.text(key, column=finding.column, **finding.values) if key else finding.message
+
+
+def _describe_start(locale: Locale, event: SubscriptionStarted) -> str:
+    """How a new subscription was read: "CHF 1,200.00 a year · Starts on 1 Feb 2027 · shop"."""
+    price = locale.text(f"per_{event.term}", price=locale.money(format_amount(event.price), event.currency))
+    return " · ".join((price, locale.text("begins", day=locale.short_day(event.starts_on)), *event.targets))
+
+
+def _list_totals(locale: Locale, invoices: list[PlannedInvoice]) -> str:
+    return locale.listing([locale.money(total, currency) for currency, total in sum_totals(invoices).items()])
+
+
+def _name_period(locale: Locale, invoice: PlannedInvoice) -> str:
+    last_day = max(invoice.term_start, invoice.term_end - timedelta(days=1))
+    return f"{locale.short_day(invoice.term_start)} – {locale.short_day(last_day)}"

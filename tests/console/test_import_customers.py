@@ -1,0 +1,178 @@
+"""Customers → Import, and the invoices that wait after it, over billing's and support's real APIs."""
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from services.console.page_renderer import read_locale
+from services.console.screens.customers.import_report import explain_finding
+from shared.api_client import BILLING, SUPPORT
+from shared.customer_import.findings import MESSAGES, Finding
+from shared.locale import LANGUAGES
+from shared.user_input.tables import MAX_TABLE_BYTES
+from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
+from tests.billing.helper import Billing, billing_database
+from tests.console.conftest import find_accessibility_problems
+from tests.console.console import form_token, new_console, sign_in
+from tests.console.test_invoices import open_page
+from tests.console.test_texts import fields
+from tests.databases import SetClock
+
+PAGE = "/customers/subscriptions/import"
+SHEET = f"""{SOLD},{ADDRESS},invoice_from,ends_on,targets,contacts,colour
+S-1,A-1,1'200.00,year,01.04.2025,{MUSTER},,,shop,Eva Muster <eva@muster.example>,red
+S-2,A-2,100,month,2025-12-01,<b>Bäckerei</b>,3550,Langnau,b@baeck.example,,2026-06-01,shpo,,
+S-3,A-3,2400,year,2026-01-01,Société SA,1204,Genève,c@societe.example,2026-01-01,,api,,
+S-4,A-4,much,year,2026-01-01,{MUSTER},,,,,
+S-5,A-5,600,year,2025-07-01,{MUSTER},,,,,
+"""
+
+
+@pytest.fixture
+def vendor(tmp_path, clean_environment):
+    clean_environment.setenv("GARANT_KAFKA_BOOTSTRAP", "127.0.0.1:1")
+    with (
+        billing_database("sqlite", tmp_path) as engine,
+        open_vendor(Billing(engine, SetClock()), "sqlite", tmp_path) as vendor,
+    ):
+        yield vendor
+
+
+@pytest.fixture
+def bruno(vendor, tmp_path):
+    console = new_console(tmp_path, vendor.billing.clock)
+    sign_in(console, "bruno")
+    return console
+
+
+def send(console, file=SHEET, **values):
+    values["form"] = form_token(console.get(PAGE).text)
+    return console.post(PAGE, data=values, files={"file": ("customers.csv", file)})
+
+
+def read_seen(preview):
+    return re.search('name="seen" value="([^"]+)"', preview.text)[1]
+
+
+def subscriptions():
+    return [one["subscription"] for one in BILLING.get_all("/subscriptions")]
+
+
+def check_look(page):
+    assert find_accessibility_problems(page) == []
+    assert page.evaluate("document.documentElement.scrollWidth") <= 360
+
+
+def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
+    vendor, browser, start_console, tmp_path
+):
+    page, file = open_page(browser, start_console(), "/customers"), tmp_path / "customers.csv"
+    page.set_viewport_size({"width": 360, "height": 740})
+    page.get_by_role("link", name="Import").click()
+    field = page.get_by_label("Spreadsheet")
+    file.write_bytes(b"x" * (MAX_TABLE_BYTES + 1))
+    field.set_input_files(file)
+    expect(page.get_by_role("alert")).to_contain_text("larger than 10 MB")
+    file.write_bytes(b"%PDF" + b"x" * 3_000_000)  # more than other forms may send
+    field.set_input_files(file)
+    expect(page.get_by_role("alert")).to_contain_text("is a PDF")
+
+    file.write_bytes(SHEET.encode("cp1252"))
+    field.set_input_files(file)
+    expect(page.locator("#refused tbody tr")).to_contain_text(["5S-4price: ‘much’ is not a valid amount"])
+    expect(page.locator("#started")).to_contain_text("CHF 1,200.00")
+    expect(page.locator("#started")).to_contain_text("<b>Bäckerei</b>")
+    expect(page.locator("#ending tbody th")).to_contain_text(["S-2"])
+    expect(page.locator("#warned")).to_contain_text("Did you mean ‘shop’?")
+    expect(page.get_by_text("Column ‘colour’ is unknown")).to_be_visible()
+    expect(page.locator("#invoices-due summary")).to_contain_text("1 invoice · CHF 2,594.40")
+    expect(page.locator("#invoices-waiting summary")).to_contain_text("4 invoices · CHF 2,162.00")
+    expect(page.locator("#emails tbody th")).to_have_text(["c@societe.example"])
+    check_look(page)
+    assert subscriptions() == []
+
+    file.write_text(SHEET.replace("S-1", "S-9"))  # what is saved after the preview is not imported
+    page.get_by_role("button", name="Import 4 rows").click()
+    expect(page.get_by_text("4 rows imported.")).to_be_visible()
+    check_look(page)
+    assert subscriptions() == ["S-1", "S-2", "S-3", "S-5"]
+    assert [one["name"] for one in SUPPORT.get("/contacts")] == ["Eva Muster"]
+    assert [one.subscription for one in vendor.issue_due()] == ["S-3"]
+
+    page.get_by_role("link", name="Waiting invoices").click()
+    expect(page.get_by_role("heading", name="4 invoices · CHF 2,162.00")).to_be_visible()
+    check_look(page)
+    page.locator("#row-S-1").get_by_role("button", name="Invoiced elsewhere").click()
+    expect(page.get_by_text("Marked as invoiced elsewhere: 1 invoice.")).to_be_visible()
+    page.locator("#row-S-5").get_by_role("button", name="Issue").click()
+    expect(page.get_by_role("heading", name="2 invoices · CHF 216.20")).to_be_visible()
+    questions = []
+    page.on("dialog", lambda dialog: (questions.append(" ".join(dialog.message.split())), dialog.accept()))
+    page.get_by_role("button", name="Issue all").click()
+    expect(page.get_by_text("No invoices are waiting")).to_be_visible()
+    assert questions == ["Issue and email 2 invoices for CHF 216.20?"]
+    assert sorted(one.subscription for one in vendor.issue_due()) == ["S-2", "S-2", "S-5"]
+    page.close()
+
+
+def test_another_console_takes_the_confirmation_but_only_of_what_was_previewed(vendor, bruno, tmp_path):
+    other = new_console(tmp_path, vendor.billing.clock)
+    other.cookies = bruno.cookies
+    seen = read_seen(send(bruno))
+    assert "has changed since the preview" in send(other, SHEET.replace(",shop,", ",api,"), seen=seen).text
+    vendor.apply(SOLD, "S-1,A-1,900,year,2025-04-01")
+    outdated = send(other, seen=seen)
+    assert "has changed since the preview" in outdated.text
+    assert subscriptions() == ["S-1"]
+
+    assert "rows imported" in send(other, seen=read_seen(outdated)).text
+    assert "There is nothing to import." in send(bruno).text
+
+
+def test_only_billing_imports_and_decides(bruno):
+    seen = read_seen(send(bruno))
+    for person in ("anna", "olga", "aude"):
+        sign_in(bruno, person)
+        assert PAGE not in bruno.get("/customers").text
+        assert send(bruno, seen=seen).status_code == 403
+        assert bruno.post("/invoices/waiting/release").status_code == 403
+    assert subscriptions() == []
+
+
+def test_a_decision_holds_only_for_the_invoices_that_were_seen(vendor, bruno):
+    vendor.apply(*SHEET.splitlines())
+    sent = {"form": form_token(bruno.get("/invoices/waiting").text), "all": "yes", "terms": "3"}
+    assert "The list has changed" in bruno.post("/invoices/waiting/invoiced-elsewhere", data=sent).text
+    assert BILLING.get("/waiting-invoices/summary")["terms"] == 4
+    assert bruno.post("/invoices/waiting/invoiced-elsewhere", data=sent | {"terms": "4"}).status_code == 303
+    assert [one.subscription for one in vendor.issue_due()] == ["S-3"]
+
+
+def test_a_service_that_is_away_is_named_with_what_to_do(bruno, monkeypatch):
+    seen = read_seen(send(bruno))
+    with monkeypatch.context() as patch:
+        patch.setenv("GARANT_BILLING_URL", "http://127.0.0.1:1")
+        assert re.search("Billing .*Nothing was imported", send(bruno).text)
+        assert re.search("Billing .*Choose the file again to see the rest", send(bruno, seen=seen).text)
+
+
+def test_the_template_can_be_filled_in_and_imported_in_each_language(bruno):
+    template = bruno.get(f"{PAGE}/template").content
+    row = "S-1;A-1;1200;CHF;year;2025-04-01" + ";" * (template.count(b";") - 5)
+    for language in LANGUAGES:
+        bruno.headers["Accept-Language"] = language
+        preview = send(bruno, template + row.encode())
+        assert read_locale(language, "customers").count("import_confirm", 1) in preview.text
+    assert read_locale(language, "customers").count("import_done", 1) in (
+        send(bruno, template + row.encode(), seen=read_seen(preview)).text
+    )
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_every_finding_is_translated_with_the_values_that_it_has(language):
+    locale = read_locale(language, "customers")
+    for code, message in MESSAGES.items():
+        finding = Finding(code, "price", dict.fromkeys(fields(message) - {"column"}, "x"))
+        assert f"finding_{code}" in locale.translations
+        assert "{" not in explain_finding(locale, finding)
