@@ -47,6 +47,8 @@ def test_terms_are_listed_by_verdict_and_a_form_says_why_it_was_not_taken(browse
 
             page.goto("/terms/new")
             page.get_by_label("Effective date").fill("2099-01-01")
+            page.get_by_role("button", name="Review changes").click()
             page.get_by_role("button", name="Publish").click()
             expect(page.locator("#unsent")).to_contain_text("Kafka does not answer. Nothing was changed.")
+            page.get_by_role("button", name="Back to form").click()
             expect(page.get_by_label("Effective date")).to_have_value("2099-01-01")

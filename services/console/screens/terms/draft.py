@@ -1,4 +1,4 @@
-"""Write the next terms: see what they would have cost last year, and publish them."""
+"""Write the next terms: see what they would have cost last year, review and publish them."""
 
 from __future__ import annotations
 
@@ -11,8 +11,10 @@ from fastapi.responses import Response
 from msgspec import Struct
 
 from services.console.people import Role
+from services.console.screens.terms.holiday_picker import add_public_holidays, suggest_regions
+from services.console.screens.terms.review import describe_rows, fingerprint
 from services.console.screens.terms.screen import SCREEN
-from services.console.screens.terms.terms_fields import TIERS_MOST, WEEKDAYS, read_terms, write_fields
+from services.console.screens.terms.terms_fields import WEEKDAYS, count_tiers, read_terms, write_fields
 from services.console.screens.terms.versions import SEVERITIES
 from services.console.staff_request import RequestContext, StaffRequest
 from services.console.terms_comparisons import ComparisonTask, TermsComparisons
@@ -22,11 +24,15 @@ from shared.calendar import add_months, local_date, month_of
 from shared.codec import Undecodable, decode_event
 from shared.events import TermsPublished
 from shared.money import format_amount
+from shared.terms_drafts.preview import Preview, check_terms, preview_terms
+from shared.terms_drafts.values import read_day
 from shared.time import format_instant
 
 PUBLISHERS = (Role.OPERATIONS, Role.BILLING)
 _WAIT_S = 1.0
 """How long a request for the result of a comparison waits. The browser asks again."""
+_NAMED_MOST = 200
+_NOT_TYPED = ("form", "sent", "key", "then", "shown")
 
 
 class Sum(Struct):
@@ -49,34 +55,37 @@ def begin(request: StaffRequest, like: str = "") -> Response:
 
 @SCREEN.post("/new", *PUBLISHERS)
 def submit(request: StaffRequest) -> Response:
-    """Publishes the terms, or compares them with those that there were."""
-    form, every = request.form, request.status.get("/terms", rejected=True)
+    """Adds public holidays to the form, compares its terms with last year, shows them for review, or
+    publishes what was reviewed."""
+    form, then = request.form, request.form.values.get("then")
+    today = local_date(request.now, request.zone)
+    if then == "edit":
+        return _render(request)
+    if then == "holidays" or form.values.get("region", "").strip():  # also for Enter in that field
+        return _render(request, added=add_public_holidays(form, today, request.locale.language))
+    every = request.status.get("/terms", rejected=True)
     versions = [one for one in every if one["state"] != "rejected"]
-    effective_on = form.day("effective_on")
+    effective_on = form.read("effective_on", read_day)
     body: dict[str, Any] = {
         "version": _name_version(every, str(effective_on)),
         "effective_on": str(effective_on),
         "major": "major" in form.values,
         "terms": read_terms(form, versions[0]["terms"]["zone"]),
     }
-    is_draft = form.values.get("then") == "compare"
-    replaces = ""
-    if effective_on is not None:
-        replaces = _check_date(request, versions, effective_on, may_replace=is_draft)
+    if effective_on is not None and effective_on <= today and not _is_first(versions):
+        form.refuse("effective_on", "too_early")
     if form.errors:
-        return _render(request, replaces=replaces)
-    if is_draft:
-        draft = msgspec.json.encode(body).decode()
-        response = _render(request, draft=draft, task=_compare(request, draft, again=True))
-        response.headers["Garant-Draft"] = "keep"
-        return response
+        return _render(request)
+    draft = msgspec.json.encode(body).decode()
     with form.sending():
-        published = request.status.post("/terms", body, key=form.key)
-        if published["state"] == "rejected":
-            return request.redirect(f"/terms/versions/{body['version']}?rejected=true")
-        day = request.locale.day(date.fromisoformat(body["effective_on"]))
-        notice = "published_not_judged" if published.get("verdict") == "not judged yet" else "published"
-        return request.redirect("/terms", request.locale.text(notice, day=day))
+        if then == "compare":
+            return _render(request, draft=draft, task=_compare(request, draft, again=True))
+        terms = _decode(draft)
+        check_terms(terms, request.status)
+        preview = preview_terms(terms, today, request.status, request.billing, request.support)
+        if then == "publish" and form.values.get("shown") == fingerprint(terms, preview):
+            return _publish(request, body)
+        return _render_review(request, draft, preview)
     return _render(request)
 
 
@@ -87,26 +96,69 @@ def show_comparison(request: StaffRequest) -> Response:
     return request.render("comparison.html", 200, **_comparison_values(draft, _compare(request, draft)))
 
 
+def _publish(request: RequestContext, body: dict[str, Any]) -> Response:
+    published = request.status.post("/terms", body, key=request.form.key)
+    if published["state"] == "rejected":
+        return request.redirect(f"/terms/versions/{body['version']}?rejected=true")
+    day = request.locale.day(date.fromisoformat(body["effective_on"]))
+    notice = "published_not_judged" if published.get("verdict") == "not judged yet" else "published"
+    return request.redirect("/terms", request.locale.text(notice, day=day))
+
+
 def _render(
     request: RequestContext,
     like: str = "",
-    replaces: str = "",
     draft: str = "",
     task: ComparisonTask | None = None,
+    added: tuple[str, int] | None = None,
 ) -> Response:
     versions: list[dict[str, Any]] = request.status.get("/terms")
     in_force = next(one for one in versions if one["state"] == "in force")
     start = next((one for one in versions if one["version"] == like), in_force)
-    return request.render(
+    fields = write_fields(start["terms"])
+    response = request.render(
         "draft.html",
-        fields=write_fields(start["terms"]),
-        replaces=replaces,
+        fields=fields,
+        is_first=_is_first(versions),
         suggested=_next_quarter(local_date(request.now, request.zone)),
         weekdays=list(zip(WEEKDAYS, request.locale.translations["weekdays"], strict=True)),
         severities=SEVERITIES,
-        tiers=range(1, TIERS_MOST + 1),
+        tiers=range(1, count_tiers(request.form.values or fields) + 1),
+        regions=suggest_regions(request.locale.language),
+        added=added,
         **_comparison_values(draft, task),
     )
+    response.headers["Garant-Draft"] = "keep"
+    return response
+
+
+def _render_review(request: RequestContext, draft: str, preview: Preview) -> Response:
+    terms, old, customers = _decode(draft), preview.old, preview.customers or []
+    named = sorted(customers, key=lambda one: bool(one.addresses))[:_NAMED_MOST]
+    request.customers.read_names(one.account for one in named)
+    return request.render(
+        "review.html",
+        terms=terms,
+        preview=preview,
+        sections=describe_rows(preview, request.locale),
+        customers=named,
+        waiting=sum(not one.addresses for one in customers),
+        replaced=request.who_and_when(
+            old.get("author"), old.get("published_at") or format_instant(request.now)
+        ),
+        following_day=preview.following
+        and request.locale.day(date.fromisoformat(preview.following["effective_on"])),
+        typed={name: value for name, value in request.form.values.items() if name not in _NOT_TYPED},
+        fingerprint=fingerprint(terms, preview),
+        is_outdated="shown" in request.form.values,
+        # Terms that begin in the past change credits at once.
+        **_comparison_values(draft, _compare(request, draft, again=True) if preview.is_retroactive else None),
+    )
+
+
+def _is_first(versions: list[dict[str, Any]]) -> bool:
+    """Whether only the built-in terms exist: the first that are published may begin today or earlier."""
+    return all(one["effective_on"] is None for one in versions)
 
 
 def _next_quarter(today: date) -> date:
@@ -122,30 +174,18 @@ def _name_version(versions: list[dict[str, Any]], day: str) -> str:
     return next(name for name in candidates if name not in names)
 
 
-def _check_date(
-    request: RequestContext, versions: list[dict[str, Any]], effective_on: date, *, may_replace: bool
-) -> str:
-    """Only the first terms that are published may begin today or earlier. Where a colleague has published
-    others for the same date, one has to say again that these are to replace them. Returns their name."""
-    form = request.form
-    if effective_on <= local_date(request.now, request.zone) and len(versions) > 1:
-        form.refuse("effective_on", "too_early")
-    known = next((one for one in versions if one["effective_on"] == str(effective_on)), None)
-    if known is None or may_replace or form.values.get("replaces") == known["version"]:
-        return form.values.get("replaces", "")
-    published_at = known["published_at"] or format_instant(request.now)
-    form.refuse("effective_on", "date_taken", **request.who_and_when(known["author"], published_at))
-    return str(known["version"])
-
-
 def _compare(request: RequestContext, draft: str, *, again: bool = False) -> ComparisonTask:
     comparisons: TermsComparisons = request.request.app.state.comparisons
+    return comparisons.compare(_decode(draft), _WAIT_S, again=again)
+
+
+def _decode(draft: str) -> TermsPublished:
     try:
         event = decode_event(msgspec.json.encode({"type": "TermsPublished", **msgspec.json.decode(draft)}))
     except (Undecodable, msgspec.DecodeError, TypeError) as error:
         raise RequestRefused(str(error)) from None
     assert isinstance(event, TermsPublished)  # noqa: S101 - its type says so
-    return comparisons.compare(event, _WAIT_S, again=again)
+    return event
 
 
 def _comparison_values(draft: str, task: ComparisonTask | None) -> dict[str, Any]:

@@ -2,21 +2,44 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Iterator, Sequence
-from datetime import date
-from decimal import Decimal, InvalidOperation
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from decimal import Decimal
+from typing import Any, TypeVar
+
+import msgspec
 
 from services.console.forms import Form
+from shared.terms import WEEKDAYS, Interval
+from shared.terms_drafts import values
+from shared.terms_drafts.holiday_lines import Holiday, find_order, format_holiday, read_holiday
+from shared.terms_drafts.values import format_decimal, format_hours
+from shared.time import HOUR
+from shared.user_input.durations import read_duration
+from shared.user_input.errors import AmbiguousValue, UnreadableValue
+from shared.user_input.numbers import read_percent
 
-WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
+__all__ = [
+    "TIERS_MOST",
+    "WEEKDAYS",
+    "Hours",
+    "count_tiers",
+    "format_hours",
+    "read_terms",
+    "read_week",
+    "write_fields",
+]
+
+Number = TypeVar("Number", int, Decimal)
+
 _SEVERITIES = ("down", "serious", "moderate", "limited")
 _DEPLOYMENTS = ("cloud", "on-premises")
 _RULES = ("started-day", "exact", "tiers")
 _HOURS_MOST = 8_760
 TIERS_MOST = 4
-_INTERVAL = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)\s*[-–]\s*([01]?\d|2[0-4]):([0-5]\d)")
+"""Rows for tiers, unless the terms have more."""
+_HOLIDAYS_MOST = 1_000
+_WARNINGS_MOST = 20
 
 Hours = list[tuple[str, str]]
 
@@ -33,11 +56,11 @@ def write_fields(terms: dict[str, Any]) -> dict[str, str]:
         "bridge_hours": uptime["bridge_hours"],
         "longer_than_hours": outage["longer_than_hours"],
         "outage_rule": outage["credit"]["rule"],
-        "holidays": "\n".join(_write_holiday(one) for one in support["holidays"]),
+        "holidays": "\n".join(map(format_holiday, msgspec.convert(support["holidays"], list[Holiday]))),
         "business_day_hours": f"{support['business_day_minutes'] / 60:.2f}".rstrip("0").rstrip("."),
         "at_risk_percent": support["at_risk_percent"],
         "news_grace_minutes": support["news_grace_minutes"],
-        "price_per_hour": quota["chf_per_hour"],
+        "price_per_hour": format_decimal(Decimal(quota["chf_per_hour"])),
         "warn_percent": ", ".join(map(str, quota["warn_percent"])),
     }
     for number, tier in enumerate(uptime["credit"].get("tiers", ()), 1):
@@ -57,37 +80,52 @@ def read_terms(form: Form, zone: str) -> dict[str, Any]:
     return {
         "zone": zone,
         "uptime": {
-            "target_percent": _decimal(form, "target_percent", 0, 100),
-            "close_after_hours": form.number("close_after_hours", 0, _HOURS_MOST),
-            "bridge_hours": form.number("bridge_hours", 0, _HOURS_MOST),
+            "target_percent": _read_decimal(form, "target_percent", read_percent, 0, 100),
+            "close_after_hours": _read_number(form, "close_after_hours", values.read_hours, 0, _HOURS_MOST),
+            "bridge_hours": _read_number(form, "bridge_hours", values.read_hours, 0, _HOURS_MOST),
             "maintenance": {
                 "excluded": excluded,
-                "notice_hours": form.number("notice_hours", 0, _HOURS_MOST),
+                "notice_hours": _read_number(form, "notice_hours", values.read_hours, 0, _HOURS_MOST),
             },
             "credit": _read_rule(form),
         },
         "outage": {
-            "longer_than_hours": form.number("longer_than_hours", 0, _HOURS_MOST),
+            "longer_than_hours": _read_number(form, "longer_than_hours", values.read_hours, 0, _HOURS_MOST),
             "credit": {"rule": form.choice("outage_rule", _RULES[:2])},
         },
         "support": {
-            "week": {day: _read_hours(form, day, form.values.get(day, "")) for day in WEEKDAYS},
-            "business_day_minutes": round(Decimal(_decimal(form, "business_day_hours", 1, 24) or 0) * 60),
-            "holidays": list(_read_holidays(form)),
-            "at_risk_percent": form.number("at_risk_percent", 1, 100),
-            "news_grace_minutes": form.number("news_grace_minutes", 0, 1_440),
+            "week": read_week(form),
+            "business_day_minutes": round(
+                (_read_number(form, "business_day_hours", _read_day_length, 1, 24, "between") or 0) * 60
+            ),
+            "holidays": _read_holidays(form),
+            "at_risk_percent": _read_number(form, "at_risk_percent", values.read_whole_percent, 1, 100),
+            "news_grace_minutes": _read_number(form, "news_grace_minutes", values.read_minutes, 0, 1_440),
             "first_response": _read_allowances(form),
         },
         "quota": {
-            "chf_per_hour": _decimal(form, "price_per_hour", 1, 1_000_000),
+            "chf_per_hour": _read_decimal(form, "price_per_hour", values.read_price, 1, 1_000_000),
             "warn_percent": _read_percentages(form),
         },
     }
 
 
-def format_hours(hours: Iterable[Sequence[str]]) -> str:
-    """ "08:00-12:00, 13:00-17:00"."""
-    return ", ".join(f"{start}-{end}" for start, end in hours)
+def read_week(form: Form) -> dict[str, tuple[Interval, ...]]:
+    """The business hours of each weekday; none for a closed day."""
+    week = {}
+    for day in WEEKDAYS:
+        try:
+            week[day] = values.read_business_hours(form.text(day, required=False)[:1_000])
+        except UnreadableValue as problem:
+            form.refuse(day, "hours_order" if problem.kind == "hours_order" else "hours_format")
+    return week
+
+
+def count_tiers(fields: Mapping[str, str]) -> int:
+    """How many rows for tiers the form has."""
+    return max(
+        number for number in range(TIERS_MOST, 101) if number == TIERS_MOST or f"below-{number}" in fields
+    )
 
 
 def _allowances() -> Iterator[tuple[str, str, str]]:
@@ -105,16 +143,41 @@ def _read_allowances(form: Form) -> dict[str, dict[str, str]]:
     return found
 
 
-def _decimal(form: Form, name: str, least: int, most: int) -> str | None:
+def _read_number(
+    form: Form,
+    name: str,
+    reader: Callable[[str], Number],
+    least: int,
+    most: int,
+    message: str = "form_number",
+) -> Number | None:
+    """What `reader` makes of a field, if it lies from `least` to `most`."""
+
+    def read(typed: str) -> Number | None:
+        try:
+            return reader(typed)
+        except AmbiguousValue:
+            raise
+        except UnreadableValue:
+            return None
+
+    value = form.read(name, read)
+    if value is None or not least <= value <= most or round(value, 9) != value:
+        form.refuse(name, message, least=least, most=most)
+        return None
+    return value
+
+
+def _read_decimal(
+    form: Form, name: str, reader: Callable[[str], Decimal], least: int, most: int
+) -> str | None:
     """A number such as 99.5, as the API writes it."""
-    typed = form.text(name).replace("’", "").replace("'", "").replace(" ", "").replace(",", ".")
-    try:
-        value = Decimal(typed) if typed else None
-    except InvalidOperation:
-        value = Decimal(-1)
-    if value is not None and not (value.is_finite() and least <= value <= most):
-        form.refuse(name, "between", least=least, most=most)
-    return None if value is None or name in form.errors else f"{value:f}"
+    value = _read_number(form, name, reader, least, most, "between")
+    return None if value is None else f"{value:f}"
+
+
+def _read_day_length(typed: str) -> Decimal:
+    return round(Decimal(read_duration(typed, HOUR)) / HOUR, 4)
 
 
 def _read_rule(form: Form) -> dict[str, Any]:
@@ -123,15 +186,15 @@ def _read_rule(form: Form) -> dict[str, Any]:
         return {"rule": rule}
     used = [
         number
-        for number in range(1, TIERS_MOST + 1)
+        for number in range(1, count_tiers(form.values) + 1)
         if number == 1 or form.values.get(f"below-{number}") or form.values.get(f"fee-{number}")
     ]
     return {
         "rule": rule,
         "tiers": [
             {
-                "below_percent": _decimal(form, f"below-{number}", 0, 100),
-                "percent_of_fee": _decimal(form, f"fee-{number}", 0, 1_000),
+                "below_percent": _read_decimal(form, f"below-{number}", read_percent, 0, 100),
+                "percent_of_fee": _read_decimal(form, f"fee-{number}", read_percent, 0, 1_000),
             }
             for number in used
         ],
@@ -139,41 +202,27 @@ def _read_rule(form: Form) -> dict[str, Any]:
 
 
 def _read_percentages(form: Form) -> list[int]:
-    typed = form.text("warn_percent", required=False).replace("%", " ").replace(",", " ").split()
-    if not all(one.isdecimal() and 1 <= int(one) <= 1_000 for one in typed):
-        form.refuse("warn_percent", "percentages")
+    with suppress(UnreadableValue):
+        found = sorted(set(values.read_whole_percents(form.text("warn_percent", required=False))))
+        if len(found) <= _WARNINGS_MOST and all(1 <= one <= 1_000 for one in found):
+            return found
+    form.refuse("warn_percent", "percentages")
+    return []
+
+
+def _read_holidays(form: Form) -> list[Any]:
+    """A holiday on each line."""
+    lines = [line for line in form.values.get("holidays", "").splitlines() if line.partition("#")[0].strip()]
+    if len(lines) > _HOLIDAYS_MOST:
+        form.refuse("holidays", "too_many_holidays", most=_HOLIDAYS_MOST)
         return []
-    return sorted({int(one) for one in typed})
-
-
-def _read_hours(form: Form, name: str, typed: str) -> Hours:
-    """Intervals such as "08:00-12:00, 13:00-17:00"; none for a closed day."""
-    hours: Hours = []
-    for part in filter(None, map(str.strip, typed.split(","))):
-        found = _INTERVAL.fullmatch(part)
-        if found is None:
-            form.refuse(name, "hours_format")
-            continue
-        start, end = (f"{int(found[i]):02}:{found[i + 1]}" for i in (1, 3))
-        if not start < end <= "24:00":
-            form.refuse(name, "hours_order")
-        hours.append((start, end))
-    return hours
-
-
-def _write_holiday(holiday: str | dict[str, Any]) -> str:
-    if isinstance(holiday, str):
-        return holiday
-    return f"{holiday['date']} {format_hours(holiday['hours'])}".strip()
-
-
-def _read_holidays(form: Form) -> Iterator[str | dict[str, Any]]:
-    """A date on each line, with hours where it is half a day."""
-    for line in filter(None, map(str.strip, form.values.get("holidays", "").splitlines())):
-        day, _, hours = line.partition(" ")
+    found, order = [], find_order(lines)
+    for line in lines:
         try:
-            date.fromisoformat(day)
-        except ValueError:
-            form.refuse("holidays", "holiday_format", line=line[:40])
-            continue
-        yield {"date": day, "hours": _read_hours(form, "holidays", hours)} if hours else day
+            found.append(msgspec.to_builtins(read_holiday(line, order)))
+        except AmbiguousValue as problem:
+            first, second = problem.readings
+            form.refuse("holidays", "form_ambiguous", typed=problem.typed, first=first, second=second)
+        except UnreadableValue:
+            form.refuse("holidays", "holiday_format", line=line.strip()[:40])
+    return found

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, timedelta
 from typing import Any
 
 from fastapi.responses import Response
@@ -11,8 +11,10 @@ from msgspec import Struct
 from services.console.screens.terms.screen import SCREEN
 from services.console.screens.terms.terms_fields import WEEKDAYS, format_hours
 from services.console.staff_request import RequestContext, StaffRequest
+from shared.calendar import local_date
 
 SEVERITIES = ("down", "serious", "moderate", "limited")
+_HOLIDAYS_NOTICE = timedelta(days=90)
 
 
 class OpenDays(Struct, frozen=True):
@@ -51,8 +53,36 @@ def _render(request: RequestContext, versions: list[dict[str, Any]], shown: dict
         shown_group=_group_of(shown),
         week=_describe_week(request, shown["terms"]["support"]["week"]),
         holidays=[_describe_holiday(request, one) for one in shown["terms"]["support"]["holidays"]],
+        holidays_end=_describe_holidays_end(request, shown, groups["coming"]),
         severities=SEVERITIES,
         day=lambda text: request.locale.day(date.fromisoformat(text)),
+    )
+
+
+def _describe_holidays_end(
+    request: RequestContext, shown: dict[str, Any], coming: list[dict[str, Any]]
+) -> tuple[str, bool]:
+    """Until when holidays are listed, and whether it is time to publish more. A list counts until the end of
+    its last year."""
+    last = _find_last_holiday(shown)
+    if last is None:
+        return request.locale.text("no_holidays"), False
+    soon = local_date(request.now, request.zone) + _HOLIDAYS_NOTICE
+    is_continued = any(
+        one["effective_on"] <= f"{last.year + 1}-01-01"
+        and (_find_last_holiday(one) or last).year >= soon.year
+        for one in coming
+    )
+    is_due = shown["state"] == "in force" and last.year < soon.year and not is_continued
+    return request.locale.text(
+        "holidays_run_out" if is_due else "holidays_until", day=request.locale.day(last)
+    ), is_due
+
+
+def _find_last_holiday(version: dict[str, Any]) -> date | None:
+    holidays = version["terms"]["support"]["holidays"]
+    return max(
+        (date.fromisoformat(one if isinstance(one, str) else one["date"]) for one in holidays), default=None
     )
 
 

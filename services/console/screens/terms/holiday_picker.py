@@ -1,0 +1,47 @@
+"""Adds the public holidays of a country or canton to the form's list, where people review them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import date
+
+import msgspec
+
+from services.console.forms import Form
+from services.console.screens.terms.terms_fields import read_week
+from shared.terms import Week
+from shared.terms_drafts.holiday_lines import date_and_hours, find_order, format_holiday, read_holiday
+from shared.terms_drafts.values import read_day
+from shared.user_input.errors import UnreadableValue
+
+
+def add_public_holidays(form: Form, today: date, language: str) -> tuple[str, int] | None:
+    """Appends a line for each holiday whose date is not listed; what was typed stays as it is. Returns the
+    region's name and the number of new lines, or None where the form has errors."""
+    from shared.terms_drafts import public_holidays  # the library takes a while to load
+
+    region = form.read("region", public_holidays.read_region)
+    years = form.read("years", public_holidays.read_years, required=False)
+    week = read_week(form)
+    if region is None or form.errors:
+        return None
+    first_day = today
+    with suppress(UnreadableValue):
+        first_day = read_day(form.values.get("effective_on", ""))
+    years = years or public_holidays.default_years(first_day, today)
+    lines = form.values.get("holidays", "").strip().splitlines()
+    listed, order = set[date](), find_order(lines)
+    for line in lines:
+        with suppress(UnreadableValue):
+            listed.add(date_and_hours(read_holiday(line, order))[0])
+    found = public_holidays.list_public_holidays(region, years, msgspec.convert(week, Week), language)
+    new = [format_holiday(one, name) for one, name in found if date_and_hours(one)[0] not in listed]
+    form.values = {**form.values, "holidays": "\n".join([*lines, *new]), "region": ""}
+    return region.name(language), len(new)
+
+
+def suggest_regions(language: str) -> list[str]:
+    """The cantons and countries that the form offers."""
+    from shared.terms_drafts import public_holidays
+
+    return public_holidays.suggest_regions(language)
