@@ -400,12 +400,12 @@ def test_a_date_is_pasted_and_half_a_date_is_not_sent(page: Page) -> None:
 def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
     browser: Browser, start_console: StartConsole, tmp_path: Path
 ) -> None:
-    rows = [
+    targets = [
         {"target": f"t-{n}", "name": f"Bäckerei {n}", "source": "file", "promised_percent": None}
         for n in range(1_000)
     ]
-    status, clock = FastAPI(), SetClock(FRIDAY)
-    status.get("/targets")(lambda: rows or Response(status_code=503))
+    status, clock, listed = FastAPI(), SetClock(FRIDAY), list[object]()
+    status.get("/targets")(lambda: listed or Response(status_code=503))
     with (
         billing_database("sqlite", tmp_path) as engine,
         serve_api(build_billing_api(engine, RULES, TOKEN, clock, list, list), "billing"),
@@ -415,24 +415,25 @@ def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
         signed_in(browser, start_console(), "Bruno", viewport={"width": 360, "height": 740}) as page,
     ):
         id, keys = start_subscription(), page.keyboard
+        listed += targets
         page.goto(f"/customers/subscriptions/{id}/change")
         expect(page.locator(".offered label:visible")).to_have_count(6)
         page.get_by_label("Targets").fill("backerei 734")
         keys.press("Enter")
         keys.type("baeckerei 99")
-        for key in ("ArrowDown", "ArrowDown", "Enter"):  # past the one that is ticked or offered first
+        for key in ("ArrowDown", "ArrowDown", "Enter"):  # t-199, t-299
             keys.press(key)
         page.get_by_label("Bäckerei 0 t-0").check()
         picked = ["t-734", "t-299", "t-0"]
         expect(page.locator("[name=picked]")).to_have_value(" ".join(picked))
         assert page.evaluate("document.documentElement.scrollWidth") <= 360
 
-        listed, rows[:] = rows[:], []
+        listed.clear()
         page.locator("#field-price").fill("1300")
         send(page)
         expect(page.locator("#field-targets-error")).to_contain_text("status service is unreachable")
         expect(page.locator(".offered :checked")).to_have_count(3)
-        rows += listed
+        listed += targets
         send(page)
         changed = BILLING.get("/subscription-events", account=id)[-1]["event"]
         assert (changed["price"], changed["targets"]) == ("1300.00", picked)
