@@ -40,8 +40,8 @@ $(STAMP): uv.lock pyproject.toml
 	@touch $@
 
 .PHONY: up
-up: $(STAMP) ## Run everything here, until Ctrl-C
-	@$(BIN)/garant up
+up: $(STAMP) ## Run everything here, until Ctrl-C; EMPTY=1 without the demonstration
+	@$(BIN)/garant up $(if $(filter-out 0 no off false,$(EMPTY)),--empty)
 
 .PHONY: test
 test: $(STAMP) ## Test the services and commands (needs Chromium), or TESTS=tests/sla; WORKERS=1 one after another

@@ -5,13 +5,14 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
 from cli.local.child_process import stop_process
+from cli.local.empty.installation import own_file
 from cli.local.ports import free_port, port_taken
 from cli.local.run_state import read_run
 from tests.waiting import WITHIN_S, eventually
@@ -36,6 +37,20 @@ def new_environment(home: Path) -> dict[str, str]:
     }
 
 
+STAFF = "vera"
+"""Whom one signs in as in an empty installation; she has every role."""
+
+
+def empty_environment(home: Path) -> dict[str, str]:
+    """The environment in which `running` starts an empty installation in `home`. Its agent, at the location
+    `local`, may probe the test's servers on this machine."""
+    probes = own_file(home, "probes.yaml")
+    probes.write_text(probes.read_text().replace("allow: [private]", "allow: [loopback]"))
+    environment = new_environment(home) | {"GARANT_EMPTY": "true", "GARANT_CONSOLE_LOCAL_STAFF": STAFF}
+    del environment["GARANT_DEMO_HISTORY"]
+    return environment
+
+
 def garant_in(environment: Mapping[str, str], program: str = GARANT) -> Garant:
     """`garant` in this environment, which is added to the test's own. `program` may be that of another
     installation."""
@@ -56,13 +71,18 @@ def garant_in(environment: Mapping[str, str], program: str = GARANT) -> Garant:
 
 
 @contextmanager
-def running(environment: Mapping[str, str], program: str = GARANT) -> Iterator[Garant]:
+def running(
+    environment: Mapping[str, str], program: str = GARANT, options: Sequence[str] = ()
+) -> Iterator[Garant]:
     """`garant up` while the block runs: everything is ready at its start, and stopped in order at its end."""
     home, run = Path(environment["GARANT_HOME"]), garant_in(environment, program)
     output = home.with_name(f"{home.name}.output")
     with output.open("wb") as file:
         up = subprocess.Popen(
-            [program, "up"], env={**os.environ, **environment}, stdout=file, stderr=subprocess.STDOUT
+            [program, "up", *options],
+            env={**os.environ, **environment},
+            stdout=file,
+            stderr=subprocess.STDOUT,
         )
     try:
         eventually(lambda: "stops everything" in output.read_text() or up.poll() is not None, 2 * WITHIN_S)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
+from getpass import getuser
 from pathlib import Path
 from socket import gethostname
 from zlib import crc32
@@ -12,6 +14,7 @@ import yaml
 from rich.console import Console
 
 from cli.local.demo.settings import DemoSettings
+from cli.local.empty.installation import DEMO_PROBES_NAME, own_file
 from cli.local.mail_server import (
     AUTHSERV_ID,
     CUSTOMER,
@@ -27,6 +30,7 @@ from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
 from services.probe.config import load
 from shared.errors import OperatorError
+from shared.settings import KafkaSettings
 from shared.tokens import service_token
 from shared.yaml_files import ConfigurationInvalid
 
@@ -56,12 +60,15 @@ def mail_server(home: Path, demo: DemoSettings, console: Console) -> Program | N
 
 
 def garant_programs(
-    home: Path, settings: LocalSettings, demo: DemoSettings, *, own_mail: bool
+    home: Path, settings: LocalSettings, demo: DemoSettings, *, own_mail: bool, empty: bool = False
 ) -> list[Program]:
     """Returns every service, an agent for each location, and the demo application, and writes their
     configurations to `home`. What the environment already sets stays as it is. `own_mail` is true if
-    `mail_server` returned one. Raises ProbesInvalid."""
-    probes = settings.probes.absolute() if settings.probes else _write_demo_probes(home, demo)
+    `mail_server` returned one; `empty` leaves out all of the demonstration. Raises ProbesInvalid."""
+    if settings.probes:
+        probes = settings.probes.absolute()
+    else:
+        probes = own_file(home, "probes.yaml") if empty else _write_demo_probes(home, demo)
     try:
         locations = load(probes).locations
     except ConfigurationInvalid as mistakes:
@@ -72,11 +79,16 @@ def garant_programs(
     support = {"GARANT_SUPPORT_CONSOLE_URL": f"http://{HOST}:{settings.console_port}"}
     if own_mail:
         support |= _mail_environment(home, demo)
-    billing = {**_LOW_LIMIT, "GARANT_BILLING_SUPPORT_URL": f"http://{HOST}:{settings.support_port}"}
-    if demo.history and settings.probes is None:
+    billing = {"GARANT_BILLING_SUPPORT_URL": f"http://{HOST}:{settings.support_port}"}
+    if empty:
+        billing["GARANT_BILLING_REQUIRE_SELLER"] = "true"
+    elif demo.history and settings.probes is None and own_mail:
+        # A real relay would bring real customers invoices with the made-up seller's bank account.
         billing |= _SELLER
+        if "bootstrap" not in KafkaSettings().model_fields_set:
+            billing |= _LOW_LIMIT
     return [
-        Program("demo", ("garant", "demo", "serve"), demo_ports),
+        *([] if empty else [Program("demo", ("garant", "demo", "serve"), demo_ports)]),
         _service("sla", settings.sla_port, {"GARANT_SLA_INSTANCE": _instance(home)}),
         _service("billing", settings.billing_port, billing),
         _service("support", settings.support_port, support),
@@ -85,9 +97,9 @@ def garant_programs(
             ("garant", "run", "status"),
             {settings.status_port: "GARANT_STATUS_PORT", settings.status_api_port: "GARANT_STATUS_API_PORT"},
             f"http://{HOST}:{settings.status_api_port}/ready",
-            _unless_set(_status_environment(home, settings)),
+            _unless_set(_status_environment(home, settings, empty=empty)),
         ),
-        _service("console", settings.console_port),
+        _service("console", settings.console_port, {"GARANT_CONSOLE_LOCAL_STAFF": _login()} if empty else {}),
         Program(
             "probe",
             ("garant", "run", "probe", "--config", str(probes), "--port", str(settings.probe_port), *where),
@@ -113,6 +125,14 @@ def _service(name: str, port: int, env: Mapping[str, str] | None = None) -> Prog
     return Program(
         name, ("garant", "run", name), ports, f"http://{HOST}:{port}/ready", _unless_set(env or {})
     )
+
+
+def _login() -> str:
+    """Returns the name under which commands record this user's work, as far as it can be a staff id."""
+    try:
+        return re.sub(r"[^\w.@-]", "-", getuser(), flags=re.ASCII)
+    except (OSError, KeyError):  # a container's user may have no name
+        return "admin"
 
 
 def _instance(home: Path) -> str:
@@ -142,13 +162,15 @@ def _mail_environment(home: Path, demo: DemoSettings) -> dict[str, str]:
     return {f"GARANT_SUPPORT_{name}": str(value) for name, value in values.items()}
 
 
-def _status_environment(home: Path, settings: LocalSettings) -> dict[str, str]:
+def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> dict[str, str]:
     env = {
         "GARANT_STATUS_SUPPORT_URL": f"http://{HOST}:{settings.support_port}",
         "GARANT_STATUS_PUBLIC_URL": f"http://{HOST}:{settings.status_port}",
     }
     if settings.probes:
         env["GARANT_STATUS_CONFIG"] = str(_write_status_page(home, settings.probes))
+    elif empty:
+        env["GARANT_STATUS_CONFIG"] = str(own_file(home, "status.yaml"))
     return env
 
 
@@ -159,7 +181,8 @@ def _write_status_page(home: Path, probes: Path) -> Path:
         {"id": f"c{number}", "name": target.name, "targets": [target.target]}
         for number, target in enumerate(load(probes).targets, 1)
     ]
-    page = {"vendor": "Garant", "product": "Garant", "groups": [{"id": "all", "components": components}]}
+    group = {"id": "all", "components": components} if components else {"id": "all"}
+    page = {"vendor": "Garant", "product": "Garant", "groups": [group]}
     path = home / "status-page.yaml"
     path.write_text(yaml.safe_dump(page, allow_unicode=True, sort_keys=False))
     return path
@@ -170,6 +193,6 @@ def _write_demo_probes(home: Path, demo: DemoSettings) -> Path:
     usual, text = DemoSettings.model_fields, DEMO_PROBES.read_text()
     for name, port in (("http_port", demo.http_port), ("tcp_port", demo.tcp_port)):
         text = text.replace(f"port: {usual[name].default}", f"port: {port}")
-    path = home / "demo-probes.yaml"
+    path = home / DEMO_PROBES_NAME
     path.write_text(text)
     return path

@@ -28,6 +28,8 @@ class LocalSettings(Settings):
     """The API with which staff write on the status page."""
     probe_port: int = Field(default=28091, ge=1, le=65_000)
     """The port of the first agent; the others have the ports after it."""
+    empty: bool = False
+    """The same as `garant up --empty`."""
     probes: Path | None = None
     """What the agents probe; without it, the demo application."""
 

@@ -23,6 +23,13 @@ from rich.markup import escape
 from cli.commands.ps import status_table
 from cli.local.demo.command import broken_flag
 from cli.local.demo.settings import DemoSettings
+from cli.local.empty.installation import (
+    HoldsDemonstration,
+    check_home,
+    is_marked_empty,
+    mark_empty,
+    refuse_home,
+)
 from cli.local.local_kafka import BrokerFailed, fetch_kafka, kafka_command
 from cli.local.ports import HOST
 from cli.local.programs import demo_history, garant_programs, mail_server
@@ -58,16 +65,21 @@ memory."""
 
 
 @click.command()
-def up() -> None:
+@click.option("--empty", is_flag=True, help="Leave out the demonstration, now and at every later start.")
+def up(empty: bool = False) -> None:
     """Run everything here until Ctrl-C.
 
-    That is Kafka, every service, a mail server, and an application to break.
+    That is Kafka, every service, a mail server, and an application to break. For your own customers, start
+    with --empty.
     """
     console, home = Console(highlight=False), home_folder().absolute()
     settings, demo = LocalSettings(), DemoSettings()
+    wants_empty = empty or settings.empty or is_marked_empty(home)
+    if wants_empty:
+        check_home(home)
     with _running(home, console) as supervisor:
         kafka = start_kafka(supervisor, home, settings, console)
-        mail = mail_server(home, demo, console)
+        mail = None if wants_empty else mail_server(home, demo, console)
         supervisor.start([mail] if mail else [], {})
         for name in _USED_BY_SERVICES:
             import_module(name)
@@ -76,14 +88,18 @@ def up() -> None:
         wait_for_kafka(supervisor, kafka, home, console)
         broken_flag().unlink(missing_ok=True)
         env = {"GARANT_KAFKA_BOOTSTRAP": kafka.bootstrap, "GARANT_HOME": str(home)}
-        supervisor.start(garant_programs(home, settings, demo, own_mail=mail is not None), env)
+        is_empty, has_demo_terms = _choose_content(home, kafka, settings, console, wants_empty=wants_empty)
+        own_mail = mail is not None and not is_empty
+        supervisor.start(garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty), env)
         _wait_until_ready(supervisor, kafka, home, console)
         # A Kafka, mailbox or probes of somebody's own get no made-up customers.
-        is_ours = mail is not None and "bootstrap" not in KafkaSettings().model_fields_set
-        is_new = settings.probes is None and _set_up_demo(console, with_history=demo.history and is_ours)
+        is_ours = own_mail and "bootstrap" not in KafkaSettings().model_fields_set
+        is_demo = settings.probes is None and not is_empty
+        is_new = is_demo and _set_up_demo(console, with_history=demo.history and is_ours)
         if is_new:
             supervisor.start([demo_history(home, demo)], env)
-        _print_next_steps(settings, console, with_history=is_new)
+        notes = _list_notes(home, is_empty=is_empty, demo_terms=is_demo or has_demo_terms, own_mail=own_mail)
+        _print_next_steps(settings, console, notes, is_demo=is_demo, with_history=is_new)
         _watch(supervisor, kafka, home)
 
 
@@ -180,6 +196,30 @@ def _check_programs(supervisor: Supervisor, kafka: KafkaSettings, home: Path) ->
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(home))
 
 
+def _choose_content(
+    home: Path, kafka: KafkaSettings, settings: LocalSettings, console: Console, *, wants_empty: bool
+) -> tuple[bool, bool]:
+    """Returns whether this run is without the demonstration, and whether Kafka has the demonstration's terms.
+    Raises HoldsDemonstration."""
+    from cli.local.demo.subscription import are_terms_published, has_other_customers
+
+    has_demo_terms = are_terms_published(kafka)
+    if wants_empty and not is_marked_empty(home):
+        if has_demo_terms and "bootstrap" in KafkaSettings().model_fields_set:
+            raise HoldsDemonstration(
+                f"The Kafka at {kafka.bootstrap} has the demonstration's terms, which cannot be taken back. "
+                "Set GARANT_KAFKA_PREFIX to a new prefix, or name another Kafka."
+            )
+        if has_demo_terms:
+            raise refuse_home(home)
+        mark_empty(home)
+    if wants_empty or has_demo_terms or settings.probes or not has_other_customers(kafka):
+        return wants_empty, has_demo_terms
+    # Such as a home that was restored without its marker: the demonstration's terms would apply to them.
+    console.print("This installation has customers, so it starts without the demonstration, as with --empty.")
+    return True, False
+
+
 def _set_up_demo(console: Console, *, with_history: bool) -> bool:
     """Sets up the demo application's subscription. Returns whether its history is to be created, too: only in
     a new installation."""
@@ -194,13 +234,38 @@ def _set_up_demo(console: Console, *, with_history: bool) -> bool:
     return is_new and with_history
 
 
-def _print_next_steps(settings: LocalSettings, console: Console, *, with_history: bool) -> None:
+def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool) -> list[str]:
+    """What somebody must know before they enter real customers."""
+    notes = []
+    if demo_terms:
+        notes.append(
+            "[yellow]This installation has the demonstration's terms[/], by which an outage of seconds earns "
+            "every customer a credit. For real customers, run `garant up --empty` with a new GARANT_HOME."
+        )
+    if own_mail:
+        notes.append("Emails go to a mail server on this machine, and reach nobody.")
+    if is_empty:
+        notes.append(
+            "This installation has no demonstration. Today in the console lists what is left to set up."
+        )
+        files = [
+            escape(str(home / name)) for name in ("probes.yaml", "status.yaml") if (home / name).exists()
+        ]
+        notes += [f"Yours to edit: {', '.join(files)}"] if files else []
+    return notes
+
+
+def _print_next_steps(
+    settings: LocalSettings, console: Console, notes: list[str], *, is_demo: bool, with_history: bool
+) -> None:
     history = "  (90 days of made-up customers appear there within seconds)" if with_history else ""
     lines = [
         f"\n[b]Console:[/]     http://{HOST}:{settings.console_port}/{history}",
         f"[b]Status page:[/] http://{HOST}:{settings.status_port}/",
     ]
-    if settings.probes is None:
+    if notes:
+        lines += ["", *notes]
+    if is_demo:
         lines += [
             "\nSee an outage become a credit, in another terminal in this folder:",
             f"  {escape(_activation())}garant demo break; garant demo mend; garant invoice next demo-app",

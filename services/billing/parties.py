@@ -187,6 +187,7 @@ class InvoicingRules(Struct, frozen=True):
     seller_file: Path | None = None
     credits_only: bool = False
     final_invoice_after_days: int = 7
+    requires_seller: bool = False
 
 
 def read_seller(path: Path) -> Seller:

@@ -31,6 +31,8 @@ class BillingSettings(ServiceSettings):
     seller_file: Path | None = None
     """The file with the seller's name, address and accounts. Without it invoices have no VAT and cannot be
     paid as they are."""
+    require_seller: bool = False
+    """Whether invoices wait until there is a seller."""
     support_url: str = "http://127.0.0.1:28084"
     """The support service, which emails the invoices."""
     support_token: SecretStr = SecretStr("")
@@ -58,6 +60,7 @@ class BillingSettings(ServiceSettings):
             self.seller_file,
             credits_only=self.invoiced_by != "garant",
             final_invoice_after_days=self.final_invoice_after_days,
+            requires_seller=self.require_seller,
         )
 
     @property

@@ -11,7 +11,7 @@ from shared.tokens import TokenMissing
 def read_colleagues(support: ServiceClient, person: Person, *, is_local: bool) -> dict[str, str]:
     """Everybody's name by staff id, `person` included. `is_local`: one signs in without a password, so
     that everybody is known from the start. Where support is away only these are."""
-    names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local else {}
+    names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local and person in LOCAL_PEOPLE else {}
     try:
         names |= {one["person"]: one["name"] for one in support.get("/staff")}
         if names.get(person.id) != person.name:

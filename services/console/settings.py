@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
-from services.console.people import Role
+from services.console.people import LOCAL_PEOPLE, Person, Role
 from shared.errors import OperatorError
 from shared.settings import Settings, ZoneName, check_web_address
 from shared.tokens import Token
@@ -49,6 +49,9 @@ class ConsoleSettings(Settings):
     auditor_group: str = "garant-auditor"
     local_sign_in: bool = False
     """Lets everybody who reaches the console be anybody; without it only on the loopback interface."""
+    local_staff: str = Field(default="", pattern=r"^( *[A-Za-z0-9_.@-]{1,100} *(,|$))*$")
+    """Whom one can be without a password: user names separated by commas, each with every role. Empty: four
+    made-up people with one role each."""
 
     _check_addresses = field_validator("public_url", "customer_url", "dashboards_url", "oidc_issuer")(
         check_web_address
@@ -68,6 +71,13 @@ class ConsoleSettings(Settings):
             self.operations_group: Role.OPERATIONS,
             self.auditor_group: Role.AUDITOR,
         }
+
+    @property
+    def local_people(self) -> tuple[Person, ...]:
+        """Whom one can be where there is no identity provider."""
+        names = dict.fromkeys(self.local_staff.replace(",", " ").split())
+        roles = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
+        return tuple(Person(name, name, roles) for name in names) or LOCAL_PEOPLE
 
     @property
     def url(self) -> str:

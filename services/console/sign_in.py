@@ -7,7 +7,7 @@ from fastapi import APIRouter, Request
 from fastapi.responses import RedirectResponse, Response
 
 from services.console.openid_connect import IdentityProvider, NoRole, SignInFailed
-from services.console.people import LOCAL_PEOPLE, Person
+from services.console.people import Person
 from services.console.staff_request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
 from shared.locale import LANGUAGES
 from shared.time import DAY, MINUTE
@@ -28,7 +28,7 @@ def sign_in_routes(console: Console) -> APIRouter:
         """The page on which people sign in, with what went wrong."""
         context = RequestContext(request, console, None)
         values = {"problem": problem, "after": after, "issuer": settings.oidc_issuer}
-        people = () if settings.oidc_issuer else LOCAL_PEOPLE
+        people = () if settings.oidc_issuer else settings.local_people
         return context.render("layout/sign_in.html", status, people=people, **values)
 
     def start_session(person: Person, after: str) -> Response:
@@ -76,7 +76,7 @@ def sign_in_routes(console: Console) -> APIRouter:
         @routes.post("/sign-in")
         async def choose(request: Request) -> Response:
             form = await request.form()
-            person = next((one for one in LOCAL_PEOPLE if one.id == form.get("person")), None)
+            person = next((one for one in settings.local_people if one.id == form.get("person")), None)
             return answer(request) if person is None else start_session(person, str(form.get("after", "/")))
 
     @routes.post("/sign-out")

@@ -8,10 +8,13 @@ import pytest
 
 from cli.local.demo.command import TARGET
 from cli.local.demo.settings import DemoSettings
+from cli.local.empty.installation import check_home, is_marked_empty
 from cli.local.programs import ProbesInvalid, garant_programs
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
+from services.probe.config import load as load_probes
 from services.status.page_config import load
+from tests.garant_up import garant_in
 
 PROBES = """
 locations: [here]
@@ -59,3 +62,66 @@ def test_mistakes_in_a_probe_configuration_are_an_error_before_the_start(tmp_pat
     probes.write_text("locations: []\n")
     with pytest.raises(ProbesInvalid, match=r"agent\.yaml cannot be used"):
         status(tmp_path, probes=probes)
+
+
+def programs_of(home: Path, *, own_mail: bool, empty: bool = False, **settings: object) -> dict[str, Program]:
+    found = garant_programs(home, LocalSettings(**settings), DemoSettings(), own_mail=own_mail, empty=empty)
+    return {program.name: program for program in found}
+
+
+def test_nothing_of_the_demonstration_reaches_an_empty_installation(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    programs = programs_of(tmp_path, own_mail=False, empty=True)
+    assert list(programs) == ["sla", "billing", "support", "status", "console", "probe"]
+    assert set(programs["billing"].env) == {"GARANT_BILLING_SUPPORT_URL", "GARANT_BILLING_REQUIRE_SELLER"}
+    assert set(programs["support"].env) == {"GARANT_SUPPORT_CONSOLE_URL"}
+    assert programs["console"].env["GARANT_CONSOLE_LOCAL_STAFF"]
+    page = load(Path(programs["status"].env["GARANT_STATUS_CONFIG"]))
+    assert ([group.id for group in page.groups], page.components) == (["services"], ())
+    probes = load_probes(tmp_path / "probes.yaml")
+    assert (probes.locations, probes.targets, probes.references.endpoints) == (("local",), (), ())
+    check_home(tmp_path)
+
+
+def test_its_files_stay_as_somebody_edited_them(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    programs_of(tmp_path, own_mail=False, empty=True)
+    (tmp_path / "probes.yaml").write_text("locations: [bern]\n")
+    assert programs_of(tmp_path, own_mail=False, empty=True)["probe"].command[-2:] == ("--location", "bern")
+
+
+def test_a_home_with_the_demonstration_cannot_become_empty(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    programs_of(tmp_path, own_mail=True)
+    assert "GARANT_HOME=" in garant_in({"GARANT_HOME": str(tmp_path)})("up", "--empty", status=1)
+    assert not is_marked_empty(tmp_path)
+
+
+def test_probes_without_targets_have_a_status_page(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    probes = tmp_path / "agent.yaml"
+    probes.write_text("locations: [zurich]\nallow: [loopback]\n")
+    page = load(Path(status(tmp_path, probes=probes).env["GARANT_STATUS_CONFIG"]))
+    assert (len(page.groups), page.components) == (1, ())
+
+
+def test_the_low_limit_and_the_seller_are_for_made_up_customers_only(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    limit, seller = "GARANT_BILLING_CREDIT_LIMIT_PER_ACCOUNT_DAY", "GARANT_BILLING_SELLER_FILE"
+    probes = tmp_path / "agent.yaml"
+    probes.write_text(PROBES)
+
+    def made_up(*, own_mail: bool = True, **settings: object) -> set[str]:
+        return {limit, seller} & set(programs_of(tmp_path, own_mail=own_mail, **settings)["billing"].env)
+
+    assert made_up() == {limit, seller}
+    assert made_up(probes=probes) == made_up(own_mail=False) == set()
+    clean_environment.setenv("GARANT_KAFKA_BOOTSTRAP", "127.0.0.1:1")
+    assert made_up() == {seller}
+    clean_environment.setenv("GARANT_DEMO_HISTORY", "off")
+    assert made_up() == set()

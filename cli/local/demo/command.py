@@ -11,6 +11,7 @@ import click
 
 from cli.local.demo.settings import DemoSettings
 from cli.local.demo.wait import DemoFailed, wait_until
+from cli.local.empty.installation import is_marked_empty
 from cli.local.ports import HOST, accepts
 from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
@@ -23,7 +24,15 @@ _CHANGE_S = 120.0
 _SLOT_MS = 2_000
 """A change counts from the slot whose check saw it first: that may have begun before the command."""
 
-app = click.Group(help="Break the demonstration and see what follows.")
+
+@click.group(help="Break the demonstration and see what follows.")
+def app() -> None:
+    home = home_folder().absolute()
+    if is_marked_empty(home):
+        raise DemoFailed(
+            f"{home} is an installation without the demonstration. To try that, set GARANT_HOME to a new "
+            "folder and run `garant up` there, while this one is stopped."
+        )
 
 
 @app.command("break")

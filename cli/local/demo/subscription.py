@@ -18,7 +18,7 @@ from shared.events import TermsPublished
 from shared.kafka import read_topic
 from shared.settings import KafkaSettings
 from shared.terms import BUILT_IN
-from shared.topics import TERMS_EVENTS
+from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS
 
 ACCOUNT = "demo"
 SUBSCRIPTION = TARGET = "demo-app"
@@ -45,7 +45,7 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
         if invoice:
             BILLING.post("/invoices", {"through": today.isoformat()})
     kafka = find_kafka()
-    if not _are_published(kafka):
+    if not are_terms_published(kafka):
         outage = replace(BUILT_IN.outage, longer_than_hours=0)
         terms = TermsPublished(TERMS, today, major=False, terms=replace(BUILT_IN, outage=outage))
         asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
@@ -63,6 +63,11 @@ def has_subscription() -> bool:
     return any(row["subscription"] == SUBSCRIPTION for row in BILLING.get_all("/subscriptions"))
 
 
+def has_other_customers(kafka: KafkaSettings) -> bool:
+    """Whether the topic has a subscription of somebody else than the demonstration's customer."""
+    return any(record.key != ACCOUNT.encode() for record in read_topic(kafka, SUBSCRIPTION_EVENTS))
+
+
 def _start_subscription(**dates: str) -> None:
     subscription = {
         **{"account": ACCOUNT, "subscription": SUBSCRIPTION, "targets": [TARGET], "deployment": "cloud"},
@@ -71,7 +76,7 @@ def _start_subscription(**dates: str) -> None:
     BILLING.post("/subscriptions", {**subscription, **dates})
 
 
-def _are_published(kafka: KafkaSettings) -> bool:
+def are_terms_published(kafka: KafkaSettings) -> bool:
     """Whether the demonstration's terms are on the topic."""
     events = (decode_event(record.value or b"") for record in read_topic(kafka, TERMS_EVENTS))
     return any(isinstance(event, TermsPublished) and event.version == TERMS for event in events)

@@ -1,0 +1,1 @@
+"""An installation without the demonstration: `garant up --empty`."""
