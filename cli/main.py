@@ -27,6 +27,7 @@ app = LazyGroup(
             "credit": ("cli.commands.credit:app", "See, release and settle credits."),
             "invoice": ("cli.commands.invoice:app", "See, issue and void invoices."),
             "customer": ("cli.commands.customer:app", "Manage the addresses on invoices."),
+            "seller": ("cli.commands.seller:app", "Set and see who sends the invoices."),
         },
         "Support": {
             "ticket": ("cli.commands.ticket:app", "See the work list; answer tickets, log work."),

@@ -82,6 +82,9 @@ def garant_programs(
     billing = {"GARANT_BILLING_SUPPORT_URL": f"http://{HOST}:{settings.support_port}"}
     if empty:
         billing["GARANT_BILLING_REQUIRE_SELLER"] = "true"
+        if not all(os.environ.get(f"GARANT_SUPPORT_{name}") for name in ("ADDRESS", "SMTP_HOST")):
+            # Support would write them with its made-up address, and billing would count them as sent.
+            billing["GARANT_BILLING_EMAIL_INVOICES"] = "false"
     elif demo.history and settings.probes is None and own_mail:
         # A real relay would bring real customers invoices with the made-up seller's bank account.
         billing |= _SELLER

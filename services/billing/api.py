@@ -28,9 +28,11 @@ from services.billing.invoice_preview import preview_invoice
 from services.billing.invoice_schedule import list_pending_invoices, next_term
 from services.billing.invoices import Invoice, list_invoices, read_invoice
 from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
+from services.billing.overview import overview_routes
 from services.billing.parties import InvoicingRules
 from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.restore_api import restore_routes
+from services.billing.seller.api import seller_routes
 from services.billing.settings import TOKEN
 from services.billing.subscriptions import (
     check_account,
@@ -82,6 +84,8 @@ def build_api(
         restore_routes(engine, rules, clock),
         import_routes(engine, rules, clock),
         waiting_invoice_routes(engine, rules, clock),
+        seller_routes(engine, rules, clock),
+        overview_routes(engine, rules, clock),
     ):
         api.include_router(routes, dependencies=needs_token)
     return api

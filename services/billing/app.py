@@ -100,13 +100,13 @@ async def _run(
 
     tasks = {
         "consumer": connection.run(restore),
-        "invoice emails": send_invoice_emails(
-            engine, support, clock, partial(heartbeat.beat, "invoice emails")
-        ),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
         "invoices": _issue_invoices(settings, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }
+    if settings.email_invoices:
+        beat = partial(heartbeat.beat, "invoice emails")
+        tasks["invoice emails"] = send_invoice_emails(engine, support, clock, beat)
     for name, outbox in (("outbox", EVENT_OUTBOX), ("credit events", CREDIT_OUTBOX)):
         beat = partial(heartbeat.beat, name)
         tasks[name] = publish_outbox(connection, engine, outbox, metrics.PUBLISHED, clock, beat)

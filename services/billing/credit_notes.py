@@ -36,6 +36,7 @@ from services.billing.invoiced_terms import read_charged_rates, with_vat_number
 from services.billing.invoices import lock_invoices, next_invoice_number
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.price_settlement import CREDIT_NOTE, read_price_changes
+from services.billing.seller.store import has_seller
 from services.billing.settlements import list_unsettled, read_unsettled
 from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import read_subscription
@@ -55,9 +56,9 @@ def issue_credit_notes(
 ) -> list[str]:
     """Issues a credit note for each subscription that has ended and whose last month is closed, if credit is
     left. Returns their numbers. Calls `beat` before each, for the liveness check."""
-    if rules.seller_file is None or rules.credits_only:
-        return []
     with read_transaction(engine) as connection:
+        if rules.credits_only or not has_seller(connection, rules):
+            return []
         ended = [one.subscription for one in list_unsettled(connection) if _left_at_end(one.credits)]
     numbers = []
     for subscription in ended:

@@ -10,7 +10,8 @@ from pydantic import ValidationError
 from sqlalchemy import ColumnElement, Connection, Row, delete, select
 
 from services.billing.credit_ledger import MAX_IN_QUERY
-from services.billing.parties import Customer, InvoiceBlocked, InvoicingRules, Seller, find_seller
+from services.billing.parties import Customer, InvoiceBlocked, InvoicingRules, Seller
+from services.billing.seller.store import current_seller
 from services.billing.tables import customers
 from shared.author import current_author
 from shared.database import Clock, insert_missing, upsert
@@ -87,9 +88,9 @@ def find_parties(
     connection: Connection, rules: InvoicingRules, accounts: Collection[tuple[str, str]]
 ) -> dict[tuple[str, str], Parties | InvoiceBlocked]:
     """For each account and currency the parties of its invoices, or why there can be none. Empty where there
-    is no seller's file: then invoices need neither."""
+    is no seller: then invoices need neither."""
     try:
-        seller = find_seller(rules)
+        seller = current_seller(connection, rules)
     except InvoiceBlocked as problem:
         return dict.fromkeys(accounts, problem)
     if seller is None or not accounts:
@@ -117,4 +118,4 @@ def _check_parties(
             f"{account}: {fields} cannot be on an invoice; correct that with `garant customer put {account}`"
         )
     except ValueError as error:
-        return InvoiceBlocked(f"{rules.seller_file}: {error}")
+        return InvoiceBlocked(f"{rules.seller_file or 'the seller'}: {error}")

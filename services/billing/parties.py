@@ -176,7 +176,9 @@ class InvoicingRules(Struct, frozen=True):
     """How this vendor invoices: the zone of dates, whether totals in CHF are rounded to 0.05, and for how
     many hours after the beginning of its term an invoice waits for the months before to be closed.
 
-    Without a `seller_file` invoices have neither addresses nor VAT, and are for another system to finish.
+    The seller is the one in `seller_file`, or else the stored one; a preview puts `proposed_seller` in their
+    place. Without any, invoices wait if `requires_seller`; else they have neither addresses nor VAT, and are
+    for another system to finish.
     With `credits_only` another system issues all invoices, and gets the credits from here. A final invoice
     can be waived for `final_invoice_after_days` before it is issued.
     """
@@ -188,6 +190,7 @@ class InvoicingRules(Struct, frozen=True):
     credits_only: bool = False
     final_invoice_after_days: int = 7
     requires_seller: bool = False
+    proposed_seller: Seller | None = None
 
 
 def read_seller(path: Path) -> Seller:

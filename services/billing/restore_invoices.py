@@ -14,9 +14,10 @@ from services.billing.credit_balances import RESTORED
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import read_entries
 from services.billing.invoice_schedule import list_pending_invoices, next_term
-from services.billing.parties import InvoicingRules, find_seller
+from services.billing.parties import InvoicingRules
 from services.billing.restore_tables import unbooked_events, unconfirmed_restores
 from services.billing.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
+from services.billing.seller.store import current_seller, has_seller
 from services.billing.subscription_state import fold_events
 from services.billing.subscriptions import find_held_subscriptions, find_subscription, read_events
 from services.billing.tables import (
@@ -57,7 +58,7 @@ def find_settled_by(
     number = _NUMBER.fullmatch(event.document)
     if number is None or rules.credits_only or int(number["year"]) > local_date(at, rules.zone).year:
         return None
-    seller = find_seller(rules)
+    seller = current_seller(connection, rules) if has_seller(connection, rules) else None
     if number["prefix"] != (seller.invoice_prefix if seller else ""):
         return None
     subscription = find_subscription(connection, event.subscription)

@@ -29,10 +29,11 @@ class BillingSettings(ServiceSettings):
     """How long a final invoice waits, after the end of its subscription or the last change, so that somebody
     can waive it."""
     seller_file: Path | None = None
-    """The file with the seller's name, address and accounts. Without it invoices have no VAT and cannot be
-    paid as they are."""
+    """The file with the seller's name, address and accounts. It wins over the one in the database."""
     require_seller: bool = False
     """Whether invoices wait until there is a seller."""
+    email_invoices: bool = True
+    """Whether invoices and credit notes are handed to support to be emailed. If not, their emails wait."""
     support_url: str = "http://127.0.0.1:28084"
     """The support service, which emails the invoices."""
     support_token: SecretStr = SecretStr("")

@@ -36,6 +36,7 @@ from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.subscribers.webhook_delivery import deliver_calls
 from services.status.targets.declared_targets import keep_declared_targets
 from services.status.targets.latest_results import LatestResults
+from services.status.targets.measuring import measuring_routes
 from services.status.targets.routes import target_routes
 from services.status.targets.target_view import TargetViews
 from services.status.terms_api import terms_routes
@@ -125,6 +126,7 @@ async def _run(
         only_when(
             partial(consumer.check_caught_up, TERMS_EVENTS), terms_routes(engine, projection, events, clock)
         ),
+        only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
     )
     api = build_api(

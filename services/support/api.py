@@ -17,6 +17,7 @@ from services.support.inbox.api import message_routes, quarantine_routes
 from services.support.notifications.api import notification_routes
 from services.support.rejections.api import rejection_routes
 from services.support.settings import TOKEN, SupportSettings
+from services.support.setup.api import setup_routes
 from services.support.staff import staff_routes
 from services.support.tickets.api import attachment_routes, ticket_routes, worklist_routes
 from services.support.tickets.reply_templates import reply_template_routes
@@ -70,6 +71,7 @@ def build_api(
         contact_routes(engine, clock),
         contact_import_routes(engine, clock),
         staff_routes(engine),
+        setup_routes(engine, settings, clock),
         rejection_routes(engine, clock),
         reply_template_routes(engine),
     ):

@@ -74,7 +74,8 @@ def test_nothing_of_the_demonstration_reaches_an_empty_installation(
 ) -> None:
     programs = programs_of(tmp_path, own_mail=False, empty=True)
     assert list(programs) == ["sla", "billing", "support", "status", "console", "probe"]
-    assert set(programs["billing"].env) == {"GARANT_BILLING_SUPPORT_URL", "GARANT_BILLING_REQUIRE_SELLER"}
+    billing = {name.removeprefix("GARANT_BILLING_") for name in programs["billing"].env}
+    assert billing == {"SUPPORT_URL", "REQUIRE_SELLER", "EMAIL_INVOICES"}
     assert set(programs["support"].env) == {"GARANT_SUPPORT_CONSOLE_URL"}
     assert programs["console"].env["GARANT_CONSOLE_LOCAL_STAFF"]
     page = load(Path(programs["status"].env["GARANT_STATUS_CONFIG"]))
@@ -82,6 +83,12 @@ def test_nothing_of_the_demonstration_reaches_an_empty_installation(
     probes = load_probes(tmp_path / "probes.yaml")
     assert (probes.locations, probes.targets, probes.references.endpoints) == (("local",), (), ())
     check_home(tmp_path)
+    clean_environment.setenv("GARANT_SUPPORT_ADDRESS", "support@vendor.example")
+    clean_environment.setenv("GARANT_SUPPORT_SMTP_HOST", "127.0.0.1")
+    assert (
+        "GARANT_BILLING_EMAIL_INVOICES"
+        not in programs_of(tmp_path, own_mail=False, empty=True)["billing"].env
+    )
 
 
 def test_its_files_stay_as_somebody_edited_them(

@@ -340,6 +340,7 @@ NOT_PERSONAL = {
     "terms": "version document",
     "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",
     "rejection_offsets": "topic digest",
+    "skipped_steps": "step author",
 }
 """Columns of text that hold ids, or words and names of our own."""
 

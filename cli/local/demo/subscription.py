@@ -14,6 +14,7 @@ from cli.publish import publish_events
 from shared.api_client import BILLING, SUPPORT
 from shared.calendar import local_date, month_of, next_month
 from shared.codec import decode_event
+from shared.demonstration import DEMO_TERMS
 from shared.events import TermsPublished
 from shared.kafka import read_topic
 from shared.settings import KafkaSettings
@@ -22,7 +23,7 @@ from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS
 
 ACCOUNT = "demo"
 SUBSCRIPTION = TARGET = "demo-app"
-TERMS = "demo-every-outage"
+TERMS = DEMO_TERMS
 PRICE = "290.00"
 ADDRESS = {
     "name": "Demo AG",

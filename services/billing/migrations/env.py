@@ -5,6 +5,7 @@ from __future__ import annotations
 from alembic import context
 
 from services.billing import restore_tables  # noqa: F401 (it adds its tables to the metadata)
+from services.billing.seller import store  # noqa: F401 (it adds its table to the metadata)
 from services.billing.tables import metadata
 
 context.configure(connection=context.config.attributes["connection"], target_metadata=metadata)

@@ -8,15 +8,26 @@ from functools import partial
 from fastapi.responses import Response
 from msgspec import Struct
 
+from services.console.people import Role
 from services.console.screen import Match, Screen
+from services.console.seller_page import save_seller, show_seller
 from services.console.service_health import SERVICES, Metric, ServiceHealth, read_health, read_metrics
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.time import SECOND
 from shared.user_input.words import matches
 
 SCREEN = Screen("system", position=8, shortcut="y")
+SCREEN.get("/seller")(show_seller)
+SCREEN.post("/seller", Role.BILLING)(save_seller)
 
 _RUNBOOKS = "https://github.com/garant/garant/blob/main/docs/operations/runbooks"
+_MAILBOX_GUIDE = "https://github.com/garant/garant/blob/main/docs/how-to/support.md"
+_MAILBOX_SETTINGS = {
+    "address": ("ADDRESS",),
+    "sends": ("SMTP_HOST", "SMTP_PORT", "SMTP_TLS", "SMTP_USER", "SMTP_PASSWORD"),
+    "receives": ("IMAP_HOST", "IMAP_USER", "IMAP_PASSWORD"),
+    "authenticates": ("AUTHSERV_ID",),
+}
 _TO_READ = (
     "garant_sla_projection_lag_records",
     "garant_billing_lag_records",
@@ -100,6 +111,13 @@ def show(request: StaffRequest) -> Response:
     )
 
 
+@SCREEN.get("/mailbox")
+def show_mailbox(request: StaffRequest) -> Response:
+    """What support has of a mailbox, and the settings for what is missing."""
+    setup = request.support.get("/setup")
+    return request.render("mailbox.html", setup=setup, parts=_MAILBOX_SETTINGS, guide=_MAILBOX_GUIDE)
+
+
 def _service(request: RequestContext, health: ServiceHealth, metrics: Sequence[Metric]) -> Service:
     problems = tuple(_problems(request, health, metrics))
     disk_used = max((one.value for one in metrics if one.name == _DISK_USED), default=None)
@@ -127,7 +145,10 @@ def _problems(request: RequestContext, health: ServiceHealth, metrics: Sequence[
 
 @SCREEN.search
 def find_service(request: RequestContext, text: str) -> Iterator[Match]:
-    """The services by name."""
+    """The services by name, and the pages of settings."""
+    for page in ("seller", "mailbox"):
+        if matches(text, request.locale.text(page)):
+            yield Match(request.locale.text(page), f"/system/{page}")
     for service in SERVICES:
         name = request.locale.text(f"service_{service.name}")
         if matches(text, name):

@@ -7,14 +7,23 @@ from functools import partial
 from typing import Any
 
 from fastapi.responses import Response
-from msgspec import Struct
 
 from services.console.rejections import ROLES, read_rejections
 from services.console.screen import Screen
 from services.console.screens.status_page.screen import pick
 from services.console.service_health import SERVICES, ServiceHealth, read_health
+from services.console.setup_steps import SKIPPING_ROLES, has_demo_terms, list_steps
 from services.console.staff_request import StaffRequest
-from shared.api_client import RequestRefused, quote_path
+from services.console.subscription_tasks import (
+    blocked_tasks,
+    find_unmeasured,
+    read_waiting_invoices,
+    unmeasured_tasks,
+    waiting_tasks,
+)
+from services.console.task import Task as Task
+from services.console.task import get_if_offered
+from shared.api_client import quote_path
 from shared.calendar import local_date
 from shared.time import parse_instant
 
@@ -23,18 +32,6 @@ SCREEN = Screen("today", position=0, shortcut="d")
 _SHOWN_MOST = 30
 """How many tasks of a kind are listed; the others are behind a link."""
 _REJECTIONS_MOST = 10
-
-
-class Task(Struct, frozen=True):
-    """Something that somebody should do. `icon` says what it is about, `at` (ms) is when it is or was due, or
-    began."""
-
-    icon: str
-    title: str
-    url: str
-    detail: str = ""
-    at: int | None = None
-    tone: str = ""
 
 
 @SCREEN.get()
@@ -51,6 +48,12 @@ def show(request: StaffRequest) -> Response:
             "incidents": partial(request.status.get, "/incidents", open=True),
             "rejections": partial(read_rejections, request, _REJECTIONS_MOST + 1),
             "health": lambda: [read_health(service) for service in SERVICES],
+            "overview": partial(get_if_offered, request.billing, "/overview"),
+            "seller": partial(get_if_offered, request.billing, "/seller"),
+            "imported": partial(read_waiting_invoices, request),
+            "measuring": partial(get_if_offered, request.status, "/measuring"),
+            "terms": partial(get_if_offered, request.status, "/terms"),
+            "setup": partial(get_if_offered, request.support, "/setup"),
         }
     )
     worklist = found["tickets"] or {"waiting": (), "answered": ()}
@@ -60,7 +63,12 @@ def show(request: StaffRequest) -> Response:
     rejections = found["rejections"] or ()
     finals = found["finals"] or ()
     rows = (*tickets, *written, *undelivered, *held, *finals, *(one for one in rejections if one["account"]))
-    request.customers.read_names(one["account"] for one in rows)
+    overview, measuring = found["overview"], found["measuring"]
+    is_all_known = not request.away and overview is not None and measuring is not None
+    unmeasured = find_unmeasured(overview["targets"], measuring) if overview and measuring is not None else []
+    blocked = overview["blocked"] if overview else []
+    named = (*rows, *unmeasured[:_SHOWN_MOST], *blocked)
+    request.customers.read_names(one["account"] for one in named if one["account"])
     late = [ticket for ticket in tickets if ticket["sla_status"] == "overdue"]
     coming = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
     groups = {
@@ -70,6 +78,7 @@ def show(request: StaffRequest) -> Response:
             *_open_incidents(request, found["incidents"] or ()),
             *_services_not_well(request, found["health"]),
         ],
+        "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
         "next": [
             *(
                 _ticket(request, ticket, "warn" if ticket["sla_status"] == "at-risk" else "")
@@ -78,6 +87,8 @@ def show(request: StaffRequest) -> Response:
             *(_ticket(request, ticket, "blue") for ticket in written),
         ],
         "decide": [
+            *waiting_tasks(request, found["imported"]),
+            *blocked_tasks(request, blocked),
             *_held_credits(request, held),
             *_final_invoices(request, finals),
             *_undelivered(request, undelivered),
@@ -88,6 +99,14 @@ def show(request: StaffRequest) -> Response:
     return request.render(
         "today.html",
         groups=groups,
+        counts={name: len(tasks) for name, tasks in groups.items()} | {"unmeasured": len(unmeasured)},
+        steps=list_steps(
+            **{name: found[name] for name in ("terms", "seller", "measuring", "overview", "setup")}
+        ),
+        may_skip=request.person.has(*SKIPPING_ROLES),
+        is_demo=has_demo_terms(found["terms"]),
+        is_all_known=is_all_known,
+        is_all_up=bool(measuring) and "silent" not in measuring.values(),
         most=_SHOWN_MOST,
         today=today,
         rejections=rejections,
@@ -101,6 +120,14 @@ def resolve_rejection(request: StaffRequest, rejection: int) -> Response:
     request.support.post("/rejections/resolve", {"rejections": [rejection]})
     request.announce("rejections")
     return request.redirect("/today", request.locale.text("resolved"))
+
+
+@SCREEN.post("/steps/{step}/skip", *SKIPPING_ROLES)
+def skip_step(request: StaffRequest, step: str) -> Response:
+    """Takes a step of the setup off everybody's Today."""
+    request.support.request("PUT", f"/setup/skipped/{quote_path(step)}")
+    request.announce("system")
+    return request.redirect("/today", request.locale.text("step_skipped"))
 
 
 def _ticket(request: StaffRequest, ticket: dict[str, Any], tone: str) -> Task:
@@ -157,13 +184,8 @@ def _held_credits(request: StaffRequest, credits: Sequence[dict[str, Any]]) -> I
 def _read_final_invoices(request: StaffRequest) -> list[dict[str, Any]]:
     """A billing that does not know final invoices yet takes nothing else off the screen: it refuses the
     request, or ignores its filter."""
-    try:
-        drafts = request.billing.get("/drafts", only_final=True, limit=_SHOWN_MOST)
-    except RequestRefused as refusal:
-        if refusal.status not in (404, 422):
-            raise
-        return []
-    return [one for one in drafts if one.get("is_final")]
+    drafts = get_if_offered(request.billing, "/drafts", only_final=True, limit=_SHOWN_MOST)
+    return [one for one in drafts or () if one.get("is_final")]
 
 
 def _final_invoices(request: StaffRequest, drafts: Sequence[dict[str, Any]]) -> Iterator[Task]:

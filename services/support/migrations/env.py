@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from alembic import context
 
+from services.support.setup import api  # noqa: F401 (it adds its table to the metadata)
 from services.support.tables import metadata
 
 context.configure(connection=context.config.attributes["connection"], target_metadata=metadata)

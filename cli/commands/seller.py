@@ -1,0 +1,121 @@
+"""`garant seller`: the name, address and bank accounts that are on your invoices."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.commands.options import author_option, json_option
+from cli.commands.output import print_fields, print_json
+from shared.api_client import BILLING
+
+app = click.Group(help="Set and see who sends the invoices.")
+
+
+@app.command("set")
+@click.argument("file", type=click.Path(path_type=Path), required=False)
+@click.option("--name", help="Your company.")
+@click.option("--street")
+@click.option("--number", "building_number", help="The building's number.")
+@click.option("--postal-code")
+@click.option("--town")
+@click.option("--country", help="Its name or code; Switzerland at first.")
+@click.option("--vat-number", help="Your VAT number; '' if you are not registered for VAT.")
+@click.option(
+    "--iban",
+    "ibans",
+    multiple=True,
+    metavar="[CURRENCY=]IBAN",
+    help="Where customers pay in a currency, by default CHF; may be repeated. EUR= removes that one.",
+)
+@click.option("--payment-days", type=int, help="Days until an invoice is due; 30 at first.")
+@click.option("--invoice-prefix", help="What invoice numbers begin with, before the year.")
+@click.option("--reference-prefix", help="Digits that your bank wants at the beginning of QR references.")
+@click.option("--email")
+@click.option("--phone")
+@click.option("--website")
+@click.option("--dry-run", is_flag=True, help="Only check it, and count the invoices and emails that follow.")
+@author_option
+def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author: str, **options: Any) -> None:
+    """Set the seller from a YAML file, or by options.
+
+    FILE replaces the seller; options change only what they name. Invoices that waited for a seller are then
+    issued and emailed. Those that were issued stay as they are.
+    """
+    given = {name: value for name, value in options.items() if value is not None}
+    if file is None and not given and not ibans:
+        raise click.UsageError("Give a FILE, or options such as --name and --iban.")
+    seller = (_read_file(file) if file else _read_stored()) | given
+    if "country" in given:
+        seller["country"] = _read_country(given["country"])
+    seller["accounts"] = _merge_accounts(seller.get("accounts", {}), ibans)
+    needed = [name for name in ("name", "postal_code", "town", "vat_number") if name not in seller]
+    if missing := [*needed, *([] if seller["accounts"] else ["iban"])]:
+        hint = " Without VAT, give --vat-number ''." if "vat_number" in missing else ""
+        raise click.UsageError(
+            f"Also give {', '.join('--' + one.replace('_', '-') for one in missing)}.{hint}"
+        )
+    follows = BILLING.post("/seller/preview", seller)
+    if not dry_run:
+        BILLING._replace(author=author).put("/seller", seller)
+    click.echo("Dry run: nothing is stored." if dry_run else f"seller: {seller['name']}")
+    print_fields(
+        {
+            "invoices to issue": follows["invoices"],
+            "credit notes to issue": follows["credit_notes"],
+            "emails to send": follows["emails"],
+            "still blocked": follows["blocked"],
+        }
+    )
+
+
+@app.command("show")
+@json_option
+def show_seller(as_json: bool) -> None:
+    """Show the seller, and where it is kept."""
+    found = BILLING.get("/seller")
+    if as_json:
+        print_json(found)
+    elif found["seller"] is None:
+        raise click.ClickException(
+            found["problem"] or "there is no seller yet; see `garant seller set --help`"
+        )
+    else:
+        seller = found["seller"]
+        accounts = {f"iban {currency}": number for currency, number in seller.pop("accounts").items()}
+        rates = ", ".join(f"{one['percent']} % from {one['since']}" for one in seller.pop("vat_rates"))
+        fields = {name: None if value == "" else value for name, value in seller.items()}
+        origin = {name: found[name] for name in ("source", "changed_at", "author")}
+        print_fields(fields | accounts | {"vat_rates": rates if seller["vat_number"] else None} | origin)
+
+
+def _read_file(file: Path) -> dict[str, Any]:
+    from services.billing.parties import read_seller
+
+    return read_seller(file).model_dump(mode="json")
+
+
+def _read_stored() -> dict[str, Any]:
+    return BILLING.get("/seller")["seller"] or {}
+
+
+def _read_country(text: str) -> str:
+    from shared.user_input.countries import read_country
+
+    try:
+        return read_country(text)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint="--country") from None
+
+
+def _merge_accounts(accounts: dict[str, str], ibans: tuple[str, ...]) -> dict[str, str]:
+    given: dict[str, str] = {}
+    for text in ibans:
+        typed, _, number = text.rpartition("=")
+        currency = typed.strip().upper() or "CHF"
+        if currency in given:
+            raise click.BadParameter(f"there are two for {currency}; write EUR=IBAN", param_hint="--iban")
+        given[currency] = number.strip()
+    return {currency: number for currency, number in (accounts | given).items() if number}

@@ -1,0 +1,155 @@
+"""What the console's Today needs to know of all subscriptions at once: the targets that they depend on, and
+the invoices that are blocked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import date
+from threading import Lock
+from typing import Literal
+
+from fastapi import APIRouter
+from pydantic import BaseModel, Field
+from sqlalchemy import Connection, Engine, select
+
+from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_invoices
+from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
+from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
+from services.billing.seller.store import NO_SELLER, current_seller
+from services.billing.subscription_state import Subscription
+from services.billing.subscriptions import read_subscriptions
+from services.billing.tables import customers
+from shared.calendar import local_date
+from shared.database import Clock, read_transaction
+from shared.time import SECOND, Instant
+
+MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30 * SECOND
+"""With more subscriptions than this an answer is used again for so long: every open Today asks for it."""
+_ACCOUNTS_MOST = 10
+
+Reason = Literal["no-seller", "seller", "no-iban", "no-address", "restored", "other"]
+
+
+class Dependents(BaseModel):
+    target: str | None = Field(description="null: these cloud subscriptions have no target")
+    subscriptions: int = Field(description="How many run today")
+    account: str = Field(description="That of the first one")
+
+
+class BlockedInvoices(BaseModel):
+    reason: Reason = Field(
+        description="seller: it has a mistake. no-iban: the seller has none for `currency`"
+    )
+    message: str = Field(description="What is missing, for the first one")
+    invoices: int = Field(description="How many subscriptions wait for their next invoice")
+    account: str | None = Field(description="null: they are of several accounts")
+    currency: str
+
+
+class Overview(BaseModel):
+    subscriptions: int = Field(description="How many there are, also those that have ended or not begun")
+    targets: list[Dependents]
+    blocked: list[BlockedInvoices]
+
+
+def overview_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """The route."""
+    routes, lock = APIRouter(tags=["subscriptions"]), Lock()
+    kept: dict[int, Overview] = {}
+
+    @routes.get("/overview")
+    def show() -> Overview:
+        """Shows the targets that subscriptions depend on today, and why invoices are blocked. With more than
+        1,000 subscriptions it may be 30 seconds old."""
+        with lock:
+            now = clock()
+            for read_at, overview in kept.items():
+                if 0 <= now - read_at < KEPT_MS:
+                    return overview
+            with read_transaction(engine) as connection:
+                overview = read_overview(connection, rules, now)
+            kept.clear()
+            if overview.subscriptions > MANY_SUBSCRIPTIONS:
+                kept[now] = overview
+            return overview
+
+    return routes
+
+
+def read_overview(connection: Connection, rules: InvoicingRules, now: Instant) -> Overview:
+    """The overview as of `now`."""
+    subscriptions = read_subscriptions(connection)
+    return Overview(
+        subscriptions=len(subscriptions),
+        targets=_count_dependents(subscriptions.values(), local_date(now, rules.zone)),
+        blocked=_group_blocked(connection, rules, list_pending_invoices(connection, rules, now)),
+    )
+
+
+def _count_dependents(subscriptions: Iterable[Subscription], today: date) -> list[Dependents]:
+    accounts: dict[str | None, list[str]] = {}
+    for one in subscriptions:
+        if one.runs_on(today):
+            targets: Iterable[str | None] = one.targets_on(today)
+            # Nobody promises the uptime of what customers run themselves.
+            for target in targets or ([None] if one.deployment_on(today) == "cloud" else []):
+                accounts.setdefault(target, []).append(one.started.account)
+    return [
+        Dependents(target=target, subscriptions=len(every), account=every[0])
+        for target, every in accounts.items()
+    ]
+
+
+def _group_blocked(
+    connection: Connection, rules: InvoicingRules, pending: list[PendingInvoice]
+) -> list[BlockedInvoices]:
+    """One entry for what a single action mends; where many accounts have the same reason, one for all."""
+    if pending and is_restore_unconfirmed(connection):
+        return [_describe("restored", UNCONFIRMED, pending)]
+    try:
+        seller, seller_problem = current_seller(connection, rules), None
+    except InvoiceBlocked as problem:
+        seller, seller_problem = None, str(problem)
+    with_address = set(connection.execute(select(customers.c.account)).scalars())
+    groups: dict[tuple[Reason, str], dict[str, list[PendingInvoice]]] = {}
+    for one in pending:
+        if one.blocked_by is not None:
+            account, currency = one.subscription.payer
+            reason = _classify(one, seller, seller_problem, has_address=account in with_address)
+            by_account = groups.setdefault((reason, currency if reason == "no-iban" else ""), {})
+            by_account.setdefault(account, []).append(one)
+    entries = []
+    for (reason, _), by_account in groups.items():
+        parts = list(by_account.values())
+        if reason in ("no-seller", "seller", "no-iban") or len(parts) > _ACCOUNTS_MOST:
+            parts = [[one for part in parts for one in part]]
+        entries += [_describe(reason, part[0].blocked_by or "", part) for part in parts]
+    return entries
+
+
+def _classify(
+    invoice: PendingInvoice, seller: Seller | None, seller_problem: str | None, *, has_address: bool
+) -> Reason:
+    if invoice.blocked_by == NO_SELLER:
+        return "no-seller"
+    if invoice.blocked_by == seller_problem:
+        return "seller"
+    if invoice.blocked_by == HELD:
+        return "restored"
+    if seller is None or (invoice.final is not None and invoice.final.blocked_by):
+        return "other"
+    if not has_address:
+        return "no-address"
+    return "other" if invoice.subscription.started.currency in seller.accounts else "no-iban"
+
+
+def _describe(reason: Reason, message: str, invoices: list[PendingInvoice]) -> BlockedInvoices:
+    account, currency = invoices[0].subscription.payer
+    is_one = all(one.subscription.started.account == account for one in invoices)
+    return BlockedInvoices(
+        reason=reason,
+        message=message,
+        invoices=len(invoices),
+        account=account if is_one else None,
+        currency=currency,
+    )

@@ -1,0 +1,96 @@
+"""The part of billing's HTTP API that is about the seller."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from fastapi import APIRouter
+from fastapi.exceptions import RequestValidationError
+from pydantic import BaseModel, Field
+from sqlalchemy import Connection, Engine
+
+from services.billing.parties import SELLER_SETTING, InvoiceBlocked, InvoicingRules, Seller
+from services.billing.seller.preview import SellerPreview, preview_seller
+from services.billing.seller.store import LATEST, current_seller, has_seller, store_seller
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import Conflict
+from shared.time import Instant, format_instant
+
+
+class SellerResponse(BaseModel):
+    seller: Seller | None = Field(description="null: there is none, or it has a `problem`")
+    source: Literal["file", "database"] | None = Field(description="The file wins; null: there is no seller")
+    problem: str | None = Field(description="Why the seller cannot be used")
+    is_required: bool = Field(description="Whether invoices wait until there is a seller")
+    invoiced_here: bool = Field(description="false: another system issues the invoices")
+    changed_at: str | None = Field(description="When it was stored")
+    author: str | None = Field(description="Who stored it")
+
+
+class SellerPreviewResponse(BaseModel):
+    invoices: int = Field(description="Of billing periods that have begun; they are issued automatically")
+    credit_notes: int
+    emails: int = Field(description="How many of both are emailed")
+    blocked: int = Field(description="How many subscriptions still get no invoice")
+
+
+def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(prefix="/seller", tags=["invoices"])
+
+    @routes.get("")
+    def show() -> SellerResponse:
+        """Shows who sends the invoices."""
+        with read_transaction(engine) as connection:
+            return _describe(connection, rules)
+
+    @routes.post("/preview", response_model=SellerPreviewResponse)
+    def preview(body: Seller) -> SellerPreview:
+        """Checks a seller, and counts the invoices and emails that would follow. Changes nothing."""
+        seller = _check(body, rules)
+        with read_transaction(engine) as connection:
+            return preview_seller(connection, rules, seller, clock())
+
+    @routes.put("")
+    def put(body: Seller) -> SellerResponse:
+        """Stores who sends the invoices from now on. Those that were issued stay as they are."""
+        seller = _check(body, rules)
+        with write_transaction(engine) as connection:
+            store_seller(connection, seller, clock)
+            return _describe(connection, rules)
+
+    return routes
+
+
+def _check(seller: Seller, rules: InvoicingRules) -> Seller:
+    """Raises Conflict where it would have no effect, and RequestValidationError for each impossible IBAN."""
+    if rules.seller_file is not None:
+        raise Conflict(f"the seller is in {rules.seller_file}; edit that file, or unset {SELLER_SETTING}")
+    mistakes = []
+    for currency in seller.accounts:
+        try:
+            seller.account_for(currency)
+        except ValueError as error:
+            reason = str(error).removeprefix(f"accounts.{currency}: ")
+            mistakes.append({"type": "value_error", "loc": ("body", "accounts", currency), "msg": reason})
+    if mistakes:
+        raise RequestValidationError(mistakes)
+    return seller
+
+
+def _describe(connection: Connection, rules: InvoicingRules) -> SellerResponse:
+    stored = None if rules.seller_file else connection.execute(LATEST).one_or_none()
+    seller, problem = None, None
+    try:
+        seller = current_seller(connection, rules) if has_seller(connection, rules) else None
+    except InvoiceBlocked as error:
+        problem = str(error)
+    return SellerResponse(
+        seller=seller,
+        source="file" if rules.seller_file else "database" if stored else None,
+        problem=problem,
+        is_required=rules.requires_seller,
+        invoiced_here=not rules.credits_only,
+        changed_at=format_instant(Instant(stored.changed_at)) if stored else None,
+        author=stored.author if stored else None,
+    )

@@ -1,0 +1,53 @@
+"""What billing would issue if a seller were stored now. Nothing is stored."""
+
+from __future__ import annotations
+
+from msgspec import Struct, structs
+from sqlalchemy import Connection
+
+from services.billing.customers import Parties, find_parties
+from services.billing.invoice_schedule import is_last_month_closed, list_pending_invoices
+from services.billing.parties import InvoicingRules, Seller
+from services.billing.settlements import list_unsettled
+from services.billing.subscriptions import read_subscription
+from shared.time import Instant
+
+
+class SellerPreview(Struct, frozen=True):
+    """How many `invoices` and `credit_notes` follow without anybody's doing, and how many `emails` with them.
+    Invoices that wait for a month to be closed are among them. `blocked` subscriptions still get none."""
+
+    invoices: int
+    credit_notes: int
+    emails: int
+    blocked: int
+
+
+def preview_seller(
+    connection: Connection, rules: InvoicingRules, seller: Seller, now: Instant
+) -> SellerPreview:
+    """Counts the documents of billing periods that have begun."""
+    if rules.credits_only:
+        return SellerPreview(0, 0, 0, 0)
+    rules = structs.replace(rules, proposed_seller=seller)
+    pending = list_pending_invoices(connection, rules, now)
+    invoiced = [
+        one.subscription.payer
+        for one in pending
+        if one.blocked_by is None and not one.needs_approval
+        for _ in range(max(one.uninvoiced_terms, 1))
+    ]
+    ended = (
+        read_subscription(connection, one.subscription)
+        for one in list_unsettled(connection)
+        if any(credit.reason == "subscription-ended" for credit in one.credits)
+    )
+    refunded = [one.payer for one in ended if is_last_month_closed(connection, one)]
+    found = find_parties(connection, rules, {*invoiced, *refunded})
+    emails = {payer: one.customer.email for payer, one in found.items() if isinstance(one, Parties)}
+    return SellerPreview(
+        invoices=len(invoiced),
+        credit_notes=sum(payer in emails for payer in refunded),
+        emails=sum(bool(emails.get(payer)) for payer in (*invoiced, *refunded)),
+        blocked=sum(one.blocked_by is not None for one in pending),
+    )

@@ -1,0 +1,37 @@
+"""Which targets are measured now, for whoever must know it of all of them at once."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from fastapi import APIRouter
+
+from services.status.history.projection import PageProjection
+from services.status.site import Condition
+from services.status.targets.target_view import TargetView, TargetViews
+from shared.database import Clock
+
+Measuring = Literal["measured", "silent", "removed"]
+
+
+def measuring_routes(projection: PageProjection, views: TargetViews, clock: Clock) -> APIRouter:
+    """The route. It is a coroutine, because the projection belongs to the event loop."""
+    routes = APIRouter(tags=["targets"])
+
+    @routes.get("/measuring")
+    async def measuring() -> dict[str, Measuring]:
+        """Every target that is known, by id. `silent`: no location says whether it is up or down."""
+        state, now = projection.state, clock()
+        found = (views.find(name, now) for name in {*state.targets, *state.configured, *state.declared})
+        removed = {name for name in state.removed if name not in state.configured}
+        known = {view.target: _judge(view, is_removed=view.target in removed) for view in found if view}
+        return {**dict.fromkeys(removed, "removed"), **known}
+
+    return routes
+
+
+def _judge(view: TargetView, *, is_removed: bool) -> Measuring:
+    # After a removal the last state stands for a while, but only an agent's file can still have it probed.
+    if is_removed and view.source is None:
+        return "removed"
+    return "measured" if view.condition in (Condition.UP, Condition.DOWN) else "silent"

@@ -1,0 +1,1 @@
+"""What is left to set up in a new installation."""

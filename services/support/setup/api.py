@@ -1,0 +1,63 @@
+"""How the mailbox is set up, and the steps of the setup that staff have said they do not need."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from fastapi import APIRouter, Response
+from pydantic import BaseModel, Field
+from sqlalchemy import BigInteger, Column, Engine, String, Table, select
+
+from services.support.settings import SupportSettings
+from services.support.tables import metadata
+from shared.author import author_column
+from shared.database import Clock, insert_missing, read_transaction, write_transaction
+from shared.demonstration import DEMO_MAIL_DOMAIN
+from shared.email_address import domain_of
+
+SkippableStep = Literal["terms", "seller", "targets", "mailbox"]
+
+skipped_steps = Table(
+    "skipped_steps",
+    metadata,
+    Column("step", String(20), primary_key=True),
+    Column("skipped_at", BigInteger, nullable=False),
+    author_column(),
+)
+
+
+class SetupResponse(BaseModel):
+    address: str | None = Field(description="What customers write to; null until one of your own is set")
+    sends: bool = Field(description="Whether there is a mail relay")
+    receives: bool = Field(description="Whether a mailbox is read, or SMTP or LMTP listen")
+    authenticates: bool = Field(description="false: every email that arrives waits in quarantine")
+    has_help_desk: bool = Field(description="Whether Zammad's webhooks are accepted")
+    skipped: list[str] = Field(description="The steps that staff do not need")
+
+
+def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(prefix="/setup", tags=["work list"])
+
+    @routes.get("")
+    def show() -> SetupResponse:
+        """How emails come and go, and which steps of the setup were skipped."""
+        with read_transaction(engine) as connection:
+            skipped = sorted(connection.execute(select(skipped_steps.c.step)).scalars())
+        return SetupResponse(
+            address=None if domain_of(settings.address) == DEMO_MAIL_DOMAIN else settings.address,
+            sends=bool(settings.smtp_host),
+            receives=settings.receives_email(),
+            authenticates=bool(settings.authserv_id),
+            has_help_desk=bool(settings.zammad_secret.get_secret_value()),
+            skipped=skipped,
+        )
+
+    @routes.put("/skipped/{step}", status_code=204)
+    def skip(step: SkippableStep) -> Response:
+        """Take a step off everybody's Today. It changes nothing else."""
+        with write_transaction(engine) as connection:
+            insert_missing(connection, skipped_steps, [{"step": step, "skipped_at": clock()}])
+        return Response(status_code=204)
+
+    return routes

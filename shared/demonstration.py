@@ -1,0 +1,8 @@
+"""What gives the demonstration away, so that services can warn of it."""
+
+from __future__ import annotations
+
+DEMO_TERMS = "demo-every-outage"
+"""The version of the terms by which every outage earns a credit."""
+DEMO_MAIL_DOMAIN = "garant.example"
+"""The domain of the demonstration's mailboxes, and of support's address until somebody sets one."""

@@ -1,0 +1,117 @@
+"""An installation without the demonstration: from its first start, step by step, to its first invoice."""
+
+from __future__ import annotations
+
+import re
+import socket
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page, expect
+
+from cli.local.ports import HOST
+from shared.api_client import BILLING, STATUS, SUPPORT
+from shared.calendar import local_date
+from tests.console.conftest import console_address, find_accessibility_problems, signed_in
+from tests.garant_up import STAFF, empty_environment, running
+from tests.waiting import WITHIN_S, eventually
+
+IBAN = "CH93 0076 2011 6238 5295 7"
+
+
+@pytest.fixture
+def environment(kafka: str, tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> dict[str, str]:
+    """That of an installation that is not told yet to be empty. This process has it, too."""
+    found = empty_environment(tmp_path / "home") | {"GARANT_BILLING_ISSUE_EVERY_S": "0.5"}
+    found |= {"GARANT_KAFKA_BOOTSTRAP": kafka, "GARANT_KAFKA_PREFIX": f"empty{time.time_ns()}-"}
+    del found["GARANT_EMPTY"]
+    for name, value in found.items():
+        clean_environment.setenv(name, value)
+    return found
+
+
+@pytest.fixture
+def port() -> Iterator[int]:
+    """That of a server of the vendor's."""
+    with socket.create_server((HOST, 0), backlog=1_000) as server:
+        yield server.getsockname()[1]
+
+
+def today(page: Page) -> str:
+    page.goto("/today")
+    return " ".join(page.locator("main").inner_text().split())
+
+
+def steps(page: Page) -> list[str]:
+    page.goto("/today")
+    return re.findall(r'<li id="step-(\w+)"', page.content())
+
+
+def sell(number: int, target: str) -> None:
+    starts_on = local_date(time.time_ns() // 1_000_000, "Europe/Zurich").isoformat()
+    sold = {"account": f"A-{number}", "subscription": f"S-{number}", "targets": [target], "language": "en"}
+    price = {"price": "100.00", "currency": "CHF", "term": "year", "deployment": "cloud"}
+    BILLING.post("/subscriptions", {**sold, **price, "starts_on": starts_on})
+
+
+def enter_seller(page: Page) -> None:
+    page.get_by_role("link", name="Enter the seller").click()
+    for name, value in {"name": "Beispiel AG", "postal_code": "8001", "town": "Zürich"}.items():
+        page.locator(f"#field-{name}").fill(value)
+    page.get_by_label("IBAN for CHF").fill(IBAN.replace("5295", "5296"))
+    page.get_by_role("button", name="Review").click()
+    expect(page.locator("#field-iban_CHF-error")).to_be_visible(timeout=WITHIN_S * 1_000)
+    page.get_by_label("IBAN for CHF").fill(IBAN)
+    page.get_by_role("button", name="Review").click()
+    follows = page.locator("#follows")
+    expect(follows).to_contain_text("invoices: 1, credit notes: 0, emails: 1", timeout=WITHIN_S * 1_000)
+    expect(follows).to_contain_text("invoices have no VAT")
+    assert find_accessibility_problems(page) == []
+    assert BILLING.get("/seller")["seller"] is None
+    page.get_by_role("button", name="Save seller").click()
+    page.wait_for_url("**/today")
+
+
+def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
+    browser: Browser, environment: dict[str, str], port: int
+) -> None:
+    address = console_address(environment)
+    with running(environment, options=["--empty"]) as garant, signed_in(browser, address, STAFF) as page:
+        assert "without the demonstration" in garant("demo", "break", status=1)
+        eventually(lambda: steps(page) == ["terms", "seller", "targets", "customers", "mailbox"])
+        assert find_accessibility_problems(page) == []
+        assert "All quiet" not in today(page)
+        assert STATUS.get("/targets") == SUPPORT.get("/accounts") == BILLING.get("/subscriptions") == []
+        page.get_by_role("button", name="Keep built-in terms").click()
+        eventually(lambda: SUPPORT.get("/setup")["skipped"] == ["terms"])
+
+        eventually(lambda: STATUS.get("/probing")["locations"])
+        added = garant("target", "add", "Shop", HOST, "--check", f"tcp:{port}", "--interval", "1")
+        assert "components: shop" in added
+        eventually(lambda: STATUS.get("/measuring") == {"shop": "measured"})
+        sell(1, "shop")
+        sell(2, "shpo")
+        details = {"name": "Muster AG", "postal_code": "3011", "town": "Bern", "email": "a@muster.example"}
+        BILLING.put("/customers/A-1", details)
+        assert steps(page) == ["seller", "mailbox"]
+        assert "2 invoices are blocked There is no seller yet" in today(page)
+        assert "1 subscription is not monitored There is no target shpo" in today(page)
+
+        enter_seller(page)
+        (invoice,) = eventually(lambda: BILLING.get("/invoices"))
+        assert (invoice["account"], BILLING.get("/seller")["author"]) == ("A-1", STAFF)
+        assert "1 invoice is blocked No billing address" in today(page)
+        garant("target", "remove", "shop")
+        eventually(lambda: "Target shop was removed · Muster AG" in today(page))
+        page.get_by_role("link", name="Connect your mailbox").click()
+        expect(page.locator("#mailbox-sends")).to_contain_text("Missing", timeout=WITHIN_S * 1_000)
+        assert find_accessibility_problems(page) == []
+
+    with running(environment) as garant:
+        assert [one["subscription"] for one in BILLING.get("/subscriptions")] == ["S-1", "S-2"]
+        assert [one["effective_on"] for one in eventually(lambda: STATUS.get("/terms"))] == [None]
+        assert not re.search("mail|demo", garant("ps"))
+        assert SUPPORT.get("/outbox") == []  # the invoice's email waits for a mailbox
+    assert "with --empty" not in (Path(environment["GARANT_HOME"]).parent / "home.output").read_text()
