@@ -20,6 +20,8 @@ from shared.errors import OperatorError
 
 MAX_POINTS = 11_000
 """Prometheus refuses a range query with more steps than this."""
+_POINTS_AT_ONCE = 1_440
+"""Far fewer, because in Prometheus 2.42 the cost of `timestamp()` grows faster than the number of steps."""
 _MAX_RESPONSE_MB = 64
 _ADVICE = {
     401: "check the credentials",
@@ -75,10 +77,10 @@ def quote_string(text: str) -> str:
 
 
 def split_range(first_ms: int, last_ms: int, step_ms: int) -> Iterator[range]:
-    """Yields the times from `first_ms` to `last_ms`, in parts that one range query can have."""
+    """Yields the times from `first_ms` to `last_ms`, in parts for one range query each."""
     times = range(first_ms, last_ms + 1, step_ms)
-    for start in range(0, len(times), MAX_POINTS):
-        yield times[start : start + MAX_POINTS]
+    for start in range(0, len(times), _POINTS_AT_ONCE):
+        yield times[start : start + _POINTS_AT_ONCE]
 
 
 async def run_query(

@@ -4,12 +4,15 @@ real Prometheus are in tests/prometheus."""
 import asyncio
 import base64
 import json
+import re
 import ssl
 from contextlib import asynccontextmanager
+from pathlib import Path
 from urllib.parse import parse_qs
 
 import pytest
 import trustme
+import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from structlog.testing import capture_logs
@@ -271,3 +274,11 @@ async def test_one_query_a_slot_serves_all_targets_and_nothing_is_probed():
     assert len(times) == len(set(times))
     assert {f"{one.slot / 1_000 - 7:.3f}" for one in known} <= set(times)
     assert published.metric('garant_probe_prometheus_queries_total{outcome="succeeded"}') >= 1
+
+
+def test_the_configurations_in_the_manual_are_valid():
+    page = (Path(__file__).parents[2] / "docs" / "how-to" / "prometheus.md").read_text()
+    file, chart = re.findall(r"```yaml\n(.*?)```", page, re.S)
+    (probe,) = probes_of(parse(file, "agent.yaml"), "monitoring")
+    assert f'probe_success{{instance="{probe.prometheus.instances[0]}"}}' in file
+    assert parse(yaml.safe_dump(yaml.safe_load(chart)["probe"]["config"]), "values.yaml").prometheus

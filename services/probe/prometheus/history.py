@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
 from services.probe.check_result import Outcome
@@ -9,7 +10,7 @@ from services.probe.config import Target
 from services.probe.prometheus.config import PrometheusLocation
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times, narrow_query, query_of_check
-from services.probe.prometheus.readings import describe_series, group_series, read_series, select_series
+from services.probe.prometheus.readings import group_series, read_series, select_series
 from services.probe.prometheus.scrape_votes import ScrapeVotes
 from shared.events import State
 from shared.prometheus_query import run_query, split_range
@@ -21,7 +22,7 @@ _TIMEOUT_S = 120.0
 
 class TargetHistory:
     """Reads one target, from the past onwards. `step_ms` is its interval, or that of the scrapes where they
-    are rarer. `unread` says of each required check without any result so far why it has none."""
+    are rarer."""
 
     def __init__(self, source: PrometheusLocation, target: Target) -> None:
         self.step_ms = max(target.interval_s, source.scrape_interval_s) * SECOND
@@ -29,10 +30,8 @@ class TargetHistory:
             one.check: query_of_check(source, target, one) for one in target.checks if one.required
         }
         self._votes = {name: ScrapeVotes() for name in self._checks}
-        self._no_data = {
-            name: f"prometheus: no data for {describe_series(one)}" for name, one in self._checks.items()
-        }
-        self.unread = dict(self._no_data)
+        self._reasons = {name: Counter[str | None]() for name in self._checks}
+        """How many slots of each check were unknown for which reason; None counts the others."""
 
     def split_period(self, start_ms: int, end_ms: int) -> Iterator[range]:
         """Yields the slots of a period, in the parts that `read_states` takes."""
@@ -55,9 +54,12 @@ class TargetHistory:
         result = await run_query(load_server(check.source), query, slots, _TIMEOUT_S, check.lookback_ms)
         found, votes = select_series(check, group_series(result, check.source.label)), self._votes[name]
         results = [votes.vote(check, read_series(check, found, slot)) for slot in slots]
-        if any(one.outcome != "unknown" for one in results):
-            self.unread.pop(name, None)
-        elif name in self.unread:
-            reasons = (one.error for one in results if one.error and one.error != self._no_data[name])
-            self.unread[name] = next(reasons, self.unread[name])
+        self._reasons[name].update(one.error if one.outcome == "unknown" else None for one in results)
         return [one.outcome for one in results]
+
+    def explain_gaps(self) -> Iterator[str]:
+        """Yields why checks had no result in a notable part of the slots that were read."""
+        for name, reasons in self._reasons.items():
+            for reason, count in reasons.most_common():
+                if reason is not None and (percent := 100 * count // reasons.total()):
+                    yield f"{name}: unknown for {percent} % of the period: {reason}"

@@ -1,0 +1,39 @@
+"""`garant outage import-prometheus`: history from the Prometheus of a location."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cli.outages.options import import_options, read_period
+
+
+@click.command("import-prometheus")
+@click.option("--config", type=click.Path(path_type=Path), required=True, help="The agents' YAML file.")
+@click.option("--location", help="Which of its Prometheus locations, if it has several.")
+@click.option("--target", "named", multiple=True, help="Only this target; may be repeated.")
+@import_options
+def import_prometheus(
+    config: Path,
+    location: str | None,
+    named: tuple[str, ...],
+    observed_from: str,
+    observed_until: str,
+    zone: str,
+    **how: Any,
+) -> None:
+    """Import history from Prometheus, and show the credits first.
+
+    Reads the targets of the file and of the console as a Prometheus location does, and confirms changes by
+    the same rule. Time without data stays unmeasured. What Garant measured and people corrected is kept.
+    """
+    from cli.outages.prometheus_history import choose_source, list_targets, read_history
+    from cli.outages.review import review_and_import
+    from services.probe.config import load
+
+    period = read_period(observed_from, observed_until, zone)
+    configuration = load(config)
+    source = choose_source(configuration, location)
+    review_and_import(read_history(source, list_targets(configuration, named), *period), **how)

@@ -1,0 +1,110 @@
+"""Turns the past of a Prometheus into spans of up, down and unmeasured, by the SLA service's own rule for
+confirming a change."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Any
+
+import click
+import msgspec
+
+from cli.commands.output import one_line
+from services.probe.config import Configuration, Target
+from services.probe.configured_targets import read_target
+from services.probe.prometheus.config import PrometheusLocation
+from services.probe.prometheus.history import TargetHistory
+from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.audit.outage_import.problems import ImportRefused
+from services.sla.audit.outage_import.targets import read_known_targets
+from services.sla.projections.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
+from shared.api_client import STATUS, quote_path
+from shared.errors import OperatorError
+from shared.events import State, TargetConfigured
+from shared.prometheus_query import QueryFailed
+
+
+def choose_source(configuration: Configuration, location: str | None) -> PrometheusLocation:
+    """Returns the Prometheus at `location`, or the only one. Raises an OperatorError."""
+    found = [one for one in configuration.prometheus if location in (None, one.location)]
+    if not configuration.prometheus:
+        raise OperatorError("The file names no Prometheus: add `prometheus:` (docs/how-to/prometheus.md).")
+    if len(found) != 1:
+        names = ", ".join(one.location for one in configuration.prometheus)
+        raise OperatorError(f"Choose a Prometheus with --location: {names}.")
+    return found[0]
+
+
+def list_targets(configuration: Configuration, named: Sequence[str]) -> list[Target]:
+    """Returns the targets that are `named`, or all. As for an agent, the file wins over the console. Raises
+    an OperatorError."""
+    in_file = {target.target: target for target in configuration.targets}
+    known = read_known_targets(STATUS)
+    found = {name: known.find(name) for name in named or in_file}
+    # Said now, because reading may take minutes.
+    if unknown := [known.describe_unknown(name) for name, id in found.items() if id is None]:
+        raise ImportRefused(unknown)
+    ids = [id for id in found.values() if id is not None]
+    if not named:
+        ids += [one["target"] for one in STATUS.get_all("/targets") if one["source"] == "console"]
+    return [in_file.get(id) or _read_configured(id) for id in dict.fromkeys(ids)]
+
+
+def _read_configured(id: str) -> Target:
+    details: dict[str, Any] = STATUS.get(f"/targets/{quote_path(id)}")
+    if details["source"] == "console" and (target := read_target(msgspec.convert(details, TargetConfigured))):
+        return target
+    raise OperatorError(f"{id} is neither in this file nor configured in the console: add it to the file.")
+
+
+def read_history(
+    source: PrometheusLocation, targets: Sequence[Target], start_ms: int, end_ms: int
+) -> list[ObservedSpan]:
+    """Returns the spans of the period, and warns of its gaps. Raises an OperatorError, also where nothing at
+    all was measured."""
+    spans, warnings = list[ObservedSpan](), list[str]()
+    with click.progressbar(targets, label="Reading", file=sys.stderr, hidden=not sys.stderr.isatty()) as each:
+        for target in each:
+            history = TargetHistory(source, target)
+            try:
+                changes = asyncio.run(_confirm_changes(history, target, start_ms, end_ms))
+            except QueryFailed as error:
+                raise OperatorError(f"Nothing was imported: {target.target}: {source.url}: {error}") from None
+            spans += _spans_of(target.target, changes, start_ms, end_ms)
+            warnings += [f"warning: {target.target}: {gap}" for gap in history.explain_gaps()]
+    for warning in warnings:
+        click.echo(one_line(warning), err=True)
+    if all(span.state == "unmeasured" for span in spans):
+        raise OperatorError(
+            "Prometheus has no results for these targets in this period. Check its retention, and see what "
+            "`garant target check` finds now."
+        )
+    return spans
+
+
+async def _confirm_changes(
+    history: TargetHistory, target: Target, start_ms: int, end_ms: int
+) -> list[StateChange]:
+    step, status, effects = history.step_ms, TargetStatus(history.step_ms), Effects()
+    # Slots outside of the period confirm the changes at its edges.
+    margin = 2 * max(target.confirm_down, target.confirm_up) * step
+    last = min(end_ms + margin, time.time_ns() // 1_000_000)
+    for slots in history.split_period(start_ms - margin, last):
+        for slot, state in zip(slots, await history.read_states(slots), strict=True):
+            apply_slot(status, slot, state, (), step, target.confirm_down, target.confirm_up, effects)
+    return effects.changes
+
+
+def _spans_of(
+    target: str, changes: Sequence[StateChange], start_ms: int, end_ms: int
+) -> Iterator[ObservedSpan]:
+    states: dict[int, State] = {start_ms: "unmeasured"}
+    for change in sorted(changes, key=lambda one: one.at):  # of two for one instant the later one counts
+        if change.at < end_ms:
+            states[max(start_ms, int(change.at))] = change.state
+    for since, until in pairwise([*states, end_ms]):
+        yield ObservedSpan(target, since, until, states[since])
