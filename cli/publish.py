@@ -34,7 +34,7 @@ from shared.topic_admin import ensure_topics
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
-from shared.user_input.yaml_document import explain_unknown_key
+from shared.user_input.unknown_keys import explain_unknown_key
 
 _MAX_UNACKNOWLEDGED = 2_000
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from datetime import date, timedelta
 from typing import Any, Literal
 
@@ -27,7 +26,7 @@ from shared.errors import Conflict
 from shared.events import TermsPublished
 from shared.http import IdempotencyKey
 from shared.topics import TERMS_EVENTS
-from shared.user_input.yaml_document import explain_unknown_key
+from shared.user_input.unknown_keys import find_unknown_keys
 
 State = Literal["coming", "in force", "past", "replaced", "rejected"]
 _VERDICT_TURNS = 100
@@ -127,23 +126,11 @@ def _read_terms(new: NewTerms) -> TermsPublished:
         reason, _, place = str(error).partition(" - at `$.")
         raise _wrong_field(reason, *place.rstrip("`").split(".")) from None
     assert isinstance(event, TermsPublished)  # noqa: S101 - its type says so
-    # Decoding ignores unknown keys, as it must for events on the log.
-    if unknown := list(_find_unknown_keys(new.terms, msgspec.to_builtins(event.terms), ("body", "terms"))):
-        raise RequestValidationError(unknown)
+    if unknown := list(find_unknown_keys(new.terms, event.terms, ("body", "terms"))):
+        raise RequestValidationError(
+            [{"loc": at, "msg": why, "type": "extra_forbidden"} for at, why in unknown]
+        )
     return event
-
-
-def _find_unknown_keys(sent: Any, kept: Any, at: tuple[str | int, ...]) -> Iterator[dict[str, Any]]:
-    """An error for each key that was sent, and did not get into the event."""
-    if isinstance(sent, list):
-        for index, (one, other) in enumerate(zip(sent, kept, strict=True)):
-            yield from _find_unknown_keys(one, other, (*at, index))
-    elif isinstance(sent, dict):
-        for key, value in sent.items():
-            if key in kept:
-                yield from _find_unknown_keys(value, kept[key], (*at, key))
-            else:
-                yield {"loc": (*at, key), "msg": explain_unknown_key(key, kept), "type": "extra_forbidden"}
 
 
 def _may_count(one: JudgedTerms) -> bool:

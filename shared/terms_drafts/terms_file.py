@@ -18,12 +18,14 @@ from shared.terms_drafts.holiday_lines import Holiday, find_order, read_holiday
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.numbers import read_percent
+from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
 from shared.user_input.words import read_choice
-from shared.user_input.yaml_document import TAG, Document, KeyPath, explain_unknown_key, parse_document
+from shared.user_input.yaml_document import TAG, Document, parse_document
 from shared.user_input.yaml_text import read_file
 
 _VALUES_MOST = 20_000
 """Far more than 1,000 holidays with their hours and names have."""
+_LONGEST = 1_000
 _YES_OR_NO = {"true": ("yes", "on", "ja", "oui", "sì"), "false": ("no", "off", "nein", "non")}
 _READERS: dict[str, Callable[[str], Any]] = {
     **dict.fromkeys(("version", "zone"), str),
@@ -118,7 +120,7 @@ class _Reader:
         if name == "holidays":
             return self._read_holidays(written or [], at)
         if name == "warn_percent" and isinstance(written, str):
-            return self._try(lambda: values.read_whole_percents(written), at)
+            return self._read_text(written, values.read_whole_percents, at) if written else ()
         if name == "warn_percent":
             return self._read_list(
                 written, lambda one, at: self._read_text(one, values.read_whole_percent, at), at
@@ -130,7 +132,7 @@ class _Reader:
     def _read_hours(self, written: Any, at: KeyPath) -> Any:
         """From "08:00-17:00", from a pair of times, or from a list of either."""
         if isinstance(written, str):
-            return self._try(lambda: values.read_business_hours(written), at)
+            return self._read_text(written, values.read_business_hours, at) if written else ()
         if not isinstance(written, list):
             return self._refuse(at, "must be business hours, like 08:00-17:00")
         if interval := _as_interval(written):
@@ -178,11 +180,10 @@ class _Reader:
     def _read_text(self, written: Any, read: Callable[[str], Any], at: KeyPath) -> Any:
         if not isinstance(written, str):
             return self._refuse(at, "must be a single value")
-        return self._try(lambda: read(written), at) if written else self._refuse(at, "is missing")
-
-    def _try(self, read: Callable[[], Any], at: KeyPath) -> Any:
+        if not 0 < len(written) <= _LONGEST:
+            return self._refuse(at, f"is longer than {_LONGEST} characters" if written else "is missing")
         try:
-            return read()
+            return read(written)
         except UnreadableValue as error:
             return self._refuse(at, str(error))
 
@@ -194,8 +195,9 @@ class _Reader:
             return self._refuse(at, str(error))
 
     def _check_keys(self, written: dict[str, Any], known: list[str], at: KeyPath) -> None:
-        for key in written.keys() - set(known):
-            self._refuse((*at, key), explain_unknown_key(key, known))
+        for key in written:
+            if key not in known:
+                self._refuse((*at, key), explain_unknown_key(key, known))
 
     def _refuse(self, at: KeyPath, reason: str) -> Any:
         self._document.refuse(at, reason, missing=reason == "is missing")
@@ -204,7 +206,7 @@ class _Reader:
 
 def _as_interval(written: list[Any]) -> Interval | None:
     try:
-        start, end = (values.read_time_of_day(str(one)) for one in written)
+        start, end = (values.read_time_of_day(str(one)[:_LONGEST]) for one in written)
     except ValueError:
         return None
     return start, end

@@ -14,11 +14,10 @@ import yaml
 from pydantic import BaseModel, ValidationError
 from yaml.constructor import SafeConstructor
 
+from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
 from shared.user_input.yaml_document import (
     TAG,
     Document,
-    KeyPath,
-    explain_unknown_key,
     find_line,
     parse_document,
 )

@@ -9,6 +9,7 @@ from typing import Any
 import yaml
 from msgspec import Struct
 
+from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.words import nearest
 from shared.user_input.yaml_text import ODD_SPACES, ConfigurationInvalid, normalize_text, replace_tabs
 
@@ -26,9 +27,6 @@ _SHORT = 30_000
 _MISTAKES_MOST = 100
 _OPENING_QUOTES, _QUOTES = "“„‘‚”", "“”‘’"
 _IN_QUOTES = re.compile("[“„”]([^“”]*)[“”]|[‘‚]([^‘]*)[‘’]")
-
-KeyPath = tuple[str | int, ...]
-"""Keys and indexes, from the top of the file."""
 
 
 class Document(Struct):
@@ -78,6 +76,8 @@ def parse_document(text: str, name: str, expected: str, max_values: int = MAX_VA
         line = mark.line + 1 if mark else 1
         written = "".join(text.split("\n")[line - 1 : line])
         hint = '; use straight quotes (")' if any(quote in written for quote in _OPENING_QUOTES) else ""
+        if re.search(r"^[ \t]*//", text, re.MULTILINE):
+            hint += "; begin comments with #, not //"
         raise ConfigurationInvalid([f"{name}:{line}: not YAML: {error.problem or error}{hint}"]) from None
     except (yaml.YAMLError, ValueError, OverflowError) as error:
         raise ConfigurationInvalid([f"{name}: not YAML: {error}"]) from None
@@ -101,7 +101,7 @@ def _check_limits(text: str, name: str, loader: Any, max_values: int) -> None:
     count, deepest = 0, 0
     opened: list[tuple[str | None, int, int]] = []
     anchors: dict[str | None, tuple[int, int]] = {}  # the values and the levels that each stands for
-    for event in yaml.parse(text, loader):
+    for event in iter(loader(text).get_event, None):
         kind = type(event)
         if kind is yaml.ScalarEvent:
             count += 1
@@ -213,10 +213,3 @@ def format_path(path: Sequence[str | int]) -> str:
     for step in path:
         text += f"[{step}]" if isinstance(step, int) else f".{step[:60]}" if text else step[:60]
     return text
-
-
-def explain_unknown_key(key: str, known: Collection[str]) -> str:
-    """What to tell somebody who wrote `key` where only the `known` keys are allowed."""
-    close, allowed = nearest(key, known), ", ".join(sorted(known))
-    advice = f"did you mean `{close}`? Allowed" if close else "allowed"
-    return f"is not known here; {advice}: {allowed}"

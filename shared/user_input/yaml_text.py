@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -18,6 +19,10 @@ ODD_SPACES = "\u00a0\u2007\u2009\u202f"
 _ODD_SPACE = re.compile(f"[{ODD_SPACES}]")
 _ODD_SEPARATOR = re.compile(rf"""^[ \t-]*(?:[\w"'<-]+:)? *[{ODD_SPACES}]|^[^"']*[{ODD_SPACES}]# """)
 """Where YAML needs a space: in the indentation, after a dash or a key, and before a comment."""
+_ACCENTED = re.compile("[A-Za-z][\u0300-\u036f]{1,3}")
+"""Normalizing the whole text instead takes quadratic time on a long run of accents."""
+_FENCED = re.compile(r"```\w*(\n.*)```", re.DOTALL)
+"""Copied from a README or a chat together with its code fence."""
 _TAB_INDENT = re.compile(r"^ *\t[ \t]*[^\s#]", re.MULTILINE)
 _SPACE_INDENT = re.compile(r"^ [ \t]*[^\s#]", re.MULTILINE)
 
@@ -51,7 +56,8 @@ def _check_size(size: int, name: str) -> None:
 
 
 def normalize_text(text: str, name: str) -> str:
-    """`text` with Unix line ends, and plain spaces where YAML needs them. Raises ConfigurationInvalid."""
+    """`text` with Unix line ends, accents joined to their letters, and plain spaces where YAML needs them.
+    Raises ConfigurationInvalid."""
     _check_size(len(text), name)
     text = text.removeprefix("\ufeff").rstrip("\x1a").replace("\r\n", "\n").replace("\r", "\n")
     if found := _CONTROL.search(text):
@@ -61,9 +67,12 @@ def normalize_text(text: str, name: str) -> str:
     if len(longest := max(lines, key=len)) > MAX_LINE_LENGTH:
         problem = f"is longer than the limit of {MAX_LINE_LENGTH:,} characters; break it into lines"
         raise ConfigurationInvalid([f"{name}:{lines.index(longest) + 1}: {problem}"])
+    if text.startswith("```") and (fenced := _FENCED.fullmatch(text.rstrip())):
+        text = fenced[1]
+    text = _ACCENTED.sub(lambda found: unicodedata.normalize("NFC", found[0]), text)
     if not _ODD_SPACE.search(text):
         return text
-    lines = [line.rstrip(f" {ODD_SPACES}") for line in lines]
+    lines = [line.rstrip(f" {ODD_SPACES}") for line in text.split("\n")]
     return "\n".join(
         _ODD_SPACE.sub(" ", line) if _ODD_SEPARATOR.match(line[:200]) else line for line in lines
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import unicodedata
 
 import pytest
 import yaml
@@ -76,6 +77,8 @@ SAVED = {
     "UTF-16 without a mark": SELLER.encode("utf-16-be"),
     "Windows": SELLER.replace("\n", "\r\n").encode("cp1252"),
     "carriage returns": SELLER.replace("\n", "\r"),
+    "accents as macOS stores them": unicodedata.normalize("NFD", SELLER),
+    "code fence": f"```yaml\n{SELLER}```\n",
     "tabs": SELLER.replace("  ", "\t").replace(": ", ":\t"),
     "non-breaking spaces": SELLER.replace(" ", "\u00a0"),
     "non-breaking space at the end": SELLER.replace("\n", "\u00a0\n"),
@@ -108,6 +111,11 @@ def test_a_file_in_an_unknown_encoding_is_refused(tmp_path):
         ("17:00", "a\x07", "f:4: has the control character U+0007"),
         ("17:00", "!important", "f:4: targets[0].name: the tag !important is not supported"),
         ("17:00", "{{ name }}", "f:4: targets[0].name: a list or mapping cannot be a key"),
+        (
+            "locations",
+            "// ours\nlocations",
+            "f:2: not YAML: mapping values are not allowed here; begin comments",
+        ),
         ("0443", "!!int x", "f:7: targets[0].checks[0].port: 'x' is not allowed"),
     ],
 )
