@@ -18,37 +18,37 @@ app = LazyGroup(
             "up": ("cli.local.up:up", "Run everything here, until Ctrl-C."),
             "down": ("cli.commands.down:down", "Stop what `garant up` runs here."),
             "ps": ("cli.commands.ps:ps", "Show what `garant up` runs here."),
-            "demo": ("cli.local.demo.command:app", "Break the demonstration and see what follows."),
+            "demo": ("cli.local.demo.command:app", "Simulate outages and tickets in the demo."),
             "run": ("cli.run:app", "Run one service."),
             "trial": ("cli.local.trial:app", "Run the servers of a trial in a cluster."),
         },
         "Billing": {
             "subscription": ("cli.commands.subscription:app", "Start, change and end subscriptions."),
-            "credit": ("cli.commands.credit:app", "See, release and settle credits."),
-            "invoice": ("cli.commands.invoice:app", "See, issue and void invoices."),
-            "customer": ("cli.commands.customer:app", "Manage the addresses on invoices."),
+            "credit": ("cli.commands.credit:app", "View, release and settle credits."),
+            "invoice": ("cli.commands.invoice:app", "View, issue and void invoices."),
+            "customer": ("cli.commands.customer:app", "Manage customers' billing details."),
             "seller": ("cli.commands.seller:app", "Set and see who sends the invoices."),
         },
         "Support": {
-            "ticket": ("cli.commands.ticket:app", "See the work list; answer tickets, log work."),
+            "ticket": ("cli.commands.ticket:app", "View and reply to tickets; log time."),
             "contact": ("cli.commands.contact:app", "Manage the contacts of your customers."),
-            "email": ("cli.commands.email:app", "See received emails; empty the quarantine."),
-            "outbox": ("cli.commands.outbox:app", "See sent emails; send one again."),
+            "email": ("cli.commands.email:app", "View received emails; review the quarantine."),
+            "outbox": ("cli.commands.outbox:app", "View and resend sent emails."),
         },
         "Status page": {
-            "incident": ("cli.commands.incident:app", "Write on the status page."),
-            "maintenance": ("cli.commands.maintenance:app", "Plan maintenance on the status page."),
+            "incident": ("cli.commands.incident:app", "Post incidents on the status page."),
+            "maintenance": ("cli.commands.maintenance:app", "Schedule maintenance on the status page."),
             "webhook": ("cli.commands.webhook:app", "Post the page's announcements to other systems."),
         },
         "Promises": {
             "target": ("cli.commands.target:app", "See targets; announce maintenance, correct downtime."),
             "outage": ("cli.outages.command:app", "Import history from a former monitor."),
             "terms": ("cli.commands.terms:app", "Write and publish terms of service."),
-            "rejection": ("cli.commands.rejection:app", "See rejected and unreadable events; resolve them."),
+            "rejection": ("cli.commands.rejection:app", "View and resolve rejected or unreadable events."),
             "publish": ("cli.publish:publish", "Publish events from a file."),
         },
         "Audit": {
-            "explain": ("cli.audit.explain:explain", "Explain and prove a credit."),
+            "explain": ("cli.audit.explain:explain", "Explain and verify a credit."),
             "replay": ("cli.audit.replay:replay", "Replay a history and print the resulting events."),
             "verify": ("cli.audit.verify:verify", "Compare topics and ledger with a replay."),
             "journal": ("cli.audit.journal:app", "Add skipped events to the journal."),
@@ -74,7 +74,7 @@ def run() -> None:
         _exit_with(str(error))
     except OSError as error:
         if error.errno in (errno.ENOSPC, errno.EDQUOT):
-            _exit_with(f"the disk is full ({error}); free some room and start again")
+            _exit_with(f"the disk is full ({error}); free up space and try again")
         if error.filename is None:
             raise
         _exit_with(

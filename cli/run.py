@@ -75,7 +75,7 @@ for _service, _what in {
     "billing": "Manage subscriptions, credits and invoices.",
     "support": "Turn emails into tickets, and email customers.",
     "status": "Write and serve the public status page.\n\nIt also notifies the page's subscribers.",
-    "console": "Serve the pages on which staff do their work.",
+    "console": "Serve the staff console.",
 }.items():
     _add_service(_service, _what)
 

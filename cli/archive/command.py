@@ -33,10 +33,10 @@ _location_argument = click.argument("location")
 @click.option(
     "--accept-loss",
     is_flag=True,
-    help="Give up the records of damaged files that Kafka no longer has, and keep the others.",
+    help="Discard the records of damaged files that Kafka no longer has, and keep the others.",
 )
 def write(location: str, quick: bool = False, accept_loss: bool = False) -> None:
-    """Repair damaged files, and add what came since the last run.
+    """Repair damaged files and add new records since the last run.
 
     Services may run meanwhile. Dump the databases first, with pg_dump. Each installation needs a LOCATION of
     its own.

@@ -29,7 +29,7 @@ _WIDTH = 100
 )
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def explain(credit: str, archive: str | None, as_json: bool) -> None:
-    """Explain why a credit was granted, and prove it.
+    """Explain why a credit was granted, and verify it.
 
     CREDIT is its id, like S-1/outage/2026-10-10T00:00:00.000Z. Exit status 1 if a replay of the journal leads
     to another credit.

@@ -48,7 +48,7 @@ class InvalidLine(ValueError):
 @click.option(
     "--from-snapshot",
     is_flag=True,
-    help="With --kafka: go on from the SLA service's last snapshots, and prove them.",
+    help="With --kafka: resume from the SLA service's last snapshots, and verify them.",
 )
 @processes_option
 def replay(

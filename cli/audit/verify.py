@@ -40,7 +40,7 @@ _LATEST_STATED = 20
 @click.option(
     "--from-snapshot",
     is_flag=True,
-    help="Compare only what has followed since the SLA service's last snapshots.",
+    help="Compare only events since the SLA service's last snapshots.",
 )
 @click.option("--archive", metavar="LOCATION", help="Read the topics from this archive instead of Kafka.")
 @click.option(

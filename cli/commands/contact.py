@@ -11,7 +11,7 @@ from cli.commands.output import print_rows
 from cli.commands.typed_values import ADDRESSES, SENDER
 from shared.api_client import SUPPORT, quote_path
 
-app = click.Group(help="Manage the people who write to support and get our notifications.")
+app = click.Group(help="Manage the contacts who write to support and receive notifications.")
 
 _ERASE_TIMEOUT_S = 600
 """Erasing rewrites the whole file of a SQLite database."""
@@ -27,22 +27,22 @@ def list_contacts(account: str | None, as_json: bool) -> None:
 
 @app.command("put")
 @click.argument("contact")
-@click.option("--account", required=True, help="The account that this person belongs to.")
+@click.option("--account", required=True, help="The contact's account.")
 @click.option(
     "--address",
     "addresses",
     type=ADDRESSES,
     multiple=True,
-    help="An email address; may be repeated. We write to the first.",
+    help="An email address; may be repeated. Notifications go to the first.",
 )
 @click.option("--name", default="", help="If left out, the one in an address such as Eva <eva@example.com>.")
 @click.option("--language", type=LANGUAGES, default="fr", show_default=True)
 @click.option(
-    "--notifications/--no-notifications", default=True, help="Whether this person gets our notifications."
+    "--notifications/--no-notifications", default=True, help="Whether the contact receives notifications."
 )
-@click.option("--subscription", help="The subscription this person writes about, if the account has several.")
+@click.option("--subscription", help="The contact's default subscription, if the account has several.")
 def put_contact(contact: str, **values: Any) -> None:
-    """Add a contact, or replace what is known about one."""
+    """Add a contact, or replace its details."""
     named = [one for given in values["addresses"] for one in given]
     values["addresses"] = [one.address for one in named]
     values["name"] = values["name"] or next((one.name for one in named if one.name), "")
@@ -52,14 +52,14 @@ def put_contact(contact: str, **values: Any) -> None:
 @app.command("remove")
 @click.argument("contact")
 def remove_contact(contact: str) -> None:
-    """Remove somebody who has left. Tickets and emails stay."""
+    """Remove a contact. Tickets and emails are kept."""
     SUPPORT.post(f"/contacts/{quote_path(contact)}/remove")
 
 
 @app.command("erase")
 @click.argument("contact", type=SENDER, metavar="CONTACT|ADDRESS")
 def erase_contact(contact: str) -> None:
-    """Erase a person: name, addresses and emails.
+    """Erase a contact's name, addresses and emails.
 
     Instead of a contact, give the address of anybody who has written to support. Events are kept, as they
     contain only ids. Erase emails in the mailbox itself and in backups yourself.

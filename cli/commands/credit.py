@@ -12,7 +12,7 @@ from cli.commands.output import print_json, print_rows
 from cli.commands.typed_values import AMOUNT
 from shared.api_client import BILLING, quote_path
 
-app = click.Group(help="See credits; release and settle them.")
+app = click.Group(help="View, release and settle credits.")
 
 
 @app.command("list")
@@ -39,7 +39,7 @@ def show_ledger(subscription: str, as_json: bool) -> None:
 @app.command("held")
 @json_option
 def list_held_credits(as_json: bool) -> None:
-    """List credits beyond a limit, which wait for approval.
+    """List credits that are on hold for exceeding a limit.
 
     No invoice deducts them until they are released.
     """
@@ -50,11 +50,11 @@ def list_held_credits(as_json: bool) -> None:
 @app.command("release")
 @click.argument("credit")
 @required_key_option
-@click.option("--reason", required=True, help="Why the credit is right.")
+@click.option("--reason", required=True, help="Reason for approval.")
 @author_option
-@click.option("--amount", type=AMOUNT, help="Release it only if exactly this much is held.")
+@click.option("--amount", type=AMOUNT, help="Release it only if exactly this amount is on hold.")
 def release_credit(credit: str, key: str, reason: str, author: str, amount: str | None) -> None:
-    """Let the next invoice deduct a credit that is held."""
+    """Release a held credit for deduction from the next invoice."""
     body = {"release": key, "credit": credit, "author": author, "reason": reason, "amount": amount}
     credits = BILLING.post(f"/subscriptions/{_subscription_of(credit)}/releases", body)
     left = next(row["open"] for row in credits if row["credit"] == credit)
@@ -81,9 +81,9 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
 @app.command("transfers")
 @json_option
 def list_credit_transfers(as_json: bool) -> None:
-    """List what another billing system is still to deduct.
+    """List credits that an external billing system has yet to deduct.
 
-    The column `problem` says why it does not have a credit yet.
+    The `problem` column says why a credit has not reached that system yet.
     """
     columns = ("credit", "account", "amount", "currency", "problem", "changed_at")
     print_rows(BILLING.get_all("/transfers", waiting="true"), columns, as_json)
@@ -92,7 +92,7 @@ def list_credit_transfers(as_json: bool) -> None:
 @app.command("unsettled")
 @json_option
 def list_unsettled_credits(as_json: bool) -> None:
-    """List credits and invoices that somebody has to settle by hand.
+    """List credits and invoices that must be settled manually.
 
     No future invoice settles them. Held credits come first.
     """
@@ -116,7 +116,7 @@ def list_unsettled_credits(as_json: bool) -> None:
 def list_quarantine(as_json: bool) -> None:
     """List credits that contradict the ledger.
 
-    They are not booked until somebody decides.
+    They are not booked until they are resolved.
     """
     columns = ("id", "credit", "revision", "amount", "reason", "origin", "times_seen", "first_seen_at")
     print_rows(BILLING.get_all("/quarantine"), columns, as_json)

@@ -23,16 +23,16 @@ app = click.Group(help="Manage the billing details of your customers.")
 @click.option("--town", required=True)
 @click.option("--country", type=COUNTRY, default="CH", show_default=True, help="Its name or its code.")
 @click.option("--vat-number", help="The customer's own VAT number.")
-@click.option("--reference", help="What the customer wants to read on invoices, such as an order number.")
-@click.option("--language", type=LANGUAGES, help="Of the invoices; that of the subscription if left out.")
-@click.option("--email", type=ADDRESS, help="Who gets the invoices; nobody if left out.")
+@click.option("--reference", help="The customer's reference on invoices, such as a purchase order number.")
+@click.option("--language", type=LANGUAGES, help="Invoice language. Default: the subscription's.")
+@click.option("--email", type=ADDRESS, help="Billing email. Without it, invoices are not emailed.")
 def put_customer(account: str, **details: Any) -> None:
     """Add the billing details of an account, or replace them."""
     print_fields(BILLING.put(f"/customers/{quote_path(account)}", details))
 
 
 @app.command("list")
-@click.option("--search", help="A part of the name.")
+@click.option("--search", help="Search by part of the name.")
 @json_option
 def list_customers(search: str | None, as_json: bool) -> None:
     """List the names of accounts that have billing details."""
@@ -54,7 +54,7 @@ def show_customer(account: str, as_json: bool) -> None:
 @app.command("forget")
 @click.argument("account")
 def forget_customer(account: str) -> None:
-    """Forget the billing details of an account.
+    """Erase the billing details of an account.
 
     The emails with its invoices are erased, too. Issued invoices keep the address that is on them, and the
     outbox says when each email was sent.

@@ -11,7 +11,7 @@ from cli.commands.output import one_line, print_rows, print_text_record
 from cli.commands.typed_values import INSTANT, SENDER
 from shared.api_client import SUPPORT
 
-app = click.Group(help="See received emails, by their number; empty the quarantine.")
+app = click.Group(help="View received emails; review the quarantine.")
 
 _NUMBER = click.IntRange(min=1)
 _SUBJECT_WIDTH = 60
@@ -23,13 +23,13 @@ _SUBJECT_WIDTH = 60
 @click.option("--sender", type=SENDER, help="The address it came from.")
 @click.option("--ticket")
 @click.option("--message-id", help="Its Message-ID.")
-@click.option("--since", type=INSTANT, metavar="INSTANT", help="Received then or later.")
-@click.option("--until", type=INSTANT, metavar="INSTANT", help="Received before.")
+@click.option("--since", type=INSTANT, metavar="INSTANT", help="Received at or after this time.")
+@click.option("--until", type=INSTANT, metavar="INSTANT", help="Received before this time.")
 @click.option("--before", type=_NUMBER, help="Only emails before this number: the next page.")
 @click.option("--limit", type=click.IntRange(1, 1_000), default=100, show_default=True)
 @json_option
 def list_emails(limit: int, as_json: bool, **filters: Any) -> None:
-    """List emails that match everything given, the newest first."""
+    """List emails that match all filters, newest first."""
     emails = SUPPORT.get("/messages", limit=limit, **filters)
     _print(emails, as_json, "state", "ticket")
     if len(emails) == limit and not as_json:
@@ -46,13 +46,13 @@ def show_email(email: int, as_json: bool) -> None:
 
 @app.command("quarantine")
 @click.option(
-    "--automatic/--by-people", default=None, help="Only emails written by programs, or only those by people."
+    "--automatic/--by-people", default=None, help="Only automated emails, or only those from people."
 )
 @json_option
 def list_quarantine(automatic: bool | None, as_json: bool) -> None:
-    """List emails that wait for a decision.
+    """List quarantined emails that need review.
 
-    Those that people wrote come first, the oldest first.
+    Emails from people come before automated ones, oldest first.
     """
     _print(SUPPORT.get("/quarantine", automatic=automatic), as_json)
 
@@ -77,9 +77,9 @@ def release_email(email: int, **values: Any) -> None:
 @app.command("discard")
 @click.argument("emails", type=_NUMBER, nargs=-1, metavar="[EMAIL]...")
 @click.option("--sender", type=SENDER, help="All emails in quarantine from this address.")
-@click.option("--reason", required=True, help="Why, without names.")
+@click.option("--reason", required=True, help="The reason. Do not include personal data.")
 def discard_emails(emails: tuple[int, ...], sender: str | None, reason: str) -> None:
-    """Take emails out of the quarantine without a ticket.
+    """Discard quarantined emails without opening a ticket.
 
     They are kept, and can be released later.
     """
@@ -109,7 +109,7 @@ def split_email(email: int, severity: str | None) -> None:
 def erase_email(email: int) -> None:
     """Erase an email's text and sender.
 
-    Only the fact that there was an email is kept.
+    Only a record of its receipt is kept.
     """
     erased = SUPPORT.delete(f"/messages/{email}")
     click.echo(f"erased: email {email}")

@@ -17,7 +17,7 @@ from cli.commands.page_texts import (
 )
 from shared.api_client import STATUS, quote_path
 
-app = click.Group(help="Write on the status page: open, update and resolve incidents.")
+app = click.Group(help="Open, update and resolve incidents on the status page.")
 
 _IMPACTS = click.Choice(["none", "minor", "major", "critical"])
 _STATUSES = click.Choice(["investigating", "identified", "monitoring", "resolved"])
@@ -62,11 +62,13 @@ def resolve_incident(incident: str, texts: tuple[str, ...], at: str | None, key:
 
 
 @app.command("list")
-@click.option("--open", is_flag=True, help="Only those that are not resolved.")
-@click.option("--days", type=click.IntRange(1, 3_650), default=90, show_default=True, help="How far back.")
+@click.option("--open", is_flag=True, help="Only unresolved incidents.")
+@click.option(
+    "--days", type=click.IntRange(1, 3_650), default=90, show_default=True, help="How far back to look."
+)
 @json_option
 def list_incidents(open: bool, days: int, as_json: bool) -> None:
-    """List incidents, the newest first."""
+    """List incidents, newest first."""
     columns = ("incident", "status", "impact", "components", "opened_at", "resolved_at", "title")
     rows = STATUS.get("/incidents", open=open, days=days)
     print_rows(rows, columns, as_json, title=lambda row: row["title"]["en"])

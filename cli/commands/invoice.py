@@ -14,7 +14,7 @@ from cli.commands.typed_values import AMOUNT, DATE
 from shared.api_client import BILLING, quote_path
 from shared.locale import Language
 
-app = click.Group(help="See, issue and void invoices.")
+app = click.Group(help="View, issue and void invoices.")
 
 
 @app.command("list")
@@ -28,7 +28,7 @@ app = click.Group(help="See, issue and void invoices.")
 @click.option("--total", type=AMOUNT, help='Exactly this much is to be paid, like "1200.00".')
 @json_option
 def list_invoices(as_json: bool, **filters: Any) -> None:
-    """List invoices that match everything given, the oldest first."""
+    """List invoices that match all filters, oldest first."""
     print_invoices(BILLING.get_all("/invoices", **filters), as_json)
 
 
@@ -129,7 +129,7 @@ def list_waiting(account: str | None, as_json: bool) -> None:
 
 @app.command("release")
 @click.argument("subscription", required=False)
-@click.option("--all", "every", is_flag=True, help="Those of every subscription.")
+@click.option("--all", "every", is_flag=True, help="Include all subscriptions.")
 @author_option
 def release_waiting(subscription: str | None, every: bool, author: str) -> None:
     """Have invoices that wait after an import issued and emailed."""
@@ -138,7 +138,7 @@ def release_waiting(subscription: str | None, every: bool, author: str) -> None:
 
 @app.command("invoiced-elsewhere")
 @click.argument("subscription", required=False)
-@click.option("--all", "every", is_flag=True, help="Those of every subscription.")
+@click.option("--all", "every", is_flag=True, help="Include all subscriptions.")
 @author_option
 def mark_invoiced_elsewhere(subscription: str | None, every: bool, author: str) -> None:
     """Drop invoices that wait after an import: they were sent before.
@@ -182,10 +182,10 @@ def issue_invoices(through: str | None, subscription: str | None, final: bool = 
 
 @app.command("void")
 @click.argument("number")
-@click.option("--reason", required=True, help="Why it is void.")
-@click.option("--replace", is_flag=True, help="Issue another invoice for the same term at once.")
+@click.option("--reason", required=True, help="The reason for voiding it.")
+@click.option("--replace", is_flag=True, help="Issue a replacement for the same billing period now.")
 def void_invoice(number: str, reason: str, replace: bool) -> None:
-    """Void an invoice. The credits that it deducted are open again."""
+    """Void an invoice and reopen the credits that it deducted."""
     answer = BILLING.post(f"/invoices/{quote_path(number)}/void", {"reason": reason, "replace": replace})
     replacement = answer["replaced_by"]
     click.echo(f"voided: {number}" + (f", replaced by {replacement}" if replacement else ""))
@@ -195,13 +195,13 @@ def void_invoice(number: str, reason: str, replace: bool) -> None:
 
 @app.command("waive")
 @click.argument("subscription")
-@click.option("--reason", required=True, help="Why the customer need not pay it.")
+@click.option("--reason", required=True, help="The reason for waiving it.")
 @author_option
 @click.option(
     "--amount", type=AMOUNT, help="Waive it only if it is exactly this much, without VAT and credits."
 )
 def waive_price_rise(subscription: str, reason: str, author: str, amount: str | None) -> None:
-    """Waive the price rise that a final invoice would charge."""
+    """Waive the price increase that a final invoice would charge."""
     path = f"/subscriptions/{quote_path(subscription)}/waivers"
     waived = BILLING.post(path, {"author": author, "reason": reason, "amount": amount})["waived"]
     if waived != "0.00":
@@ -214,7 +214,7 @@ def waive_price_rise(subscription: str, reason: str, author: str, amount: str | 
 @app.command("undelivered")
 @json_option
 def list_undelivered(as_json: bool) -> None:
-    """List invoices and credit notes whose email did not arrive.
+    """List invoices and credit notes whose email was not delivered.
 
     `garant outbox list --account ACCOUNT` has what the mail server said.
     """

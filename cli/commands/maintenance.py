@@ -19,7 +19,7 @@ from cli.commands.page_texts import (
 )
 from shared.api_client import STATUS, quote_path
 
-app = click.Group(help="Announce maintenance on the status page; change and cancel it.")
+app = click.Group(help="Schedule, change and cancel maintenance on the status page.")
 
 
 @app.command("plan")
@@ -30,7 +30,7 @@ app = click.Group(help="Announce maintenance on the status page; change and canc
 @until_option
 @key_option
 def plan_maintenance(titles: tuple[str, ...], texts: tuple[str, ...], key: str | None, **values: Any) -> None:
-    """Announce maintenance, on the page and to its subscribers."""
+    """Schedule maintenance and notify subscribers."""
     body = {"title": texts_by_language(titles), "text": texts_by_language(texts), **values}
     _print(STATUS.post("/maintenance", body, key))
 
@@ -44,9 +44,9 @@ def plan_maintenance(titles: tuple[str, ...], texts: tuple[str, ...], key: str |
 def change_maintenance(
     maintenance: str, titles: tuple[str, ...], texts: tuple[str, ...], **times: str
 ) -> None:
-    """Replace texts and times.
+    """Change the text or times of scheduled maintenance.
 
-    If the times are others, subscribers are notified again.
+    If the times change, subscribers are notified again.
     """
     body = {"title": texts_by_language(titles), "text": texts_by_language(texts), **times}
     _print(STATUS.put(f"/maintenance/{quote_path(maintenance)}", body))
@@ -62,7 +62,7 @@ def cancel_maintenance(maintenance: str) -> None:
 @app.command("list")
 @json_option
 def list_maintenance(as_json: bool) -> None:
-    """List planned maintenance, and that of the last 13 months."""
+    """List scheduled maintenance and that of the last 13 months."""
     columns = ("maintenance", "phase", "components", "starts_at", "ends_at", "title")
     print_rows(STATUS.get("/maintenance"), columns, as_json, title=lambda row: _pick(row["title"]))
 

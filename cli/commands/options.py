@@ -40,7 +40,7 @@ _KEY_HELP = "An id that you choose. A command that is repeated with the same key
 json_option = click.option(
     "--json", "as_json", is_flag=True, help="Print JSON with every field instead of a table."
 )
-account_option = click.option("--account", help="Only what belongs to this account.")
+account_option = click.option("--account", help="Filter by account.")
 key_option = click.option("--key", help=_KEY_HELP)
 required_key_option = click.option("--key", required=True, help=_KEY_HELP)
 processes_option = click.option(
@@ -49,8 +49,8 @@ processes_option = click.option(
     help="How many partitions to replay at a time, each in its own memory; by default one for each core.",
 )
 at_option = click.option(
-    "--at", type=INSTANT, metavar="INSTANT", help="When, like 2026-11-27T09:00:00Z; now if left out."
+    "--at", type=INSTANT, metavar="INSTANT", help="The time, such as 2026-11-27T09:00:00Z. Default: now."
 )
 author_option = click.option(
-    "--by", "author", default=_login, help="The staff id of whoever decides; your login if left out."
+    "--by", "author", default=_login, help="Staff ID to record as the author. Default: your login."
 )

@@ -8,7 +8,7 @@ from cli.commands.options import account_option, json_option
 from cli.commands.output import print_rows, print_text_record
 from shared.api_client import SUPPORT, quote_path
 
-app = click.Group(help="See sent emails; send one again.")
+app = click.Group(help="View and resend sent emails.")
 
 
 @app.command("list")
@@ -17,7 +17,7 @@ app = click.Group(help="See sent emails; send one again.")
 @click.option("--limit", type=click.IntRange(1, 1_000), default=100, show_default=True)
 @json_option
 def list_sent_emails(state: str | None, account: str | None, limit: int, as_json: bool) -> None:
-    """List sent and waiting emails, the newest first."""
+    """List sent and queued emails, newest first."""
     columns = ("id", "state", "account", "recipient", "attempts", "created_at", "sent_at", "reason")
     print_rows(SUPPORT.get("/outbox", state=state, account=account, limit=limit), columns, as_json)
 
@@ -41,7 +41,7 @@ def show_sent_email(email: str, as_json: bool) -> None:
 @app.command("resend")
 @click.argument("email")
 def resend_email(email: str) -> None:
-    """Send a refused or bounced email again."""
+    """Resend a rejected or bounced email."""
     sent = SUPPORT.post(f"/outbox/{quote_path(email)}/resend")
     click.echo(f"{sent['id']} is {sent['state']}")
 
@@ -49,6 +49,6 @@ def resend_email(email: str) -> None:
 @app.command("give-up")
 @click.argument("email")
 def give_up_email(email: str) -> None:
-    """Take a refused or bounced email off the work list."""
+    """Dismiss a rejected or bounced email from the work list."""
     given_up = SUPPORT.post(f"/outbox/{quote_path(email)}/give-up")
     click.echo(f"{given_up['id']} is {given_up['state']}")

@@ -10,7 +10,7 @@ from cli.commands.options import author_option, json_option
 from cli.commands.output import print_rows
 from shared.api_client import SUPPORT
 
-app = click.Group(help="See rejected and unreadable events; resolve them.")
+app = click.Group(help="View and resolve rejected or unreadable events.")
 
 _AT_ONCE = 1_000
 _IDS = ("account", "subscription", "ticket", "target", "version")
@@ -44,9 +44,9 @@ def _name_record(row: dict[str, Any]) -> str:
 @topic_option
 @author_option
 def resolve_rejections(rejections: tuple[int, ...], every: bool, topic: str | None, author: str) -> None:
-    """Take rejections off Today and end their alert.
+    """Mark rejections as resolved, which clears their alert.
 
-    The events stay without effect: first publish what was meant as a new event.
+    This does not apply the events: publish corrected ones first.
     """
     if every == bool(rejections):
         raise click.UsageError("Give either numbers from `garant rejection list`, or --all.")

@@ -39,17 +39,21 @@ def show_subscription(subscription: str, as_json: bool) -> None:
 
 @app.command("start")
 @click.argument("subscription")
-@click.option("--account", required=True, help="The account that buys it.")
-@click.option("--price", type=AMOUNT, required=True, help='Price of one term, like "1200.00".')
+@click.option("--account", required=True, help="The customer's account.")
+@click.option("--price", type=AMOUNT, required=True, help='Price per billing period, such as "1200.00".')
 @click.option(
-    "--starts-on", required=True, type=DATE, metavar="YYYY-MM-DD", help="The first day of its first term."
+    "--starts-on",
+    required=True,
+    type=DATE,
+    metavar="YYYY-MM-DD",
+    help="The first day of its first billing period.",
 )
 @click.option(
     "--target",
     "targets",
     multiple=True,
     required=True,
-    help="A target with promised uptime; may be repeated.",
+    help="A target covered by the SLA; may be repeated.",
 )
 @click.option("--deployment", type=DEPLOYMENTS, default="cloud", show_default=True)
 @click.option("--currency", default="CHF", show_default=True)
@@ -129,7 +133,7 @@ def _mention_waiting_invoices() -> None:
 @app.command("change")
 @click.argument("subscription")
 @click.argument("effective_on", type=DATE, metavar="YYYY-MM-DD")
-@click.option("--price", type=AMOUNT, help='Price of one term, like "1200.00".')
+@click.option("--price", type=AMOUNT, help='Price per billing period, such as "1200.00".')
 @click.option("--deployment", type=DEPLOYMENTS)
 @click.option(
     "--target",
@@ -159,10 +163,10 @@ def change_subscription(
 @app.command("cancel")
 @click.argument("subscription")
 @click.argument("ends_on", type=DATE, metavar="[YYYY-MM-DD]", required=False)
-@click.option("--withdraw", is_flag=True, help="Withdraw the cancellation: the subscription continues.")
+@click.option("--withdraw", is_flag=True, help="Undo the cancellation: the subscription continues.")
 @key_option
 def cancel_subscription(subscription: str, ends_on: str | None, withdraw: bool, key: str | None) -> None:
-    """End a subscription on a date, or withdraw its cancellation.
+    """End a subscription on a date, or undo its cancellation.
 
     It ends at 00:00 of that date.
     """
@@ -188,7 +192,7 @@ def set_invoice_from(subscription: str, date: str) -> None:
 @click.argument("subscription")
 @json_option
 def list_quota_warnings(subscription: str, as_json: bool) -> None:
-    """List when a subscription's support quota ran low."""
+    """List the warnings about a subscription's support hours."""
     columns = ("year_starts_on", "kind", "percent", "used_minutes", "quota_minutes", "recorded_at")
     print_rows(BILLING.get(f"/subscriptions/{quote_path(subscription)}/quota-warnings"), columns, as_json)
 

@@ -20,7 +20,7 @@ from cli.commands.typed_values import ADDRESSES, INSTANT, MINUTES
 from cli.commands.worklist import format_worklist
 from shared.api_client import SUPPORT, RequestRefused, quote_path
 
-app = click.Group(help="See the work list; answer, classify and close tickets, log work.")
+app = click.Group(help="View, reply to, classify and close tickets; log time.")
 
 _KINDS = click.Choice(["account", "bug", "global", "unclassified"])
 _REFRESH_S = 2.0
@@ -30,7 +30,7 @@ _attach_option = click.option(
     metavar="FILE",
     multiple=True,
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="A file that goes with it; may be repeated.",
+    help="A file to attach; may be repeated.",
 )
 
 
@@ -71,10 +71,10 @@ def _latest_worklist() -> RenderableType:
 @app.command("list")
 @click.option("--status", type=click.Choice(["open", "closed", "withdrawn"]))
 @account_option
-@click.option("--search", metavar="WORDS", help="Only those whose emails, notes or people have these words.")
+@click.option("--search", metavar="WORDS", help="Search emails, notes and contacts for these words.")
 @json_option
 def list_tickets(status: str | None, account: str | None, search: str | None, as_json: bool) -> None:
-    """List tickets, the newest first."""
+    """List tickets, newest first."""
     columns = ("ticket", "account", "severity", "kind", "status", "sla_status", "due_at", "subject")
     print_rows(SUPPORT.get("/tickets", status=status, account=account, q=search), columns, as_json)
 
@@ -130,7 +130,7 @@ def _list_texts(ticket: dict[str, Any]) -> Iterator[tuple[str, str, dict[str, An
 @click.option("--kind", type=_KINDS)
 @click.option("--contact", help="The contact who made the request.")
 @click.option("--subject")
-@click.option("--text", help="What was said, as a note.")
+@click.option("--text", help="A description, saved as an internal note.")
 @_attach_option
 @click.option(
     "--received-at", type=INSTANT, metavar="INSTANT", help="When the request reached you; now if left out."
@@ -143,20 +143,20 @@ def _list_texts(ticket: dict[str, Any]) -> Iterator[tuple[str, str, dict[str, An
 )
 @key_option
 def open_ticket(key: str | None, files: tuple[Path, ...], **ticket: Any) -> None:
-    """Open a ticket for a phone call, or whatever is no email."""
+    """Open a ticket for a phone call or a conversation."""
     _print_status(SUPPORT.post("/tickets", {**ticket, "attachments": _read_files(files)}, key))
 
 
 @app.command("respond")
 @click.argument("ticket")
-@click.option("--text", help="The answer, which is emailed to the customer; - reads standard input.")
+@click.option("--text", help="The reply, which is emailed to the customer; - reads standard input.")
 @_attach_option
 @click.option(
     "--copy-to",
     type=ADDRESSES,
     metavar="ADDRESS",
     multiple=True,
-    help="Somebody else who gets it; may be repeated.",
+    help="A Cc recipient; may be repeated.",
 )
 @at_option
 @key_option
@@ -168,9 +168,9 @@ def respond_to_ticket(
     at: str | None,
     key: str | None,
 ) -> None:
-    """Answer a ticket by email.
+    """Reply to a ticket by email.
 
-    Without --text it only records that somebody has answered.
+    Without --text, it only records the first response.
     """
     text = sys.stdin.read() if text == "-" else text
     copies_to = [one.address for given in copy_to for one in given]
@@ -184,7 +184,7 @@ def respond_to_ticket(
 @at_option
 @key_option
 def add_note(ticket: str, text: str | None, files: tuple[Path, ...], at: str | None, key: str | None) -> None:
-    """Write a note for your colleagues. No customer sees it."""
+    """Add an internal note, which customers do not see."""
     _act(ticket, "notes", key, text=text, attachments=_read_files(files), at=at)
 
 
@@ -218,7 +218,7 @@ def change_severity(ticket: str, severity: str, at: str | None, key: str | None)
 @at_option
 @key_option
 def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: str | None) -> None:
-    """Log minutes of work.
+    """Log time spent on a ticket.
 
     MINUTES is a number, or a duration such as 1.5h or 1:30.
     """
@@ -236,10 +236,10 @@ def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: 
 @click.argument("ticket")
 @click.argument("entry")
 @click.argument("minutes", type=MINUTES)
-@click.option("--at", type=INSTANT, metavar="INSTANT", help="When the work was done, if that changes.")
+@click.option("--at", type=INSTANT, metavar="INSTANT", help="The corrected date of the work.")
 @key_option
 def correct_work(ticket: str, entry: str, minutes: int, at: str | None, key: str | None) -> None:
-    """Correct an entry of logged work."""
+    """Correct a time entry."""
     _act(ticket, "work/corrections", key, entry=entry, minutes=minutes, at=at)
 
 
@@ -260,7 +260,7 @@ def close_ticket(ticket: str, at: str | None, key: str | None) -> None:
 @at_option
 @key_option
 def reopen_ticket(ticket: str, at: str | None, key: str | None) -> None:
-    """Open a closed ticket again."""
+    """Reopen a closed ticket."""
     _act(ticket, "reopen", key, at=at)
 
 
@@ -271,7 +271,7 @@ def reopen_ticket(ticket: str, at: str | None, key: str | None) -> None:
 def withdraw_ticket(ticket: str, at: str | None, key: str | None) -> None:
     """Withdraw a ticket: no response is due.
 
-    Use this if the customer has withdrawn the request, or if there never was one.
+    Use this if the customer has withdrawn the request, or if it is spam.
     """
     _act(ticket, "withdraw", key, at=at)
 
@@ -293,7 +293,7 @@ def assign_ticket(ticket: str, **owner: Any) -> None:
 @click.argument("ticket")
 @click.argument("other")
 def merge_tickets(ticket: str, other: str) -> None:
-    """Make one ticket of two about the same matter.
+    """Merge two tickets about the same issue.
 
     The one whose first response is due first stays, or else the older one. Emails, notes and work of the
     other move there.

@@ -51,7 +51,7 @@ def show_webhook(webhook: str, as_json: bool) -> None:
 @app.command("test")
 @click.argument("webhook")
 def test_webhook(webhook: str) -> None:
-    """Post a test to a webhook; start it again if it was stopped."""
+    """Send a test to a webhook, and re-enable it if it was stopped."""
     call = STATUS.post(f"/hooks/{quote_path(webhook)}/test")["call"]
     click.echo(f"{call} is being sent. See the result with: garant webhook show {webhook}")
 
@@ -59,6 +59,6 @@ def test_webhook(webhook: str) -> None:
 @app.command("remove")
 @click.argument("webhook")
 def remove_webhook(webhook: str) -> None:
-    """Remove a webhook. Announcements that wait for it are not posted."""
+    """Remove a webhook and drop its queued announcements."""
     STATUS.delete(f"/hooks/{quote_path(webhook)}")
     click.echo(f"removed: {webhook}")

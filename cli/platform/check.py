@@ -66,7 +66,7 @@ def check(
     """Check what services need before they are started.
 
     Checks settings, secrets, topics and databases of the given services, or of all, and changes nothing.
-    Prints a line for each mistake, which says what to change. Exit status 1 if there is any.
+    Prints one line per problem, saying what to change. Exit status 1 if there are any.
     """
     names = [name for name in SERVICE_KINDS if not services or name in services]
     inputs = [collect_inputs(name, names, Secrets(secrets), several) for name in names]

@@ -25,7 +25,7 @@ def read_link(connection: Connection, number: int) -> Row[Any]:
     """The link with this number. Raises NotFound where it was switched off."""
     link = _read(connection, credit_links.c.number == number)
     if link is None:
-        raise NotFound(f"link {number} does not exist, or was switched off")
+        raise NotFound(f"link {number} does not exist or was disabled")
     return link
 
 

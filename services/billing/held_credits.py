@@ -90,7 +90,7 @@ def release_credit(
         ).one_or_none()
         if earlier is not None:
             if earlier.credit != credit or amount not in (None, earlier.amount):
-                raise Conflict(f"release {key!r} was used for something else; choose a new id")
+                raise Conflict(f"release {key!r} was already used for a different request; choose a new ID")
             return False
         entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
         if not entries:
@@ -100,7 +100,7 @@ def release_credit(
             raise InvalidRequest(_why_not_held(connection, subscription, credit))
         if amount not in (None, balance.open):
             raise InvalidRequest(
-                f"{format_amount(balance.open)} of {credit} is held now; look at it again, then release that"
+                f"{format_amount(balance.open)} of {credit} is now on hold; review and release that"
             )
         connection.execute(
             insert(releases).values(

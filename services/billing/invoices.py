@@ -103,7 +103,7 @@ def read_document(connection: Connection, number: str) -> InvoiceDocument:
         if row is not None and row.document is not None:
             return decode_document(row.document)
         if row is not None:
-            raise NotFound(f"{number} was issued without a seller's file, so it has no PDF")
+            raise NotFound(f"{number} was issued without seller details, so it has no PDF")
     raise NotFound(f"no invoice {number}; see `garant invoice list`")
 
 

@@ -167,7 +167,7 @@ def issue_term(
         and draft.is_final
         and not any(one.kind == "price-settlement" and one.amount > 0 for one in draft.lines)
     ):
-        raise InvalidRequest(f"no price rise of {replaced.number} is left; void it without a replacement")
+        raise InvalidRequest(f"no price increase of {replaced.number} is left; void it without a replacement")
     started, now = subscription.started, clock()
     today = local_date(now, rules.zone)
     number = next_invoice_number(connection, today, parties.seller.invoice_prefix if parties else "")

@@ -91,7 +91,7 @@ def record_lost_void(engine: Engine, number: str, at: Instant) -> None:
         for credit in dict.fromkeys(one.credit for one in used):
             if sum(one.amount for one in used if one.credit == credit):
                 raise InvalidRequest(
-                    f"{number} still uses {credit}, so Kafka knows of no void; use `garant invoice void`"
+                    f"{number} still uses {credit}, so Kafka has no void for it; use `garant invoice void`"
                 )
         note_void(connection, number, at)
 
@@ -106,7 +106,7 @@ def _is_recorded(connection: Connection, lost: LostInvoice) -> bool:
             found = known.subscription, known.term_start, known.total, charged
             if found == (lost.subscription, lost.term_start, lost.total, _charged_lines(lost)):
                 return True
-        raise Conflict(f"billing has a document {lost.number} already, with other values; check the number")
+        raise Conflict(f"document {lost.number} already exists with different values; check the number")
     return False
 
 
@@ -121,7 +121,9 @@ def _check_term(connection: Connection, subscription: Subscription, lost: LostIn
             )
     if lost.fee is None:
         if not any(amount > 0 for amount in lost.price_settlements.values()):
-            raise InvalidRequest("give the fee; only a final invoice has none, and that charges a price rise")
+            raise InvalidRequest(
+                "give the fee; only a final invoice has none, and that charges a price increase"
+            )
         return lost.term_start, lost.term_start
     if lost.fee not in (subscription.started.price, *(change.price for change in subscription.changes)):
         raise InvalidRequest(

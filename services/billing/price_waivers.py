@@ -47,10 +47,10 @@ def waive_price_rises(
             if any(map(is_waiver, entries)):
                 return total
             raise InvalidRequest(
-                f"{subscription} has no open price rise; if its final invoice is issued, void that first"
+                f"{subscription} has no unbilled price increase; if it has a final invoice, void that first"
             )
         if seen not in (None, total):
-            raise Conflict(f"the price rise of {subscription} is {format_amount(total)}; look at it again")
+            raise Conflict(f"the price increase for {subscription} is {format_amount(total)}; review it")
         account, currency = current.payer
         for rise in rises:
             period = rise.term_start.isoformat()

@@ -142,7 +142,9 @@ def settle_credit(
         ).one_or_none()
         if earlier is not None:
             if (earlier.credit, earlier.amount) != (credit, -amount):
-                raise Conflict(f"settlement {key!r} was used for something else; choose a new id")
+                raise Conflict(
+                    f"settlement {key!r} was already used for a different request; choose a new ID"
+                )
             return False
         ledger = read_entries(connection, subscription)
         of_document = [

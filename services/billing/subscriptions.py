@@ -54,7 +54,7 @@ def record_event(
         if _is_repeated(connection, event, earlier, idempotency_key):
             if invoice_from not in (None, read_invoice_from(connection, event.subscription)):
                 raise Conflict(
-                    f"{event.subscription} has started already and is not invoiced from {invoice_from} on; "
+                    f"{event.subscription} has already started and is not invoiced from {invoice_from}; "
                     "`garant subscription invoice-from` changes that"
                 )
             return fold_events(earlier), False
@@ -82,7 +82,7 @@ def _check_last_event(connection: Connection, subscription: str, seen: int) -> N
     c = subscription_events.c
     last = connection.execute(select(func.max(c.sequence)).where(c.subscription == subscription)).scalar_one()
     if last != seen:
-        raise Conflict(f"{subscription} has changed since event {seen}; look at it again")
+        raise Conflict(f"{subscription} has changed since event {seen}; review it and try again")
 
 
 def _is_repeated(
@@ -94,12 +94,14 @@ def _is_repeated(
         stored = connection.execute(of_key).scalar_one_or_none()
         if stored is not None:
             if _decode(stored) != event:
-                raise Conflict(f"idempotency key {key!r} was used for something else; choose a new one")
+                raise Conflict(
+                    f"idempotency key {key!r} was already used for a different request; choose a new one"
+                )
             return True
     if isinstance(event, SubscriptionStarted) and earlier:
         if earlier[0] != event:
             raise Conflict(
-                f"{event.subscription} has started already, with other values; change it, or use another id"
+                f"{event.subscription} already exists with different values; change it, or use another ID"
             )
         return True
     # An event with a key is stored even where it changes nothing, so that its repeat undoes no later one.

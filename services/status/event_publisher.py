@@ -48,8 +48,8 @@ async def confirm_applied(is_applied: Callable[[], bool]) -> None:
     """The same for an answer that is made from what was published. Raises Unavailable."""
     if not await until_applied(is_applied):
         raise Unavailable(
-            "Kafka has taken it, but the status service has not read it back yet. Look again in a moment, or "
-            "send it again: nothing happens twice."
+            "Kafka accepted the change, but the status service has not processed it yet. "
+            "Check back in a moment. It is also safe to send it again."
         )
 
 

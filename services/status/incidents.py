@@ -73,7 +73,7 @@ def update_incident(
     if at < found.opened_at:
         raise InvalidRequest("at: an update cannot be earlier than its incident")
     if new.status == "resolved" and found.resolved_at is not None:
-        raise Conflict(f"incident {incident} is resolved already; leave out the status, or open a new one")
+        raise Conflict(f"incident {incident} is already resolved; omit the status, or open a new one")
     before = next(one for one in found.updates if one.at <= at)
     status = new.status or before.status
     statuses = sorted(

@@ -77,7 +77,7 @@ def maintenance_routes(
     def find_current(maintenance: str) -> MaintenanceWindow:
         window = find(maintenance)
         if window.phase in _OVER:
-            raise Conflict(f"maintenance {maintenance} is {window.phase} already")
+            raise Conflict(f"maintenance {maintenance} is already {window.phase}")
         return window
 
     def times_by_target(maintenance: str) -> dict[str, tuple[int, int]]:
@@ -130,9 +130,9 @@ def maintenance_routes(
         components = {one.id: one.targets for one in projection.config.components}
         check_components(new.components, components)
         if not new.components:
-            raise InvalidRequest(f"components: say what may be interrupted: {', '.join(components)}")
+            raise InvalidRequest(f"components: choose the affected components: {', '.join(components)}")
         if new.ends_at <= clock():
-            raise InvalidRequest("ends_at: this time is over")
+            raise InvalidRequest("ends_at: this time is in the past")
         name, at, is_new = await write(partial(plan_maintenance, plan=new, now=clock(), key=key))
         await until_applied(lambda: name in written.texts.maintenance)
         targets = dict.fromkeys(target for one in new.components for target in components[one])
@@ -151,7 +151,7 @@ def maintenance_routes(
         # An earlier change may have reached Kafka for some of them only.
         moved = [target for target, times in known.items() if times != (new.starts_at, new.ends_at)]
         if moved and new.ends_at <= clock():
-            raise InvalidRequest("ends_at: this time is over; cancel the maintenance to end it now")
+            raise InvalidRequest("ends_at: this time is in the past; cancel the maintenance to end it now")
         if moved or not _has_texts(text_of(maintenance), new):
             changed = partial(store_change, maintenance=maintenance, action="changed")
             await write(partial(changed, now=clock(), plan=new))

@@ -159,7 +159,7 @@ def test_the_rise_is_given_back_where_its_term_is_voided(billing: Billing) -> No
     assert billing.unsettled() == [("S-1/price/2025-01-01", "351.78", "subscription-ended")]
 
 
-@pytest.mark.parametrize(("change", "why"), [("end", "no longer ends on"), ("price", "no price rise of")])
+@pytest.mark.parametrize(("change", "why"), [("end", "no longer ends on"), ("price", "no price increase of")])
 def test_one_that_is_no_longer_called_for_is_not_replaced(billing: Billing, change: str, why: str) -> None:
     raise_and_cancel(billing)
     final = billing.issue_final()

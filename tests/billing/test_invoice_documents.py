@@ -423,5 +423,5 @@ def test_an_invoice_without_a_seller_is_as_before(billing: Billing) -> None:
     billing.start(price="1200.01")
     invoice, *_ = billing.issue("2025-01-01")
     assert (invoice.total, invoice.vat, invoice.due_on, invoice.has_pdf) == (1_200_01, (), None, False)
-    with pytest.raises(LookupError, match="without a seller's file"):
+    with pytest.raises(LookupError, match="without seller details"):
         document_of(billing, invoice)

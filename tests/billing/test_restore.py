@@ -344,7 +344,7 @@ def test_an_entered_invoice_is_not_charged_again_and_its_term_is_settled(
     )
 
     void = {"number": LOST["number"], "voided_at": "2026-01-15T12:00:00Z"}
-    assert "Kafka knows of no void" in http.post("/lost-voids", json=void).text
+    assert "Kafka has no void for it" in http.post("/lost-voids", json=void).text
     assert (CREDIT, "-20.00") in lines(lost.void(LOST["number"], replace=True))
 
 
@@ -359,7 +359,7 @@ def test_an_entered_invoice_is_not_charged_again_and_its_term_is_settled(
             {"term_start": "2026-01-01"},
             "has the invoice 2026-000001; if that was voided, enter its void first",
         ),
-        ({"number": "2026-000001"}, "has a document 2026-000001 already"),
+        ({"number": "2026-000001"}, "document 2026-000001 already exists"),
         ({"number": "123"}, "should match pattern"),
         ({"subscription": "S-9"}, "no subscription S-9"),
     ],

@@ -104,7 +104,7 @@ def test_a_credit_beyond_a_limit_waits_until_it_is_released(engine: Engine) -> N
     assert "over-limit" in held
     assert "unknown-subscription" in unknown
     release = (f"credit release {CREDIT} --key R-1 --by anna --reason", "looked at it")
-    assert "20000.00 of S-1/uptime/2025-11 is held now" in refusal(*release, "--amount", "5.00")
+    assert "20000.00 of S-1/uptime/2025-11 is now on hold" in refusal(*release, "--amount", "5.00")
     for _ in range(2):
         assert garant(*release) == "released: S-1/uptime/2025-11 (open: 20000.00)\n"
     assert garant_json("credit held") == []

@@ -116,9 +116,9 @@ def test_a_plan_that_makes_no_sense_is_refused_with_its_field(page: StatusPage) 
     assert (answer.status_code, answer.json()["detail"][0]["loc"]) == (422, ["body", "ends_at"])
     assert ask(page, "POST", "/maintenance", plan(now) | {"components": ["web"]}).status_code == 422
     of_nothing = ask(page, "POST", "/maintenance", plan(now) | {"components": []})
-    assert of_nothing.json()["detail"] == "components: say what may be interrupted: api"
+    assert of_nothing.json()["detail"] == "components: choose the affected components: api"
     over = plan(now, -DAY) | {"components": ["api"]}
-    assert "over" in ask(page, "POST", "/maintenance", over).json()["detail"]
+    assert "past" in ask(page, "POST", "/maintenance", over).json()["detail"]
 
 
 def test_terms_are_published_with_their_author_and_not_for_today(

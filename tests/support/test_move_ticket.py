@@ -243,7 +243,7 @@ def test_what_is_done_to_a_merged_ticket_is_done_to_the_one_that_it_is_now(
 
     for path, body in [("withdraw", {}), ("work/corrections", {"entry": "1", "minutes": 0})]:
         refused = http.post(f"/tickets/{old}/{path}", json=body)
-        assert (refused.status_code, f"is {live} now" in refused.json()["detail"]) == (409, True)
+        assert (refused.status_code, f"is now {live}" in refused.json()["detail"]) == (409, True)
 
 
 def test_a_request_that_is_repeated_after_its_ticket_was_merged_changes_nothing(

@@ -59,7 +59,7 @@ def check_url(url: str, rules: AddressRules) -> str:
         host, port = "", None
     if not _HOST.fullmatch(host) or port == 0:
         raise WebhookAddressRefused(
-            "this is not a valid URL; write https://host/path (other letters than ASCII as xn--...)"
+            "this is not a valid URL; write https://host/path (non-ASCII names as xn--...)"
         )
     if parts.scheme != "https" and not (rules.allow_http and parts.scheme == "http"):
         raise WebhookAddressRefused("a webhook's address must begin with https://")

@@ -156,4 +156,4 @@ def _refuse_addresses_of_others(connection: Connection, wanted: Contact) -> None
     )
     owner = connection.execute(taken).scalar()
     if owner is not None:
-        raise Conflict(f"an address belongs to contact {owner} already; remove it there first")
+        raise Conflict(f"an address already belongs to contact {owner}; remove it there first")

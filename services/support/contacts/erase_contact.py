@@ -86,7 +86,7 @@ def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:
             select(addresses.c.contact).where(addresses.c.address == address)
         ).scalar_one_or_none()
     if owner is not None:
-        raise InvalidRequest(f"that address is contact {owner}'s: erase that contact")
+        raise InvalidRequest(f"that address belongs to contact {owner}: erase that contact")
     sender = "sender:" + sha256(address.encode()).hexdigest()[:24]
     return _erase(engine, sender, [address], clock)
 

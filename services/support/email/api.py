@@ -46,7 +46,7 @@ def outbox_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.post("/outbox/{email:path}/resend")
     def resend_email(email: EmailId) -> outbox.EmailWithText:
-        """Send a refused or bounced email again."""
+        """Resend a rejected or bounced email."""
         with write_transaction(engine) as connection:
             outbox.resend_email(connection, email, clock)
         return read_email(email)

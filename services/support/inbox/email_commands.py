@@ -98,7 +98,9 @@ def discard_email(connection: Connection, message: int, reason: str, clock: Cloc
     if row.state == "discarded":
         return
     if row.state != "quarantined":
-        raise InvalidRequest(f"email {message} is {row.state}, not in quarantine; nothing is to be discarded")
+        raise InvalidRequest(
+            f"email {message} is {row.state}, not in quarantine; there is nothing to discard"
+        )
     discarded = {"state": "discarded", "reason": reason, **_decision(clock)}
     connection.execute(update(messages).where(messages.c.message == message).values(**discarded))
 

@@ -65,7 +65,7 @@ Minutes = Annotated[int, Field(ge=0, le=100_000, strict=True)]
 def _refuse_moved(ticket: str, current: str) -> None:
     """Raises Conflict where `ticket` has become another one, the `current`."""
     if current != ticket:
-        raise Conflict(f"ticket {ticket} is {current} now: look there whether this still applies")
+        raise Conflict(f"ticket {ticket} is now {current}: check there whether this still applies")
 
 
 def _check_not_blank(text: str) -> str:
@@ -240,7 +240,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def read_files(attachments: Sequence[NewAttachment]) -> tuple[AttachedFile, ...]:
         size, most = sum(len(one.content) for one in attachments), settings.max_attachment_bytes
         if size > most:
-            raise InvalidRequest(f"the attachments have {size:,} bytes; they may have {most:,} in all")
+            raise InvalidRequest(f"the attachments total {size:,} bytes; the limit is {most:,}")
         return tuple(AttachedFile(one.name, one.content) for one in attachments)
 
     @routes.get("")
@@ -360,7 +360,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         with everybody who does."""
         person = current_author()
         if person is None:
-            raise InvalidRequest("the header Garant-Author has to say who looks at the ticket")
+            raise InvalidRequest("the Garant-Author header must name who is viewing the ticket")
         with write_transaction(engine) as connection:
             ticket, now = follow_move(connection, ticket), clock()
             is_news = report_viewer(connection, ticket, person, now, is_typing=body.is_typing)
@@ -371,7 +371,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
     def log_work(
         ticket: TicketId, body: LogWork, response: Response, key: IdempotencyKey = None
     ) -> LoggedWork:
-        """Log minutes of work. Without an entry or a key each call is work of its own."""
+        """Log time spent on a ticket. Without an entry or a key each call is work of its own."""
         with write_transaction(engine) as connection:
             ticket = lock_current_ticket(connection, ticket).ticket
             entry, is_new = ticket_commands.log_work(

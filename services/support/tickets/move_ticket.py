@@ -111,7 +111,7 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
 
     It is the one whose first response is due first, so that the customer loses no promise; where none is due,
     the one received first. Raises InvalidRequest for tickets that cannot be merged, Conflict where a deadline
-    is not worked out yet.
+    has not been calculated yet.
     """
     rows = {one: lock_ticket(connection, one) for one in sorted({ticket, other})}
     for old, new in ((ticket, other), (other, ticket)):
@@ -124,7 +124,7 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
             raise InvalidRequest(f"ticket {row.ticket} was withdrawn")
         if _waits(row) and row.due_at is None:
             raise Conflict(
-                f"the deadline of ticket {row.ticket} is not worked out yet: try again in a moment"
+                f"the deadline of ticket {row.ticket} has not been calculated yet: try again in a moment"
             )
     stays, goes = sorted(rows.values(), key=_urgency)
     if stays.account != goes.account:
@@ -134,7 +134,7 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
         )
     if stays.account == UNKNOWN_ACCOUNT:
         raise InvalidRequest(
-            f"nobody knows whether tickets {stays.ticket} and {goes.ticket} are of the same customer: assign "
+            f"tickets {stays.ticket} and {goes.ticket} may belong to different customers: assign "
             "them to one first"
         )
     kind, now = _find_common_kind(connection, stays, goes), clock()

@@ -46,7 +46,7 @@ def add_note(
     if not insert_missing(connection, notes, [{"ticket": ticket, "note": note, "at": at, "text": text}]):
         known = select(notes.c.ticket, notes.c.text).where(notes.c.note == note)
         if connection.execute(known).one() != (ticket, text):
-            raise Conflict(f"idempotency key {key!r} was used for another text; choose a new one")
+            raise Conflict(f"idempotency key {key!r} was already used for a different text; choose a new one")
         return False
     for number, one in enumerate(attachments, 1):
         row = {"note": note, "number": number, "name": one.name, "content": one.content}

@@ -55,7 +55,7 @@ def answer_ticket(
     if email_key in sent:
         return False
     if key is not None and any(one.startswith(f"{_digest(key)}.") for one in sent):
-        raise Conflict(f"idempotency key {key!r} was used for another text; choose a new one")
+        raise Conflict(f"idempotency key {key!r} was already used for a different text; choose a new one")
     queue_reply(connection, settings, ticket, text, email_key, clock, attachments, copies_to)
     record_response(connection, ticket, None, clock, key)
     return True
@@ -77,7 +77,7 @@ def queue_reply(
     to = find_recipient(connection, row)
     if to is None:
         raise InvalidRequest(
-            f"ticket {ticket} has no known recipient (no contact, or an erased one): answer in another way, "
+            f"ticket {ticket} has no known recipient (no contact, or an erased one): respond another way, "
             "and record the response without a text"
         )
     rendered = render_reply(text, to.language, ticket, settings.sender_name)
@@ -88,7 +88,7 @@ def queue_reply(
         if not queue_ticket_email(
             connection, settings, row, recipient, purpose, rendered, clock, key, attachments=attachments
         ):
-            raise InvalidRequest("no email can be sent to one of the addresses: answer in another way")
+            raise InvalidRequest("no email can be sent to one of the addresses: respond another way")
     index_ticket(connection, ticket)
 
 

@@ -24,7 +24,7 @@ def record_response(
     row = lock_ticket(connection, ticket)
     answered_at = clock() if at is None else at
     if answered_at < row.received_at:
-        raise InvalidRequest(f"that is before ticket {ticket} was received; say when it was answered")
+        raise InvalidRequest(f"that is before ticket {ticket} was received; enter when it was answered")
     response = events.FirstResponseSent(row.account, ticket, Instant(answered_at))
     is_new = record_event(connection, response, clock, key)
     if (author := current_author()) is not None and row.assignee is None:

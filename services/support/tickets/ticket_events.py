@@ -56,13 +56,13 @@ def open_ticket(
     if (previous := event_with_key(connection, key)) is not None:
         if isinstance(previous, events.TicketOpened) and _opens_the_same(connection, previous, new):
             return previous.ticket, False
-        raise Conflict(f"idempotency key {key!r} was used for something else; choose a new one")
+        raise Conflict(f"idempotency key {key!r} was already used for a different request; choose a new one")
     _refuse_future(new.received_at, clock)
     if new.ticket is not None and (existing := _opening_event(connection, new.ticket)) is not None:
         if _opens_the_same(connection, existing, new):
             return new.ticket, False
         raise Conflict(
-            f"ticket {new.ticket} was opened with other content; record what changed, or choose another id"
+            f"ticket {new.ticket} exists with different content; record what changed, or use another ID"
         )
     ticket, who = insert_ticket(connection, new), new.requester
     opened = events.TicketOpened(
@@ -112,7 +112,7 @@ def record_event(
     if (previous := event_with_key(connection, key)) is not None:
         if _is_same(connection, previous, event):
             return False
-        raise Conflict(f"idempotency key {key!r} was used for something else; choose a new one")
+        raise Conflict(f"idempotency key {key!r} was already used for a different request; choose a new one")
     ticket = get_ticket(connection, event.ticket)
     if ticket.account != event.account:
         raise InvalidRequest(
@@ -183,7 +183,7 @@ def _apply(connection: Connection, ticket: Row[Any], event: events.TicketEvent) 
     """Update the ticket's row; returns False where the event changes nothing."""
     match event:
         case events.TicketOpened():
-            raise InvalidRequest(f"ticket {event.ticket} is open already")
+            raise InvalidRequest(f"ticket {event.ticket} is already open")
         case events.SeverityChanged():
             if ticket.severity == event.severity:
                 return False
@@ -218,7 +218,7 @@ def _apply(connection: Connection, ticket: Row[Any], event: events.TicketEvent) 
 
 def _apply_work(connection: Connection, event: events.WorkLogged | events.WorkCorrected) -> bool:
     if event.minutes < 0:
-        raise InvalidRequest("minutes cannot be negative; correct the entry that is wrong instead")
+        raise InvalidRequest("minutes cannot be negative; correct the wrong entry instead")
     its_entry = (work_entries.c.ticket == event.ticket) & (work_entries.c.entry == event.entry)
     known = connection.execute(
         select(work_entries.c.minutes, work_entries.c.at).where(its_entry)
@@ -231,7 +231,9 @@ def _apply_work(connection: Connection, event: events.WorkLogged | events.WorkCo
         connection.execute(update(work_entries).where(its_entry).values(minutes=event.minutes, at=event.at))
         return True
     if known is not None:
-        raise Conflict(f"entry {event.entry} of ticket {event.ticket} exists with other content; correct it")
+        raise Conflict(
+            f"entry {event.entry} of ticket {event.ticket} already exists with different content; correct it"
+        )
     connection.execute(
         insert(work_entries).values(
             ticket=event.ticket, entry=event.entry, minutes=event.minutes, at=event.at
@@ -287,4 +289,4 @@ def _is_same(connection: Connection, previous: events.Event, event: events.Ticke
 
 def _refuse_future(at: int, clock: Clock) -> None:
     if at > clock() + _CLOCK_TOLERANCE_MS:
-        raise InvalidRequest("that time is in the future; say when it happened")
+        raise InvalidRequest("that time is in the future; enter when it happened")
