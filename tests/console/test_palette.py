@@ -57,7 +57,7 @@ def test_a_search_that_fails_is_logged_and_named_and_the_others_go_on(console, m
         page = console.get("/search?q=Störung").text
 
     assert "Störung in Zürich" in page
-    missing = page.partition("Could not be searched")[2]
+    missing = page.partition("Search is currently unavailable for")[2]
     assert "System" in missing
     assert "Tickets" in missing  # its service is away
     assert "Status page" not in missing
@@ -66,7 +66,7 @@ def test_a_search_that_fails_is_logged_and_named_and_the_others_go_on(console, m
 
 def test_a_service_that_is_away_is_not_taken_for_nothing_found(browser_without_services):
     page = browser_without_services.get("/search?q=Störung").text
-    assert "Status page" in page.partition("Could not be searched")[2]
+    assert "Status page" in page.partition("Search is currently unavailable for")[2]
     assert "No results" not in page
 
 

@@ -132,7 +132,7 @@ def test_terms_are_compared_and_published(olga: Page, installation: dict[str, st
 
     olga.get_by_label("Effective date").fill("2099-01-01")
     olga.get_by_role("button", name="Review changes").click()
-    emails = int(olga.get_by_role("region", name="Who is emailed").locator(".total").inner_text().split()[0])
+    emails = int(olga.get_by_role("region", name="Recipients").locator(".total").inner_text().split()[0])
     olga.get_by_role("button", name="Publish").click()
     expect(olga.get_by_text("effective 1 January 2099")).to_be_visible()
     (published,) = (one for one in read_events(installation, TERMS_EVENTS) if one.version == "2099-01-01")

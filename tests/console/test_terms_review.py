@@ -21,11 +21,11 @@ def test_a_vendor_picks_holidays_reviews_and_publishes(browser, start_console, t
             page.get_by_role("button", name=name).click()
 
         page.goto("/terms/new")
-        expect(page.get_by_text("Your first terms may begin in the past")).to_be_visible()
+        expect(page.get_by_text("Your first terms may start in the past")).to_be_visible()
         holidays = page.get_by_label("Holidays", exact=True)
         holidays.fill("1.8.2024 8-10 on call")
         page.get_by_label("Years").fill("2024")
-        page.get_by_label("Public holidays of").fill("Genf")
+        page.get_by_label("Public holidays for").fill("Genf")
         page.keyboard.press("Enter")
         expect(holidays).to_have_value(
             re.compile(r"^1.8.2024 8-10 on call\n.*2024-09-05  # Genevan Fast", re.S)

@@ -57,7 +57,7 @@ def sell(number: int, target: str) -> None:
 
 
 def enter_seller(page: Page) -> None:
-    page.get_by_role("link", name="Enter the seller").click()
+    page.get_by_role("link", name="Add your seller details").click()
     for name, value in {"name": "Beispiel AG", "postal_code": "8001", "town": "Zürich"}.items():
         page.locator(f"#field-{name}").fill(value)
     page.get_by_label("IBAN for CHF").fill(IBAN.replace("5295", "5296"))
@@ -96,8 +96,8 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         details = {"name": "Muster AG", "postal_code": "3011", "town": "Bern", "email": "a@muster.example"}
         BILLING.put("/customers/A-1", details)
         assert steps(page) == ["seller", "mailbox"]
-        assert "2 invoices are blocked There is no seller yet" in today(page)
-        assert "1 subscription is not monitored There is no target shpo" in today(page)
+        assert "2 invoices are blocked No seller details yet" in today(page)
+        assert "1 subscription is not monitored Target shpo doesn’t exist" in today(page)
 
         enter_seller(page)
         (invoice,) = eventually(lambda: BILLING.get("/invoices"))

@@ -1,0 +1,49 @@
+"""The English of screens, status page, invoices and emails: the trade's words, and one name for one thing."""
+
+import re
+import tomllib
+from pathlib import Path
+
+import pytest
+
+SERVICES = Path(__file__).parents[2] / "services"
+CONSOLE = sorted(SERVICES.glob("console/templates/*/en.toml"))
+STATUS_PAGE = [SERVICES / "status/pages/translations/en.toml"]
+EMAILS = sorted(SERVICES.glob("support/email/templates/*en.t*"))
+EVERYWHERE = [*CONSOLE, *STATUS_PAGE, *EMAILS, SERVICES / "billing/locales/en.toml"]
+
+WORDING = [
+    (EVERYWHERE, r"\bworking days?\b", "business day"),
+    (EVERYWHERE, r"\bby (itself|themselves)\b", "automatically"),
+    (EVERYWHERE, r"\bby hand\b", "manually"),
+    (EVERYWHERE, r"\bfor (ever|good)\b", "permanently"),
+    (EVERYWHERE, r"\bat present\b", "currently"),
+    (EVERYWHERE, r"\bblanks\b", "spaces"),
+    (EVERYWHERE, r"\bstill lasts\b", "ongoing"),
+    (EVERYWHERE, r"\bdoes(n’t| not) answer\b", "is unreachable"),
+    (EVERYWHERE, r"\bcounts? towards uptime\b", "counts against the SLA"),
+    (EVERYWHERE, r"\bpromise (was )?(kept|missed)\b", "SLA met, SLA breached"),
+    (EVERYWHERE, r", please\.", "an imperative: Enter ..."),
+    (CONSOLE, r"\bquotas?\b", "support hours"),
+    (CONSOLE, r"(?<!mail )\bservers?\b(?! didn’t respond)", "target"),
+    (STATUS_PAGE, r"\b(server|target)s?\b", "component"),
+]
+
+
+def read_texts(file):
+    """What people read of a file: no keys, placeholders or template code."""
+    source = file.read_text()
+    texts = map(str, tomllib.loads(source).values()) if file.suffix == ".toml" else source.splitlines()
+    return [re.sub(r"\{\{.*?\}\}|\{%.*?%\}|\{\w*\}", "…", text) for text in texts]
+
+
+@pytest.mark.parametrize(("files", "avoided", "instead"), WORDING, ids=[row[2] for row in WORDING])
+def test_texts_use_the_usual_words(files, avoided, instead):
+    texts = [text for file in files for text in read_texts(file)]
+    assert texts
+    assert [text for text in texts if re.search(avoided, text, re.IGNORECASE)] == [], f"write: {instead}"
+
+
+def test_the_console_says_component_only_of_what_customers_see():
+    saying = {file.parent.name for file in CONSOLE if "component" in " ".join(read_texts(file)).lower()}
+    assert saying <= {"status-page", "credits"}
