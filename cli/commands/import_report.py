@@ -93,6 +93,30 @@ def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
         )
 
 
+def print_credits(report: Report) -> None:
+    """Prints the credits that subscriptions would earn for the past, if Kafka can be read."""
+    if _covers_past(report):
+        from cli.outages import credit_report  # it loads the projections
+
+        if (preview := credit_report.try_preview(report.events)) is not None:
+            click.echo()
+            credit_report.print_credits(preview)
+
+
+def read_credits_as_json(report: Report) -> dict[str, Any]:
+    """The same for programs. `credits` is null where Kafka cannot be read."""
+    if not _covers_past(report):
+        return {"credits": []}
+    from cli.outages import credit_report
+
+    preview = credit_report.try_preview(report.events)
+    return {"credits": None if preview is None else credit_report.credits_as_json(preview)["credits"]}
+
+
+def _covers_past(report: Report) -> bool:
+    return any(one.code == "credits_may_follow" for one in report.warnings)
+
+
 def describe_counts(report: Report) -> str:
     """Such as "3 started, 1 refused"."""
     return ", ".join(f"{count} {outcome}" for outcome, count in sorted(report.counts.items())) or "no rows"

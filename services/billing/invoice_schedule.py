@@ -11,7 +11,7 @@ person has decided on them (see `imports/waiting_terms.py`).
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from datetime import date
 from itertools import takewhile
 
@@ -19,6 +19,7 @@ from msgspec import Struct, structs
 from sqlalchemy import Connection, func, select
 
 from services.billing.closed_months import find_booked_months
+from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.customers import find_parties
 from services.billing.final_invoices import IS_FINAL, FinalInvoice, find_final_invoice, read_candidates
 from services.billing.imports.holds import ImportHold, read_holds
@@ -28,7 +29,6 @@ from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import (
     find_held_subscriptions,
     list_subscription_ids,
-    read_invoice_from,
     read_subscriptions,
 )
 from services.billing.tables import invoice_starts, invoices, voids
@@ -172,46 +172,50 @@ def _list_terms(
     """Like `list_uninvoiced_terms`, and with no terms each subscription that ends by `through` and is
     invoiced to its end. `only_final` leaves out those that cannot get a final invoice."""
     ids = None if account is None else list_subscription_ids(connection, account=account)
-    c, starts = invoices.c, invoice_starts.c
-    last_invoiced = select(c.subscription, func.max(c.term_start)).where(~IS_FINAL).group_by(c.subscription)
-    invoice_from = select(starts.subscription, starts.invoice_from).order_by(starts.sequence)
-    last = dict(connection.execute(last_invoiced).all())
-    first = dict(connection.execute(invoice_from).all())
-    cancelled = defaultdict[str, set[date]](set)
-    for id, term_start in connection.execute(_cancelled_terms):
-        cancelled[id].add(term_start)
-    holds = read_holds(connection)
     chosen = read_candidates(connection, account) if only_final else read_subscriptions(connection, ids)
-    for id, subscription in chosen.items():
-        terms = list_open_terms(subscription, last.get(id), first.get(id), cancelled[id], holds.get(id))
+    for id, terms in read_uninvoiced_terms(connection, chosen).items():
+        subscription = chosen[id]
         begun = list(takewhile(lambda term: term[0] <= through, terms))
         if begun or (subscription.ends_on is not None and subscription.ends_on <= through):
             yield subscription, begun
 
 
+def read_uninvoiced_terms(
+    connection: Connection, chosen: Mapping[str, Subscription]
+) -> dict[str, Iterator[Term]]:
+    """The terms of each subscription that are to be invoiced, oldest first; endless where it has no end."""
+    c, starts = invoices.c, invoice_starts.c
+    last_invoiced = select(c.subscription, func.max(c.term_start)).where(~IS_FINAL).group_by(c.subscription)
+    invoice_from = select(starts.subscription, starts.invoice_from).order_by(starts.sequence)
+    cancelled_terms, ids = _cancelled_terms, list(chosen) if len(chosen) <= MAX_IN_QUERY else None
+    if ids is not None:
+        last_invoiced = last_invoiced.where(c.subscription.in_(ids))
+        invoice_from = invoice_from.where(starts.subscription.in_(ids))
+        cancelled_terms = cancelled_terms.where(c.subscription.in_(ids))
+    last = dict(connection.execute(last_invoiced).all())
+    first = dict(connection.execute(invoice_from).all())
+    cancelled = defaultdict[str, set[date]](set)
+    for id, term_start in connection.execute(cancelled_terms):
+        cancelled[id].add(term_start)
+    holds = read_holds(connection, ids)
+    return {
+        id: _uninvoiced_terms(subscription, last.get(id), first.get(id), cancelled[id], holds.get(id))
+        for id, subscription in chosen.items()
+    }
+
+
 def next_term(connection: Connection, subscription: Subscription) -> Term | None:
     """The oldest term that is not invoiced; None where the subscription ends before it."""
-    return next(read_uninvoiced_terms(connection, subscription), None)
+    return next(read_uninvoiced_terms(connection, {subscription.id: subscription})[subscription.id], None)
 
 
-def read_uninvoiced_terms(connection: Connection, subscription: Subscription) -> Iterator[Term]:
-    """The terms that are to be invoiced, oldest first; endless where the subscription has no end."""
-    is_its = invoices.c.subscription == subscription.id
-    last = connection.execute(select(func.max(invoices.c.term_start)).where(is_its, ~IS_FINAL)).scalar_one()
-    cancelled = [one.term_start for one in connection.execute(_cancelled_terms.where(is_its))]
-    first = read_invoice_from(connection, subscription.id)
-    hold = read_holds(connection, [subscription.id]).get(subscription.id)
-    return list_open_terms(subscription, last, first, cancelled, hold)
-
-
-def list_open_terms(
+def _uninvoiced_terms(
     subscription: Subscription,
     last_invoiced: date | None,
     invoice_from: date | None,
     cancelled: Collection[date],
     hold: ImportHold | None,
 ) -> Iterator[Term]:
-    """The terms that are to be invoiced, by what is known of its invoices. Reads nothing."""
     for term in subscription.terms():
         last = last_invoiced
         if hold is not None and hold.covers(term):

@@ -3,6 +3,8 @@ for a person."""
 
 from __future__ import annotations
 
+import json
+
 import pytest
 from sqlalchemy import insert, select
 
@@ -10,11 +12,14 @@ from services.billing.tables import invoice_emails
 from services.support.tables import notifications
 from shared.api_client import BILLING, RequestRefused
 from shared.database import write_transaction
+from shared.events import TargetStateChanged
 from shared.money import format_amount
+from shared.time import parse_instant
 from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
 from tests.billing.helper import ON_BOTH, credit, lines
 from tests.billing.seller import close_month
 from tests.commands.helper import garant, garant_json, run
+from tests.status.test_targets import publish
 
 HEADER = f"{SOLD},invoice_from,{ADDRESS}"
 
@@ -150,3 +155,19 @@ def test_no_credit_note_goes_out_while_terms_of_an_ended_subscription_wait(vendo
     garant("invoice invoiced-elsewhere S-1")
     vendor.issue_due()
     assert [one["total"] for one in BILLING.get("/credit-notes")] == ["10.81"]
+
+
+def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics):
+    def at(day):
+        return parse_instant(f"2025-{day}T00:00:00Z")
+
+    states = {"05-01": "up", "05-10": "down", "05-12": "up"}
+    publish(
+        topics, *(TargetStateChanged("shop", at(day), state, at(day), ()) for day, state in states.items())
+    )
+    sheet = f"{SOLD},targets\nS-1,A-1,3650,year,2025-01-01,shop\nS-2,A-2,3650,year,2025-06-01,shop"
+    credits = json.loads(vendor.run(sheet, "--dry-run", "--json").stdout)["credits"]
+    assert [(one["credit"], one["after"]) for one in credits] == [
+        ("S-1/outage/2025-05-10T00:00:00.000Z", "20.00")
+    ]
+    assert "Total: CHF +20.00" in vendor.run(sheet, "--dry-run").stdout

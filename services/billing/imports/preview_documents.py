@@ -24,13 +24,13 @@ from services.billing.imports.store_rows import import_rows
 from services.billing.imports.waiting_terms import sum_fees
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_preview import draft_for_parties, preview_invoice
-from services.billing.invoice_schedule import HELD, MAX_TERMS_AT_ONCE, list_open_terms, read_uninvoiced_terms
+from services.billing.invoice_schedule import HELD, MAX_TERMS_AT_ONCE, read_uninvoiced_terms
 from services.billing.invoices import lock_invoices
 from services.billing.issue_invoices import issue_term
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import find_held_subscriptions, read_subscriptions
-from services.billing.tables import subscriptions
+from services.billing.tables import invoices, subscriptions
 from shared.calendar import local_date
 from shared.customer_import.report import InvoiceState, PlannedInvoice
 from shared.database import Clock, lock_name
@@ -67,23 +67,23 @@ def _list_documents(
     )
     changed = {one.subscription.id for one in plan.rows if one.events or one.invoice_from}
     every_id = sorted({*changed, *connection.scalars(of_accounts)})
-    new = {one.subscription.id: one.invoice_from for one in plan.rows if one.result.is_new}
     restored, today = find_held_subscriptions(connection), local_date(clock(), rules.zone)
     for start in range(0, len(every_id), MAX_IN_QUERY):
         ids = every_id[start : start + MAX_IN_QUERY]
         found, holds = read_subscriptions(connection, ids), read_holds(connection, ids)
         parties = find_parties(connection, rules, {one.payer for one in found.values()})
-        with_credits = {entry.subscription for entry in read_entries(connection, *ids)}
-        for id in ids:
-            subscription, hold = found[id], holds.get(id)
+        invoiced = select(invoices.c.subscription).where(invoices.c.subscription.in_(ids)).distinct()
+        with_history = {
+            *connection.scalars(invoiced),
+            *(one.subscription for one in read_entries(connection, *ids)),
+        }
+        for id, terms in read_uninvoiced_terms(connection, found).items():
+            subscription = found[id]
             its_parties = InvoiceBlocked(HELD) if id in restored else parties.get(subscription.payer)
-            has_history = id not in new or id in with_credits
-            forecast = _Forecast(connection, subscription, its_parties, rules, clock, today, has_history)
-            if has_history:
-                terms = read_uninvoiced_terms(connection, subscription)
-            else:
-                terms = list_open_terms(subscription, None, new[id], (), hold)
-            yield from forecast.list_documents(terms, hold)
+            forecast = _Forecast(
+                connection, subscription, its_parties, rules, clock, today, id in with_history
+            )
+            yield from forecast.list_documents(terms, holds.get(id))
 
 
 class _Forecast(Struct):
@@ -110,6 +110,8 @@ class _Forecast(Struct):
         if begun and isinstance(self.parties, InvoiceBlocked):
             yield self._sum_up(begun, "blocked")
             return
+        if begun and self.subscription.changes:
+            self.has_history = True  # the invoice after these settles the price changes
         for one in begun:
             yield self._describe(self._draft(one), "due")
             self._issue(one)
