@@ -61,12 +61,21 @@ spec:
             - {name: spool, mountPath: /var/lib/garant}
             - {name: tmp, mountPath: /tmp}
             - {name: config, mountPath: /etc/garant/probe, readOnly: true}
+            {{- if $agent.prometheusSecret }}
+            - {name: prometheus, mountPath: /etc/garant/prometheus, readOnly: true}
+            {{- end }}
             {{- include "garant.kafkaMounts" $c | nindent 12 }}
       volumes:
         {{- include "garant.tmpVolume" $c | nindent 8 }}
         - name: config
           configMap:
             name: {{ include "garant.name" $c }}
+        {{- with $agent.prometheusSecret }}
+        - name: prometheus
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 0440
+        {{- end }}
         {{- include "garant.kafkaVolumes" $c | nindent 8 }}
         {{- if not $root.Values.probe.spool.persistent }}
         - name: spool

@@ -1,0 +1,35 @@
+"""An agent whose location is a Prometheus."""
+
+import json
+
+from services.probe.config import parse
+from tests.chart.rendering import named, render
+
+TOKEN_FILE = "/etc/garant/prometheus/token"  # noqa: S105
+
+
+def test_that_agent_alone_has_the_credentials_and_the_policy_lets_it_reach_prometheus():
+    source = {"location": "prom", "url": "http://prometheus.monitoring:9090"}
+    peer = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "monitoring"}}}
+    rule = {"to": [peer], "ports": [{"protocol": "TCP", "port": 9090}]}
+    values = {
+        "probe.agents": [
+            {"location": "zurich"},
+            {"location": "prom", "prometheusSecret": "prometheus-login"},
+        ],
+        "probe.config.locations": ["zurich", "prom"],
+        "probe.config.prometheus": [
+            {**source, "bearer_token": {"file": TOKEN_FILE}, "scrape_interval_s": 30}
+        ],
+        "probe.extraEgress": [rule],
+    }
+    objects = render("production", *(f"--set-json={name}={json.dumps(one)}" for name, one in values.items()))
+
+    pod = named(objects, "StatefulSet", "garant-probe-prom")["spec"]["template"]["spec"]
+    mount = next(one for one in pod["containers"][0]["volumeMounts"] if one["name"] == "prometheus")
+    volume = next(one for one in pod["volumes"] if one["name"] == "prometheus")
+    read = parse(named(objects, "ConfigMap", "garant-probe")["data"]["agent.yaml"], "agent.yaml")
+    assert read.prometheus_at("prom").bearer_token.file == f"{mount['mountPath']}/token"
+    assert volume["secret"]["secretName"] == "prometheus-login"
+    assert "prometheus-login" not in json.dumps(named(objects, "StatefulSet", "garant-probe-zurich"))
+    assert rule in named(objects, "NetworkPolicy", "garant-probe")["spec"]["egress"]
