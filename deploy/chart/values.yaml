@@ -3,7 +3,7 @@
 # that is not here is refused.
 
 # -- `trial` brings a single Kafka, PostgreSQL, mail server and demo application of its own, marked `trial` in every name.
-# `production` uses your own, which are set below.
+# `production` uses your own, which are set below, and starts empty.
 mode: trial
 
 # -- The first part of all names, instead of the name of the release. At most 32 characters.
@@ -132,7 +132,7 @@ sla:
 billing:
   # -- At most as many as kafka.accountPartitions.
   replicas: 1
-  # -- Who sends the invoices: name, address and accounts (docs/how-to/billing.md). Empty: they cannot be paid as they are.
+  # -- Who sends the invoices: name, address and accounts (docs/how-to/billing.md). Empty: the seller that is entered in the console.
   seller: {}
   settings: {}
   extraEnv: []

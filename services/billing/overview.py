@@ -1,8 +1,9 @@
 """What the console's Today needs to know of all subscriptions at once: the targets that they depend on, and
-the invoices that are blocked."""
+the invoices that are blocked or wait."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from datetime import date
 from threading import Lock
@@ -12,6 +13,7 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, select
 
+from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_invoices
 from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
@@ -21,6 +23,7 @@ from services.billing.subscriptions import read_subscriptions
 from services.billing.tables import customers
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
+from shared.money import Amount, format_amount
 from shared.time import SECOND, Instant
 
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30 * SECOND
@@ -46,10 +49,16 @@ class BlockedInvoices(BaseModel):
     currency: str
 
 
+class ImportedInvoices(BaseModel):
+    invoices: int = Field(description="How many wait for a person after an import")
+    totals: dict[str, str] = Field(description="What they come to in each currency")
+
+
 class Overview(BaseModel):
     subscriptions: int = Field(description="How many there are, also those that have ended or not begun")
     targets: list[Dependents]
     blocked: list[BlockedInvoices]
+    imported: ImportedInvoices
 
 
 def overview_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
@@ -59,7 +68,7 @@ def overview_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
 
     @routes.get("/overview")
     def show() -> Overview:
-        """Shows the targets that subscriptions depend on today, and why invoices are blocked. With more than
+        """Shows the targets that subscriptions depend on today, and the invoices that wait. With more than
         1,000 subscriptions it may be 30 seconds old."""
         with lock:
             now = clock()
@@ -83,6 +92,18 @@ def read_overview(connection: Connection, rules: InvoicingRules, now: Instant) -
         subscriptions=len(subscriptions),
         targets=_count_dependents(subscriptions.values(), local_date(now, rules.zone)),
         blocked=_group_blocked(connection, rules, list_pending_invoices(connection, rules, now)),
+        imported=_sum_imported(connection, rules),
+    )
+
+
+def _sum_imported(connection: Connection, rules: InvoicingRules) -> ImportedInvoices:
+    waiting = [] if rules.credits_only else list(list_waiting_terms(connection))
+    sums = Counter[str]()
+    for one, total in zip(waiting, sum_waiting(connection, waiting, rules), strict=True):
+        sums[one.subscription.started.currency] += total
+    return ImportedInvoices(
+        invoices=sum(len(one.terms) for one in waiting),
+        totals={currency: format_amount(Amount(sums[currency])) for currency in sorted(sums)},
     )
 
 

@@ -6,11 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from services.console.staff_request import RequestContext
-from services.console.task import Task, get_if_offered
+from services.console.task import Task
 from shared.api_client import quote_path
-
-_SUMMED_MOST = 1_000
-"""Billing drafts every waiting invoice to add them up. With more subscriptions Today only counts them."""
 
 
 def find_unmeasured(
@@ -63,19 +60,9 @@ def blocked_tasks(request: RequestContext, blocked: Sequence[dict[str, Any]]) ->
         yield Task("invoices", title, url, detail, tone="warn", id=f"{reason}-{one['currency']}")
 
 
-def read_waiting_invoices(request: RequestContext) -> dict[str, Any] | None:
-    """How many imported invoices wait for a person, with their sums unless there are very many."""
-    summary: dict[str, Any] | None = get_if_offered(
-        request.billing, "/waiting-invoices/summary", totals=False
-    )
-    if summary and 0 < summary["subscriptions"] <= _SUMMED_MOST:
-        summary = request.billing.get("/waiting-invoices/summary")
-    return summary
-
-
-def waiting_tasks(request: RequestContext, summary: dict[str, Any] | None) -> Iterator[Task]:
-    """One line for all of them."""
-    if summary and summary["terms"]:
+def imported_tasks(request: RequestContext, imported: dict[str, Any] | None) -> Iterator[Task]:
+    """One line for all invoices that wait for a person after an import."""
+    if imported and imported["invoices"]:
         locale = request.locale
-        sums = " + ".join(locale.money(one["total"], one["currency"]) for one in summary["totals"])
-        yield Task("invoices", locale.count("imported", summary["terms"]), "/invoices/waiting", sums)
+        sums = " + ".join(locale.money(total, currency) for currency, total in imported["totals"].items())
+        yield Task("invoices", locale.count("imported", imported["invoices"]), "/invoices/waiting", sums)

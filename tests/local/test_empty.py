@@ -19,6 +19,9 @@ from tests.garant_up import STAFF, empty_environment, running
 from tests.waiting import WITHIN_S, eventually
 
 IBAN = "CH93 0076 2011 6238 5295 7"
+SHEET = """subscription,account,price,currency,term,starts_on,ends_on,deployment,language
+S-3,A-3,500.00,CHF,month,2025-01-01,2025-03-01,on-premises,de
+"""
 
 
 @pytest.fixture
@@ -75,7 +78,7 @@ def enter_seller(page: Page) -> None:
 
 
 def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
-    browser: Browser, environment: dict[str, str], port: int
+    browser: Browser, environment: dict[str, str], port: int, tmp_path: Path
 ) -> None:
     address = console_address(environment)
     with running(environment, options=["--empty"]) as garant, signed_in(browser, address, STAFF) as page:
@@ -103,6 +106,10 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         (invoice,) = eventually(lambda: BILLING.get("/invoices"))
         assert (invoice["account"], BILLING.get("/seller")["author"]) == ("A-1", STAFF)
         assert "1 invoice is blocked No billing address" in today(page)
+        sheet = tmp_path / "customers.csv"
+        sheet.write_text(SHEET)
+        garant("subscription", "import", str(sheet))
+        assert "2 invoices from an import await review CHF 1’000.00" in today(page)
         garant("target", "remove", "shop")
         eventually(lambda: "Target shop was removed · Muster AG" in today(page))
         page.get_by_role("link", name="Connect your mailbox").click()
@@ -110,8 +117,8 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         assert find_accessibility_problems(page) == []
 
     with running(environment) as garant:
-        assert [one["subscription"] for one in BILLING.get("/subscriptions")] == ["S-1", "S-2"]
+        assert [one["subscription"] for one in BILLING.get("/subscriptions")] == ["S-1", "S-2", "S-3"]
         assert [one["effective_on"] for one in eventually(lambda: STATUS.get("/terms"))] == [None]
         assert not re.search("mail|demo", garant("ps"))
         assert SUPPORT.get("/outbox") == []  # the invoice's email waits for a mailbox
-    assert "with --empty" not in (Path(environment["GARANT_HOME"]).parent / "home.output").read_text()
+    assert "with --empty" not in (tmp_path / "home.output").read_text()

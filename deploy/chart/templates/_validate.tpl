@@ -14,7 +14,7 @@ kafka.bootstrap is empty: set it to your Kafka's addresses, for example kafka.ex
 kafka.replication is 1: a lost broker would lose history; set it to 3 (or 2)
 {{- end }}
 {{- if not $v.probe.config }}
-probe.config is empty: describe your targets in it, as docs/how-to/probe-your-server.md shows
+probe.config is empty: name the agents' locations in it, and any targets, as docs/how-to/probe-your-server.md shows
 {{- end }}
 {{- if not $v.probe.agents }}
 probe.agents is empty: name an agent for each location, for example [{location: zurich}]

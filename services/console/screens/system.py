@@ -21,7 +21,7 @@ SCREEN.get("/seller")(show_seller)
 SCREEN.post("/seller", Role.BILLING)(save_seller)
 
 _RUNBOOKS = "https://github.com/garant/garant/blob/main/docs/operations/runbooks"
-_MAILBOX_GUIDE = "https://github.com/garant/garant/blob/main/docs/how-to/support.md"
+_MAILBOX_GUIDE = "https://github.com/garant/garant/blob/main/docs/how-to/support.md#connect-your-mailbox"
 _MAILBOX_SETTINGS = {
     "address": ("ADDRESS",),
     "sends": ("SMTP_HOST", "SMTP_PORT", "SMTP_TLS", "SMTP_USER", "SMTP_PASSWORD"),

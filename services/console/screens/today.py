@@ -17,9 +17,8 @@ from services.console.staff_request import StaffRequest
 from services.console.subscription_tasks import (
     blocked_tasks,
     find_unmeasured,
-    read_waiting_invoices,
+    imported_tasks,
     unmeasured_tasks,
-    waiting_tasks,
 )
 from services.console.task import Task as Task
 from services.console.task import get_if_offered
@@ -50,7 +49,6 @@ def show(request: StaffRequest) -> Response:
             "health": lambda: [read_health(service) for service in SERVICES],
             "overview": partial(get_if_offered, request.billing, "/overview"),
             "seller": partial(get_if_offered, request.billing, "/seller"),
-            "imported": partial(read_waiting_invoices, request),
             "measuring": partial(get_if_offered, request.status, "/measuring"),
             "terms": partial(get_if_offered, request.status, "/terms"),
             "setup": partial(get_if_offered, request.support, "/setup"),
@@ -87,7 +85,7 @@ def show(request: StaffRequest) -> Response:
             *(_ticket(request, ticket, "blue") for ticket in written),
         ],
         "decide": [
-            *waiting_tasks(request, found["imported"]),
+            *imported_tasks(request, overview and overview["imported"]),
             *blocked_tasks(request, blocked),
             *_held_credits(request, held),
             *_final_invoices(request, finals),

@@ -21,6 +21,10 @@ spec:
     - backendRefs:
         - name: {{ $full }}-{{ $component }}
           port: {{ index $route 2 }}
+      {{- if eq $component "console" }}
+      # An import answers for minutes, and live updates for ever; some gateways end a response after 15 s.
+      timeouts: {request: 0s}
+      {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,84 @@
+"""What Today says is left to set up, and what it says of subscriptions that nobody measures."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from fastapi import FastAPI
+
+from services.console.settings import ConsoleSettings
+from services.console.setup_steps import list_steps
+from services.console.subscription_tasks import find_unmeasured
+from tests.commands.helper import serve_api
+from tests.console.console import new_console, sign_in
+from tests.status.helper import clock
+
+BUILT_IN = {"version": "built-in", "effective_on": None, "state": "in force"}
+OWN = {"version": "2027", "effective_on": "2027-01-01", "state": "coming"}
+DEMO = {"version": "demo-every-outage", "effective_on": "2026-01-01", "state": "in force"}
+SELLER = {"invoiced_here": True, "source": None, "is_required": True}
+SETUP = {"address": None, "skipped": []} | dict.fromkeys(
+    ("sends", "receives", "authenticates", "has_help_desk"), False
+)
+MAILBOX = SETUP | {"address": "a@vendor.example", "sends": True, "receives": True, "authenticates": True}
+ALL = {"terms", "seller", "targets", "customers", "mailbox"}
+
+
+@pytest.mark.parametrize(
+    ("answers", "gone"),
+    [
+        ({}, set()),
+        ({"terms": [OWN, BUILT_IN]}, {"terms"}),
+        ({"terms": [DEMO, BUILT_IN]}, ALL),
+        ({"terms": [OWN, DEMO | {"state": "past"}]}, {"terms"}),
+        ({"terms": None, "measuring": None}, {"terms", "targets"}),
+        ({"seller": SELLER | {"source": "file"}}, {"seller"}),
+        ({"seller": SELLER | {"invoiced_here": False}}, {"seller"}),
+        ({"measuring": {"shop": "silent"}}, {"targets"}),
+        ({"measuring": {"shop": "removed"}}, set()),
+        ({"overview": {"subscriptions": 1}}, {"customers"}),
+        ({"setup": MAILBOX}, {"mailbox"}),
+        ({"setup": MAILBOX | {"address": None}}, set()),
+        ({"setup": MAILBOX | {"authenticates": False}}, set()),
+        ({"setup": SETUP | {"has_help_desk": True}}, {"mailbox"}),
+        ({"setup": SETUP | {"has_help_desk": True}, "seller": SELLER | {"source": "database"}}, {"seller"}),
+        ({"setup": SETUP | {"skipped": ["terms", "seller", "mailbox"]}}, {"terms", "mailbox"}),
+    ],
+)
+def test_a_step_is_gone_when_it_is_done_or_does_not_apply(answers: dict[str, Any], gone: set[str]) -> None:
+    new = {"terms": [BUILT_IN], "seller": SELLER, "measuring": {}, "overview": {"subscriptions": 0}}
+    assert {step.name for step in list_steps(**{**new, "setup": SETUP, **answers})} == ALL - gone
+
+
+def test_each_target_that_nobody_measures_has_its_reason() -> None:
+    targets = ["shop", "shpo", "old", "far", None]
+    dependents = [{"target": one, "subscriptions": count} for count, one in enumerate(targets, 1)]
+    found = find_unmeasured(dependents, {"shop": "measured", "old": "removed", "far": "silent"})
+    reasons = [(one["target"], one["reason"]) for one in found]
+    assert reasons == [(None, "missing"), ("far", "silent"), ("old", "removed"), ("shpo", "unknown")]
+
+
+def test_today_is_not_quiet_while_older_services_cannot_say_what_is_measured(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    older = FastAPI()
+    for path in ("/quarantine", "/worklist/emails", "/held", "/targets", "/incidents", "/staff"):
+        older.add_api_route(path, lambda: [])
+    older.add_api_route("/worklist/tickets", lambda: {"waiting": [], "answered": []})
+    older.add_api_route("/ready", lambda: {"wrong": []})
+    with (
+        serve_api(older, "sla"),
+        serve_api(older, "billing"),
+        serve_api(older, "support"),
+        serve_api(older, "status"),
+    ):
+        browser = new_console(tmp_path, clock())
+        sign_in(browser)
+        assert "Not everything could be checked" in browser.get("/today").text
+
+
+def test_named_staff_take_the_place_of_the_made_up_people(clean_environment: pytest.MonkeyPatch) -> None:
+    people = ConsoleSettings(local_staff="vera, urs").local_people
+    assert [(one.id, len(one.roles)) for one in people] == [("vera", 3), ("urs", 3)]
