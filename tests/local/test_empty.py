@@ -10,10 +10,14 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
+from rich.console import Console
 
 from cli.local.ports import HOST
+from cli.local.settings import LocalSettings
+from cli.local.up import _choose_content
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import local_date
+from shared.settings import KafkaSettings
 from tests.console.conftest import console_address, find_accessibility_problems, signed_in
 from tests.garant_up import STAFF, empty_environment, running
 from tests.waiting import WITHIN_S, eventually
@@ -85,7 +89,7 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         assert "without the demonstration" in garant("demo", "break", status=1)
         eventually(lambda: steps(page) == ["terms", "seller", "targets", "customers", "mailbox"])
         assert find_accessibility_problems(page) == []
-        assert "All quiet" not in today(page)
+        assert "All caught up" not in today(page)
         assert STATUS.get("/targets") == SUPPORT.get("/accounts") == BILLING.get("/subscriptions") == []
         page.get_by_role("button", name="Keep built-in terms").click()
         eventually(lambda: SUPPORT.get("/setup")["skipped"] == ["terms"])
@@ -109,7 +113,7 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         sheet = tmp_path / "customers.csv"
         sheet.write_text(SHEET)
         garant("subscription", "import", str(sheet))
-        assert "2 invoices from an import await review CHF 1’000.00" in today(page)
+        assert "2 invoices from an import await review CHF 1,000.00" in today(page)
         garant("target", "remove", "shop")
         eventually(lambda: "Target shop was removed · Muster AG" in today(page))
         page.get_by_role("link", name="Connect your mailbox").click()
@@ -122,3 +126,8 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         assert not re.search("mail|demo", garant("ps"))
         assert SUPPORT.get("/outbox") == []  # the invoice's email waits for a mailbox
     assert "with --empty" not in (tmp_path / "home.output").read_text()
+
+    # A home that is restored without its marker does not get the demonstration's terms either.
+    restored = tmp_path / "restored"
+    is_empty, _ = _choose_content(restored, KafkaSettings(), LocalSettings(), Console(), wants_empty=False)
+    assert is_empty

@@ -55,6 +55,18 @@ def test_a_second_up_is_refused_and_ps_shows_what_runs(garant: Garant) -> None:
     eventually(lambda: re.search(r"demo-app .* up ", garant("target", "list")))
 
 
+def test_the_demonstration_says_what_its_terms_are_and_its_kafka_cannot_become_empty(
+    garant: Garant, tmp_path: Path
+) -> None:
+    home = Path(os.environ["GARANT_HOME"])
+    assert "has the demonstration's terms" in home.with_name("home.output").read_text()
+    with httpx.Client(base_url=f"http://{HOST}:{os.environ['GARANT_CONSOLE_PORT']}", trust_env=False) as http:
+        http.post("/sign-in", data={"person": "anna"}, headers={"Sec-Fetch-Site": "same-origin"})
+        eventually(lambda: "has the demo terms" in http.get("/today", timeout=60).text)
+        assert "Finish setting up" not in http.get("/today", timeout=60).text
+    assert "GARANT_KAFKA_PREFIX" in garant_in({"GARANT_HOME": str(tmp_path)})("up", "--empty", status=1)
+
+
 def test_whoever_runs_a_command_in_another_folder_is_told_so(garant: Garant, tmp_path: Path) -> None:
     told = garant_in({"GARANT_HOME": str(tmp_path)})("demo", "break", status=1)
     assert f"not running in {tmp_path}" in told
