@@ -27,6 +27,7 @@ ODD_PATH = "/a.b?x=\"}|\\(`'"
 SHOP = {100: 0, **dict.fromkeys(range(200, 230), 0), 215: 1, **dict.fromkeys(range(10_990, 11_010), 0)}
 """The minutes that are not simply up: one failed scrape, an outage with one good one, and a second outage."""
 GAP = range(500, 600)
+EXPRESSION = 'min by (probe_site) (probe_success{instance=~"https.*test", probe_a!="probe_b"})  # probe_c'
 
 
 def scrapes(minutes, values=()):
@@ -65,9 +66,7 @@ def history(wanted, first, last):
     return [((one.starts_at - START) / MINUTE, (one.ends_at - START) / MINUTE, one.state) for one in spans]
 
 
-@pytest.mark.parametrize(
-    "more", [{}, {"interval_s": 10}, {"query": 'probe_success{instance=~"https.*test"}'}]
-)
+@pytest.mark.parametrize("more", [{}, {"interval_s": 10}, {"query": EXPRESSION}])
 def test_outages_are_confirmed_and_time_without_data_stays_unmeasured(url, more):
     assert history(configuration(url, **more), -60, MINUTES) == [
         (-60, 0, "unmeasured"),
@@ -109,14 +108,15 @@ def test_no_data_and_a_wrong_query_import_nothing_and_say_why(url, capsys):
         history(configuration(url, query="probe_success{"), 0, 100)
 
 
-async def test_prometheus_repeats_a_sample_that_the_agent_finds_stale(url):
-    (probe,) = probes_of(configuration(url), "prom")
+@pytest.mark.parametrize(("more", "reason"), [({}, "stale sample"), ({"query": EXPRESSION}, "no data")])
+async def test_prometheus_repeats_a_sample_that_the_agent_finds_stale(url, more, reason):
+    (probe,) = probes_of(configuration(url, **more), "prom")
     at, server = START + (GAP[0] + 3) * MINUTE, load_server(probe.prometheus.source)
     repeated = await run_query(server, 'probe_success{instance="https://shop.test"}', range(at, at + 1), 60)
     assert [one.points for one in repeated] == [{at: 1}]
     reading = await PrometheusReader().read(probe.prometheus, at, 60)
     assert reading.result.outcome == "unknown"
-    assert "stale sample" in reading.result.error
+    assert reason in reading.result.error
 
 
 async def test_prometheus_limits_the_points_of_a_range(url):

@@ -10,8 +10,9 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from shared.probe_checks import HOST
 
-_STRING = r""""(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`[^`]*`"""
-SELECTOR = re.compile(rf"""([A-Za-z_:][\w:]*)\s*(?:\{{((?:{_STRING}|[\w\s=!~,])*)\}})?""", re.ASCII)
+STRING = r""""(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`[^`]*`"""
+MATCHERS = rf"(?:{STRING}|[\w\s=!~,])*"
+SELECTOR = re.compile(rf"([A-Za-z_:][\w:]*)\s*(?:\{{({MATCHERS})\}})?", re.ASCII)
 """A metric's name and its label matchers, without any operator or function."""
 _OWN_HEADERS = ("host", "content-type", "content-length", "transfer-encoding", "accept-encoding")
 _DEFAULT_SCRAPE_TIMEOUT_S = 10

@@ -7,11 +7,16 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from services.probe.config import Http, Icmp, Target, Tcp
-from services.probe.prometheus.config import SELECTOR, PrometheusLocation
+from services.probe.prometheus.config import MATCHERS, SELECTOR, STRING, PrometheusLocation
 from shared.prometheus_query import quote_string
 
 PART = "garant_part"
 """The label that tells a series' value from the time of its sample and from the duration of its probe."""
+_EXPORTER_SERIES = re.compile(
+    rf"{STRING}|#.*|\{{{MATCHERS}\}}|\b(?:by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)"
+    rf"|(?<![\w:])(probe_[\w:]+(?:\s*\{{{MATCHERS}\}})?)"
+)
+"""Its group is a selector of blackbox_exporter's metrics. The rest skips texts, comments and labels."""
 
 
 class CheckQuery(NamedTuple):
@@ -39,8 +44,18 @@ class CheckQuery(NamedTuple):
 def query_of_check(source: PrometheusLocation, target: Target, check: Icmp | Tcp | Http) -> CheckQuery:
     """Returns the check's own query, else its target's, else that of all checks at this location."""
     own = check.query or target.query
+    if own and not SELECTOR.fullmatch(own):
+        own = _while_fresh(own, source.max_age_ms)
     instances = () if own else instance_labels(target.host, check)
     return CheckQuery(source, own or source.selector, instances, target.confirm_down, target.confirm_up)
+
+
+def _while_fresh(expression: str, max_age_ms: int) -> str:
+    """Returns `expression`, but with no result once all of the exporter's series in it are stale. Older
+    servers ignore the lookback that a request asks for."""
+    selectors = dict.fromkeys(filter(None, _EXPORTER_SERIES.findall(expression)))
+    fresh = " or ".join(f"time() - max(timestamp({one})) <= {max_age_ms / 1_000}" for one in selectors)
+    return f"({expression}\n) and on () ({fresh})" if fresh else expression
 
 
 def instance_labels(host: str, check: Icmp | Tcp | Http) -> tuple[str, ...]:
