@@ -25,7 +25,7 @@ from services.sla.audit.outage_import.targets import read_known_targets
 from shared import logs
 from shared.api_client import BILLING, STATUS, RequestRefused
 from shared.errors import OperatorError
-from shared.time import format_instant
+from shared.time import DAY, format_instant
 
 _KEPT_BECAUSE = {"measured": "Garant measured it", "corrected": "somebody corrected it"}
 _KEPT_MOST = 5
@@ -116,7 +116,7 @@ def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str]) -> No
             "target": each.target,
             "outages": each.outages,
             "downtime": format_duration(each.down_ms) if each.down_ms else "",
-            "new_history": format_duration(each.new_ms) if each.new_ms else "none",
+            "new_history": _format_length(each.new_ms),
         }
         for each in preview.plan.targets
     ]
@@ -136,6 +136,10 @@ def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str]) -> No
             click.echo(f"{each.target}: {len(each.kept) - _KEPT_MOST} more are kept; --json lists them")
     click.echo()
     print_credits(preview.credits)
+
+
+def _format_length(ms: int) -> str:
+    return "none" if not ms else format_duration(ms) if ms < 3 * DAY else f"{round(ms / DAY)} days"
 
 
 def _target_as_json(plan: TargetPlan) -> dict[str, Any]:

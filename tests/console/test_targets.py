@@ -110,6 +110,8 @@ def test_downtime_is_corrected_by_keyboard(olga: Page, installation: dict[str, s
     olga.get_by_label("To", exact=True).fill(f"{yesterday}T13:00")
     olga.get_by_label("Reason").fill("The firewall dropped our probes")
     olga.get_by_label("Reason").press("Enter")
+    expect(olga.get_by_role("heading", name="Resulting credits")).to_be_visible()
+    olga.keyboard.press("Control+Enter")
     expect(olga.get_by_text("Uptime and credits are being recalculated")).to_be_visible()
     expect(olga.get_by_text("The firewall dropped our probes")).to_be_visible()
     settings = KafkaSettings(bootstrap=f"127.0.0.1:{installation['GARANT_BROKER_PORT']}")
@@ -134,6 +136,7 @@ def test_a_correction_can_be_undone_and_stated_again(olga: Page) -> None:
         olga.goto(f"/targets/demo-app/correct?start={outage['starts_at']}&end={outage['ends_at']}")
         olga.get_by_label("Actual status").select_option(state)
         olga.get_by_label("Reason").fill("As we know now")
+        olga.get_by_role("button", name="Preview credits").click()
         olga.get_by_role("button", name="Correct").click()
 
     for state in ("up", "down", "up"):

@@ -7,15 +7,29 @@ from functools import partial
 from typing import Any
 
 from fastapi.responses import Response
+from msgspec import Struct
 
 from services.console.forms import local_moment
 from services.console.people import Role
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result
 from services.console.staff_request import RequestContext, StaffRequest
+from services.sla.audit.credit_preview import CreditPreview
+from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.audit.outage_import.run import digest_of, preview_correction
 from shared.api_client import RequestRefused, quote_path
+from shared.errors import OperatorError
+from shared.events import State
 from shared.time import format_instant, parse_instant
 
-_CORRECT_TO = ("up", "down", "unmeasured")
+_CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
+
+
+class _Review(Struct, frozen=True):
+    """What a person sees before confirming a correction: its `credits`, or the `problem` that hides them."""
+
+    digest: str
+    credits: CreditPreview | None
+    problem: str = ""
 
 
 @SCREEN.get("/{target}")
@@ -56,13 +70,16 @@ def begin_correction(request: StaffRequest, target: str, start: str = "", end: s
 
 @SCREEN.post("/{target}/correct", Role.OPERATIONS)
 def correct(request: StaffRequest, target: str) -> Response:
-    """States how a target was."""
+    """Shows the credits that follow from a correction, and states it once these are confirmed."""
     form = request.form
     start, end = form.moment("starts_at", request.zone), form.moment("ends_at", request.zone)
     state, reason = form.choice("state", _CORRECT_TO), form.text("reason", 1_000)
     if start and end and not start < end <= request.now:
         form.refuse("ends_at", "ends_wrong")
-    if not form.errors and start and end:
+    if not form.errors and start and end and state:
+        review = _review(request, ObservedSpan(target, start, end, state))
+        if form.values.get("confirmed") != review.digest:
+            return _render_correction(request, target, "", "", review)
         body = {"starts_at": format_instant(start), "ends_at": format_instant(end), "state": state}
         with form.sending():
             try:
@@ -79,13 +96,24 @@ def correct(request: StaffRequest, target: str) -> Response:
     return _render_correction(request, target, "", "")
 
 
-def _render_correction(request: RequestContext, target: str, start: str, end: str) -> Response:
+def _review(request: RequestContext, span: ObservedSpan) -> _Review:
+    try:
+        credits = preview_correction(request.request.app.state.kafka, request.billing, span, request.now)
+    except OperatorError as error:
+        return _Review(digest_of([span], None), None, str(error))
+    return _Review(digest_of([span], credits), credits)
+
+
+def _render_correction(
+    request: RequestContext, target: str, start: str, end: str, review: _Review | None = None
+) -> Response:
     """`start` and `end` are instants, or "" where the fields are empty at first."""
     exact = {"starts_at": start, "ends_at": end}
     details: dict[str, Any] = request.status.get(address_of(target))
     return request.render(
         "correct.html",
         target=details,
+        review=review,
         address=address_of(target),
         times={name: at and local_moment(parse_instant(at), request.zone) for name, at in exact.items()},
         exact={name: request.form.values.get(f"{name}_exact", at) for name, at in exact.items()},

@@ -21,6 +21,8 @@ MESSAGES = {
     "no_target": "the target is missing; add it",
     "unknown_target": "there is no target {typed!r}; add it first, or use --target '{typed}=ID'",
     "near_target": "there is no target {typed!r}; if it is {other}, use --target '{typed}={other}'",
+    "unknown_name": "there is no target {typed!r}; add it first with `garant target add`",
+    "near_name": "there is no target {typed!r}; did you mean {other}?",
     "several_targets": "{typed!r} can be any of {other}; write the ID",
     "no_start": "the start is missing; add it",
     "no_end": "neither end nor duration is given; add one of them",

@@ -33,12 +33,13 @@ class KnownTargets:
         return self._hosts.find(typed) or (typed if self._exists(typed) else None)
 
     def describe_unknown(self, typed: str, line: int = 0) -> Problem:
-        """Why `find` has found none."""
-        shown = typed[:_SHOWN_MOST]
+        """Why `find` has found none. `line` is 0 for a name that is not in a table."""
+        shown = " ".join(typed.split())[:_SHOWN_MOST]
         if several := self._names.candidates(typed) or self._hosts.candidates(typed):
             return Problem("several_targets", line, typed=shown, other=", ".join(several))
         near = self._names.nearest(typed)
-        return Problem("near_target" if near else "unknown_target", line, typed=shown, other=near or "")
+        kind = f"{'near' if near else 'unknown'}_{'target' if line else 'name'}"
+        return Problem(kind, line, typed=shown, other=near or "")
 
 
 def read_known_targets(status: ServiceClient) -> KnownTargets:

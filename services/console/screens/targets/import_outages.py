@@ -1,0 +1,119 @@
+"""Imports a former monitor's outages: the file is checked, the credits that follow are shown, and then it is
+confirmed."""
+
+from __future__ import annotations
+
+import base64
+from functools import partial
+from typing import Any
+
+from fastapi.responses import Response
+from msgspec.structs import asdict
+
+from services.console.forms import describe_unreadable
+from services.console.people import Role
+from services.console.screens.targets.screen import SCREEN
+from services.console.staff_request import RequestContext, StaffRequest
+from services.sla.audit.outage_import.period import read_period_end, read_zone
+from services.sla.audit.outage_import.problems import SHOWN_MOST, ImportRefused, Problem
+from services.sla.audit.outage_import.run import preview_import, publish_import
+from services.sla.audit.outage_import.table import Observations, read_outages
+from services.sla.audit.outage_import.targets import read_known_targets
+from shared.api_client import RequestRefused
+from shared.errors import OperatorError
+from shared.locale import Locale
+from shared.user_input.dates import read_moment
+from shared.user_input.errors import UnreadableValue
+
+_MAX_BYTES = 700_000
+"""The file goes back to the browser in a hidden field, and a field may have a megabyte."""
+
+
+@SCREEN.get("/outages/import")
+def begin_import(request: StaffRequest) -> Response:
+    """A form for the file and the observed period."""
+    return _render(request, None)
+
+
+@SCREEN.post("/outages/import", Role.OPERATIONS)
+def import_outages(request: StaffRequest) -> Response:
+    """Shows what the import would do. Imports it if that is what the person has seen and confirmed."""
+    form, file = request.form, _read_file(request)
+    try:
+        found = _read_observations(request, file)
+    except ImportRefused as refusal:
+        form.refuse("", "import_refused")
+        problems = [_describe(problem, request.locale) for problem in refusal.problems[:SHOWN_MOST]]
+        return _render(request, file, problems=problems, more=len(refusal.problems) - len(problems))
+    if found is None:
+        return _render(request, file)
+    try:
+        preview = preview_import(request.request.app.state.kafka, request.billing, found.spans, request.now)
+    except OperatorError as error:
+        form.refuse("", "cost_unknown", why=str(error))
+        return _render(request, file)
+    if form.values.get("confirmed") == preview.digest:
+        try:
+            publish_import(request.status, preview.plan)
+        except RequestRefused as error:
+            form.refuse("", "import_interrupted", why=str(error))
+            return _render(request, file)
+        return request.redirect("/targets", request.locale.text("import_done"))
+    is_outdated = bool(form.values.get("confirmed"))
+    return _render(request, file, preview=preview, ignored=found.ignored_columns, is_outdated=is_outdated)
+
+
+def _read_file(request: RequestContext) -> dict[str, str] | None:
+    """The file that was chosen now, or else before, with its content in base64."""
+    values = request.form.values
+    kept = {"name": values.get("file_name", ""), "content": values.get("file_content", "")}
+    file = next(iter(request.read_files("file")), kept)
+    if not file["name"]:
+        request.form.refuse("file", "form_required")
+    elif len(file["content"]) > _MAX_BYTES * 4 // 3 + 3:
+        request.form.refuse("file", "import_too_large", most=_MAX_BYTES // 1_000)
+    return None if "file" in request.form.errors else file
+
+
+def _read_observations(request: RequestContext, file: dict[str, str] | None) -> Observations | None:
+    """None where a field is wrong. Raises ImportRefused."""
+    form, zone = request.form, None
+    try:
+        zone = read_zone(typed) if (typed := form.text("zone", 100, required=False)) else None
+    except UnreadableValue:
+        form.refuse("zone", "import_zone_wrong")
+    name = zone or request.zone
+    start = form.read("observed_from", partial(read_moment, zone_name=name))
+    end = form.read("observed_until", partial(read_period_end, zone=name, now=request.now))
+    if start is not None and end is not None and not start < end <= request.now:
+        form.refuse("observed_until", "ends_wrong")
+    lines = form.text("targets", 100_000, required=False).splitlines()
+    if form.errors or file is None or start is None or end is None:
+        return None
+    try:
+        data = base64.b64decode(file["content"])
+    except ValueError:
+        form.refuse("file", "form_required")
+        return None
+    named = [line.strip() for line in lines if line.strip()]
+    return read_outages(data, (start, end), zone, named, read_known_targets(request.status))
+
+
+def _describe(problem: Problem, locale: Locale) -> tuple[int, str]:
+    """The line of a problem, and what to do in the person's language."""
+    if problem.error is None:
+        return problem.line, locale.text(f"problem_{problem.kind}", **asdict(problem))
+    if problem.column == "state":
+        return problem.line, locale.text("problem_state", typed=problem.error.typed)
+    return problem.line, f"{problem.error.typed}: {describe_unreadable(problem.error, locale)}"
+
+
+def _render(request: RequestContext, file: dict[str, str] | None, **found: Any) -> Response:
+    nothing: dict[str, Any] = {
+        "preview": None,
+        "problems": [],
+        "more": 0,
+        "ignored": (),
+        "is_outdated": False,
+    }
+    return request.render("import_outages.html", file=file, **(nothing | found))

@@ -1,0 +1,66 @@
+"""Importing a former monitor's outages, and the cost of a correction, in a real browser."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+
+from playwright.sync_api import Page, expect
+
+from shared.api_client import BILLING, STATUS
+from tests.console.conftest import find_accessibility_problems
+from tests.waiting import eventually
+
+
+def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
+    month = (datetime.now(UTC).date() - timedelta(days=70)).replace(day=1)
+    target = {
+        "name": "Archive",
+        "host": "127.0.0.1",
+        "checks": [{"check": "tcp:1"}],
+        "locations": ["nowhere"],
+    }
+    STATUS.post("/targets", target)
+    subscription = {"account": "archivists", "subscription": "archivists", "targets": ["archive"]}
+    terms = {"price": "1200.00", "currency": "CHF", "term": "year", "deployment": "cloud", "language": "en"}
+    dates = {"starts_on": str(month), "invoice_from": str(month + timedelta(days=300))}
+    BILLING.post("/subscriptions", subscription | terms | dates)
+    day = month + timedelta(days=9)
+
+    olga.goto(f"/targets/archive/correct?start={day}T09:00:00Z&end={day}T09:05:00Z")
+    olga.get_by_label("Actual status").select_option("down")
+    olga.get_by_label("Reason").fill("Restart")
+    olga.get_by_role("button", name="Preview credits").click()
+    expect(olga.get_by_text("Unmeasured time is the cause of 1 of these credits")).to_be_visible()
+    olga.get_by_role("link", name="Import the outages with the whole observed period").click()
+
+    table = f"Monitor;From;Duration\nArchiv;{day} 09:00;5 min\nArchiv;{day} 12:00;30 h\n"
+    olga.get_by_label("File", exact=True).set_input_files(
+        {"name": "outages.csv", "mimeType": "text/csv", "buffer": table.encode()}
+    )
+    olga.get_by_label("Observed from").fill(str(month))
+    olga.get_by_label("Observed until").fill(str(month + timedelta(days=31)))
+    olga.get_by_role("button", name="Preview credits").click()
+    expect(olga.locator("#problems li")).to_contain_text(["enter Archiv=archive", "has no time zone"])
+
+    olga.get_by_label("Time zone of the file").fill("utc")
+    olga.get_by_label("Further targets").fill("Archiv=archive")
+    olga.get_by_role("button", name="Preview credits").click()
+    expect(olga.locator("#credit-preview tbody tr")).to_have_count(2)
+    assert find_accessibility_problems(olga) == []
+    assert STATUS.get("/targets/archive")["outages"] == []
+
+    olga.get_by_label("Time zone of the file").fill("Europe/Zurich")
+    olga.get_by_role("button", name="Import history").click()
+    expect(olga.get_by_text("Something has changed since the last preview")).to_be_visible()
+    shown = olga.locator("#credit-preview tbody td:last-child").all_inner_texts()
+    olga.get_by_role("button", name="Import history").click()
+    expect(olga.get_by_text("History imported.")).to_be_visible()
+
+    def granted() -> list[str]:
+        return [one["granted"] for one in BILLING.get("/subscriptions/archivists/credits")]
+
+    eventually(lambda: sorted(granted()) == sorted(text.split()[-1] for text in shown))
+    olga.goto("/targets/archive")
+    expect(olga.get_by_text("history from a former monitor, imported by Olga")).to_be_visible()
+    STATUS.delete("/targets/archive")
+    BILLING.post("/subscriptions/archivists/cancellation", {"ends_on": str(month + timedelta(days=31))})

@@ -1,0 +1,149 @@
+"""Tables of outages as people and monitors write them, and everything that can be wrong with one."""
+
+from __future__ import annotations
+
+import pytest
+
+from services.sla.audit.outage_import.period import read_period_end, read_zone
+from services.sla.audit.outage_import.problems import MESSAGES, ImportRefused
+from services.sla.audit.outage_import.table import read_outages
+from services.sla.audit.outage_import.targets import KnownTargets
+from shared.locale import read_translations
+from shared.time import format_instant, parse_instant
+
+KNOWN = KnownTargets({"shop": "Webshop Müller", "mail": "Mail"}, {"shop": "shop.example"})
+PERIOD = parse_instant("2026-01-01T00:00:00Z"), parse_instant("2026-12-01T00:00:00Z")
+OUTAGE = ("shop", "2026-03-04T09:00:00.000Z", "2026-03-04T10:30:00.000Z")
+ROW = "shop,2026-03-04 09:00,2026-03-04 10:30"
+
+
+def read(text, zone="UTC", named=()):
+    return read_outages(text.encode(), PERIOD, zone, named, KNOWN)
+
+
+def spans(text, state="down", **options):
+    found = (one for one in read(text, **options).spans if one.state == state)
+    return [(one.target, format_instant(one.starts_at), format_instant(one.ends_at)) for one in found]
+
+
+def problems(text, **options):
+    with pytest.raises(ImportRefused) as refusal:
+        read(text, **options)
+    return [one.message for one in refusal.value.problems]
+
+
+@pytest.mark.parametrize(
+    ("text", "options"),
+    [
+        (f"target,start,end\n{ROW}\n{ROW}", {}),
+        ("Server;Beginn;Dauer\nwebshop mueller;4.3.2026 10:00;1,5 h", {"zone": "Europe/Zurich"}),
+        ("Host,From,Duration (min)\nshop.example,2026-03-04T10:00:00+01:00,90", {"zone": None}),
+        ("Datum;von;bis\n04.03.2026;09:00;10:30", {"named": ["shop"]}),
+        ("monitor,start (UTC),duration\nOld,2026-03-04 09:00,1:30:00", {"zone": None, "named": ["Old=shop"]}),
+        (
+            "Event,Monitor,Monitor URL,Date-Time,Reason,Duration,Duration (in mins.)\n"
+            'Up,shop,https://shop.example,2026-03-04 10:30:00,OK,"9 hrs, 0 mins",540\n'
+            'Down,shop,https://shop.example,2026-03-04 09:00:00,Connection Timeout,"1 hrs, 29 mins",89\n'
+            'Started,shop,https://shop.example,2025-06-01 08:00:00,Started,"0 hrs, 0 mins",0',
+            {},
+        ),
+        (
+            "Event,Monitor,Date-Time,Duration,Duration (in mins.)\n"
+            'Down,shop,2026-03-04 09:00,"1 hrs, 30 mins",90',
+            {},
+        ),
+        (
+            "status,timefrom,timeto\nup,1700000000,1772614800\ndown,1772614800,1772620200",
+            {"zone": None, "named": ["shop"]},
+        ),
+        (
+            "name,status,time,msg,duration\nshop,1,2026-02-01 00:00:00.000,200 - OK,0\n"
+            "shop,0,2026-03-04 09:00:00.000,timeout,60\nshop,1,2026-03-04 10:30:00.000,200 - OK,60",
+            {},
+        ),
+    ],
+    ids=["ours", "german", "offset", "times", "renamed", "uptimerobot", "downs-only", "pingdom", "kuma"],
+)
+def test_the_same_outage_is_read_from_each_kind_of_table(text, options):
+    assert spans(text, **options) == [OUTAGE]
+    assert spans(text, "up", **options) == [
+        ("shop", "2026-01-01T00:00:00.000Z", OUTAGE[1]),
+        ("shop", OUTAGE[2], "2026-12-01T00:00:00.000Z"),
+    ]
+
+
+def test_targets_without_outages_are_named_by_a_row_or_an_option():
+    whole = ("mail", "2026-01-01T00:00:00.000Z", "2026-12-01T00:00:00.000Z")
+    assert whole in spans(f"target,start,end\n{ROW}\nmail,,", "up")
+    assert whole in spans(f"target,start,end\n{ROW}", "up", named=["Mail"])
+    assert spans("target,start,end\n", "up", named=["mail"]) == [whole]
+
+
+def test_a_paused_monitor_has_measured_nothing():
+    log = "monitor,event,time\nshop,Paused,2026-03-04 09:00\nshop,Up,2026-03-04 10:30"
+    assert (spans(log, "unmeasured"), spans(log)) == ([OUTAGE], [])
+
+
+def test_the_order_of_day_and_month_follows_from_any_cell_and_is_never_guessed():
+    rows = "target,start,duration\nshop,03/04/2026 09:00,90 min\n"
+    assert spans(f"{rows}shop,03/25/2026 09:00,5 min")[0] == OUTAGE
+    (message,) = problems(rows)
+    assert "2026-03-04 09:00 or 2026-04-03 09:00" in message
+
+
+def test_reasons_are_kept_in_one_line_and_other_columns_are_named():
+    found = read(f'target,start,end,root cause,ticket\n{ROW},"disk\nfull",T-1')
+    assert [one.reason for one in found.spans] == ["", "disk full", ""]
+    assert found.ignored_columns == ("ticket",)
+
+
+def test_everything_that_is_wrong_is_named_at_once():
+    rows = [
+        ROW,
+        "shopp,2026-03-05 09:00,2026-03-05 10:00",
+        "shop,2026-03-04 10:00,2026-03-04 11:00",
+        "shop,2026-04-02 10:00,2026-04-01 10:00",
+        "shop,2025-12-31 23:00,2026-01-01 01:00",
+        "shop,2026-05-01 10:00,",
+        "shop,2026-06-01,2026-06-02 10:00",
+        "shop,2026-10-25 02:30,2026-10-25 04:00",
+        ",2026-07-01 10:00,2026-07-01 11:00",
+        "shop,2026-08-01 10:00,2026-08-01 11:00,disk,full",
+    ]
+    found = problems("\n".join(["target,start,end", *rows]), zone="Europe/Zurich")
+    expected = ["if it is shop", "overlaps line 2", "ends before", "observed period", "neither end"]
+    expected += ["no time of day", "02:30+02:00 or 2026-10-25 02:30+01:00", "target is missing", "more cells"]
+    assert len(found) == len(expected)
+    for line, (message, words) in enumerate(zip(found, expected, strict=True), 3):
+        assert message.startswith(f"line {line}: ")
+        assert words in message
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "words"),
+    [
+        (f"target,start,end\n{ROW}\n{ROW}", {"zone": None}, "names no time zone"),
+        ("target,start,duration\nshop,2026-03-04 09:00,90", {}, "not a duration"),
+        ("target,status,start,duration\nshop,1,2026-03-04 09:00,5 min", {}, "is none of up, down"),
+        ("start,end\n2026-03-04 09:00,2026-03-04 10:30", {"named": ["shop", "mail"]}, "no column target"),
+        ("target,end\nshop,2026-03-04 10:30", {}, "no column start"),
+        ("target,start,end\n", {}, "no rows"),
+        ("target,start,end\n", {"named": ["shopp"]}, "did you mean shop?"),
+        ("", {}, "is empty"),
+    ],
+)
+def test_nothing_is_guessed(text, options, words):
+    (message,) = problems(text, **options)
+    assert words in message
+
+
+def test_a_date_as_the_end_of_the_period_includes_its_day():
+    now = parse_instant("2026-12-10T09:00:00Z")
+    ends = [read_period_end(text, read_zone("utc"), now) for text in ("30.11.2026", "2026-12-01 00:00")]
+    assert ends == [PERIOD[1], PERIOD[1]]
+    assert read_period_end("2026-12-10", "UTC", now) == now
+
+
+def test_the_console_has_a_text_for_each_problem():
+    texts = read_translations("services.console", "templates/targets", "en")
+    assert {f"problem_{kind}" for kind in MESSAGES if kind != "value"} <= texts.keys()
