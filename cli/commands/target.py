@@ -68,7 +68,7 @@ def add_target(
     is_trial: bool,
     **settings: Any,
 ) -> None:
-    """Have the agents probe a server from now on.
+    """Add a target and start monitoring it.
 
     NAME is what customers read on the status page. HOST is a name, an address, or a URL that is probed as
     it is.
@@ -107,7 +107,7 @@ def _answers_everywhere(probed: dict[str, Any]) -> bool:
 @click.argument("target")
 @click.option("--yes", is_flag=True, help="Do not ask at a terminal.")
 def remove_target(target: str, yes: bool = False) -> None:
-    """End the probing of a target. Its history and the credits stay.
+    """Stop monitoring a target. Its history and credits are kept.
 
     It first names the subscriptions that depend on the target.
     """
