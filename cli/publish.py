@@ -6,13 +6,12 @@ import asyncio
 import json
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
 import click
 from faststream.kafka import KafkaBroker
-from msgspec import Struct
 
 from cli.local.find_broker import connect_kafka
 from shared.cloudevents import event_headers
@@ -34,7 +33,7 @@ from shared.topic_admin import ensure_topics
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
-from shared.user_input.unknown_keys import explain_unknown_key
+from shared.user_input.unknown_keys import find_unknown_keys
 
 _MAX_UNACKNOWLEDGED = 2_000
 
@@ -91,8 +90,9 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
             raise Unpublishable(
                 f"line {number}: only the journal has ClockAdvanced events. Nothing was published."
             )
-        for key, known in _find_unknown_keys(json.loads(line), event, ""):
-            mistake = f"line {number}: {key} {explain_unknown_key(key.rpartition('.')[2], known)}"
+        for at, reason in find_unknown_keys(json.loads(line), event):
+            key = ".".join(step for step in at if isinstance(step, str))
+            mistake = f"line {number}: {key} {reason}"
             if isinstance(event, TermsPublished):  # without the key they would promise something else
                 raise Unpublishable(f"{mistake}. Nothing was published.")
             if (type(event), key) not in left_out:  # other systems may add fields of their own
@@ -100,20 +100,6 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
                 click.echo(f"warning: {mistake}. It is left out.", err=True)
         events.append(event)
     return events
-
-
-def _find_unknown_keys(written: object, decoded: object, path: str) -> Iterator[tuple[str, Sequence[str]]]:
-    """Yields the path of each key that decoding has dropped, with the keys that may stand there."""
-    if isinstance(written, list) and isinstance(decoded, tuple | list):
-        for one, other in zip(written, decoded, strict=False):
-            yield from _find_unknown_keys(one, other, path)
-    elif isinstance(written, dict) and isinstance(decoded, Struct):
-        fields = dict(zip(decoded.__struct_encode_fields__, decoded.__struct_fields__, strict=True))
-        for key, value in written.items():
-            if key in fields:
-                yield from _find_unknown_keys(value, getattr(decoded, fields[key]), f"{path}{key}.")
-            elif key != decoded.__struct_config__.tag_field:
-                yield f"{path}{key}", list(fields)
 
 
 async def publish_events(
