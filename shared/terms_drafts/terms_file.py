@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -55,7 +56,7 @@ def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
         for key, one in _as_typed(document.root).items()
         if not document.only_holds_anchors(key, fields)
     }
-    written = {name: str(value) for name, value in defaults.items()} | written
+    written = _as_typed(yaml.compose(json.dumps(defaults, default=str), yaml.SafeLoader)) | written
     terms: TermsPublished = _Reader(document).read_struct(written, (TermsPublished,), ())
     document.check()
     return terms

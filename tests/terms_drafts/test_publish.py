@@ -6,10 +6,16 @@ import json
 
 import pytest
 
+from services.billing.api import build_api as build_billing_api
+from services.support.api import build_api as build_support_api
+from services.support.settings import SupportSettings
 from shared.api_client import STATUS, RequestRefused
 from shared.codec import decode_event
+from shared.database import wall_clock
 from shared.terms import BUILT_IN
-from tests.commands.helper import garant, refusal, run
+from tests.billing.helper import RULES, billing_database
+from tests.commands.helper import TOKEN, garant, refusal, run, serve_api
+from tests.support.helper import support_database
 from tests.terms_drafts.status_api import serve_terms
 
 
@@ -65,6 +71,34 @@ def test_terms_are_compared_with_those_that_would_apply_on_their_first_day(publi
     assert "Every customer with an active subscription is emailed" in shown
     again = write("--effective-on 2099-01-01", "version: 2099-01-01", "version: second")
     assert "They replace version 2099-01-01" in garant("terms publish --dry-run", again)
+
+
+def test_the_contacts_of_customers_with_an_active_subscription_are_named(published, write, tmp_path_factory):
+    with (
+        billing_database("sqlite", tmp_path_factory.mktemp("billing")) as billing,
+        support_database("sqlite", tmp_path_factory.mktemp("support")) as support,
+        serve_api(build_billing_api(billing, RULES, TOKEN, wall_clock, list, list), "billing"),
+        serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
+    ):
+        assert "no subscription is active" in garant("terms publish --dry-run", write(""))
+        for number, account in enumerate(("active", "active", "silent", "ended", "future")):
+            first_day = "2099-01-01" if account == "future" else "2025-01-01"
+            garant(
+                f"subscription start S-{number} --account {account} --price 100 --target app --starts-on",
+                first_day,
+            )
+            options = "--no-notifications" if account == "silent" else ""
+            garant(
+                f"contact put C-{number} --account {account} {options} --address", f"eva{number}@example.ch"
+            )
+        garant("subscription cancel S-3 2026-01-01")
+        shown = garant("terms publish --dry-run", write(""))
+    assert shown[shown.index("Emails") :].splitlines()[:4] == [
+        "Emails: 2, to these customers (2), as `major` is true:",
+        "  silent: no contact yet; the email waits for one",
+        "  active: eva0@example.ch, eva1@example.ch",
+        "",
+    ]
 
 
 def test_the_api_refuses_unknown_keys_but_the_log_is_read_as_before(published):
