@@ -76,7 +76,7 @@ def test_today_is_not_quiet_while_older_services_cannot_say_what_is_measured(
     ):
         browser = new_console(tmp_path, clock())
         sign_in(browser)
-        assert "Not everything could be checked" in browser.get("/today").text
+        assert "Some information is unavailable" in browser.get("/today").text
 
 
 def test_named_staff_take_the_place_of_the_made_up_people(clean_environment: pytest.MonkeyPatch) -> None:
