@@ -27,6 +27,7 @@ from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.numbers import read_amount, read_decimal, read_percent, read_whole_number
 from shared.user_input.urls import WebAddress, read_url
+from shared.user_input.words import clean_text
 
 Choice = TypeVar("Choice", bound=str)
 Value = TypeVar("Value")
@@ -87,9 +88,14 @@ class Form:
             self.refuse(name, "form_too_long", most=most)
         return text
 
+    def line(self, name: str, most: int = 1_000, *, required: bool = True) -> str:
+        """A text in one line, without the tabs and invisible characters that come along when people paste."""
+        self.values = {**self.values, name: " ".join(clean_text(self.values.get(name, "")).split())}
+        return self.text(name, most, required=required)
+
     def id(self, name: str) -> str:
         """An id of an account, a subscription or something else that events name."""
-        id = self.text(name)
+        id = self.line(name)
         if id and not _ID.fullmatch(id):
             self.refuse(name, "form_id")
         return id

@@ -304,6 +304,7 @@ def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> No
     expect(page.locator("#field-price-error")).to_contain_text("1000 or 1.00")
     expect(page.locator("#field-targets-error")).to_contain_text("Demo application (demo-app)")
     expect(page.get_by_label("anyway")).to_have_count(0)
+    expect(page.locator(".offered label:visible")).to_have_text("Demo application demo-app")
 
     page.locator("#field-price").fill("CHF 1000")
     page.get_by_label("Targets").fill("next-year")
@@ -353,7 +354,7 @@ def test_a_new_customer_cannot_take_an_id_that_is_used(page: Page) -> None:
 def test_a_country_is_picked_and_shows_its_vat(page: Page) -> None:
     id = start_subscription()
     page.goto(f"/customers/{id}/address")
-    expect(page.locator("#vat")).to_contain_text("Switzerland: invoices include 8.1")
+    expect(page.locator("#vat")).to_contain_text("Switzerland: 8.1")
     page.locator("#field-name").fill("A very long name " * 5)
     page.get_by_label("Country").select_option(label="Seychelles")
     expect(page.locator("#vat")).to_contain_text("Seychelles: no Swiss VAT")
@@ -364,7 +365,7 @@ def test_a_country_is_picked_and_shows_its_vat(page: Page) -> None:
     typed = {"name": "Müller AG", "postal_code": "3920", "town": "Zermatt", "country": "Schweiz"}
     more = {"email": "Eva M <eva@mueller.example>", "form": form_token(page.content())}
     saved = page.request.post(f"/customers/{id}/address", form={**typed, **more}, headers=OWN)
-    assert "Switzerland: invoices include 8.1" in saved.text()
+    assert "Switzerland: 8.1" in saved.text()
     stored = BILLING.get(f"/customers/{id}")
     assert (stored["country"], stored["email"]) == ("CH", "eva@mueller.example")
 
@@ -418,12 +419,12 @@ def test_targets_are_picked_among_a_thousand_and_kept_while_their_list_is_away(
         listed += targets
         page.goto(f"/customers/subscriptions/{id}/change")
         expect(page.locator(".offered label:visible")).to_have_count(6)
-        page.get_by_label("Targets").fill("backerei 734")
+        page.locator("#field-targets").fill("backerei 734")
         keys.press("Enter")
         keys.type("baeckerei 99")
         for key in ("ArrowDown", "ArrowDown", "Enter"):  # t-199, t-299
             keys.press(key)
-        page.get_by_label("Bäckerei 0 t-0").check()
+        page.locator("[value=t-0]").check()
         picked = ["t-734", "t-299", "t-0"]
         expect(page.locator("[name=picked]")).to_have_value(" ".join(picked))
         assert page.evaluate("document.documentElement.scrollWidth") <= 360

@@ -99,3 +99,15 @@ def test_every_kind_of_value_has_its_own_message():
     values += [sent.addresses("f"), sent.amount("g", "CHF"), sent.moment("h", "Europe/Zurich")]
     assert values == [None] * 8
     assert len(set(sent.errors.values())) == 8
+
+
+def test_a_pasted_line_loses_its_tabs_and_invisible_characters() -> None:
+    sent = form(name=" Müller\tAG\u00a0 Bern\u200b\n", account="\u200balpine\t")
+    assert (sent.line("name"), sent.id("account"), sent.errors) == ("Müller AG Bern", "alpine", {})
+
+
+@pytest.mark.parametrize(("confirmed", "is_refused"), [("", True), ("12", True), ("120", False)])
+def test_a_confirmation_counts_only_for_the_value_that_was_asked_about(confirmed: str, is_refused: bool) -> None:
+    sent = form(price_confirmed=confirmed)
+    sent.ask("price", "120", "form_amount")
+    assert (sent.questions, "price" in sent.errors) == ({"price": "120"}, is_refused)

@@ -100,6 +100,8 @@ def test_maintenance_is_planned_by_keyboard_and_cancelled(olga: Page, installati
     expect(olga.get_by_text("The end must be after the start.")).to_be_visible()
     olga.get_by_label("Ends").fill("2099-01-01T10:00")
     olga.keyboard.press("Control+Enter")
+    olga.get_by_label("Yes, it lasts").check()  # the year may be a slip
+    olga.keyboard.press("Control+Enter")
     expect(olga.get_by_text("Scheduled by Olga")).to_be_visible()
     eventually(lambda: "Logins may fail for a minute." in public_page(installation))
     assert find_accessibility_problems(olga) == []

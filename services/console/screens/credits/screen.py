@@ -19,7 +19,7 @@ def address_of(credit: str) -> str:
 
 def read_reason(form: Form, name: str) -> str:
     """The field `name`, which billing keeps beside a decision and wants to say something."""
-    reason = form.text(name)
+    reason = form.line(name)
     if 0 < len(reason) < 3:
         form.refuse(name, "reason_too_short")
     return reason

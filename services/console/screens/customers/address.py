@@ -82,7 +82,7 @@ def save_address(request: StaffRequest, account: str) -> Response:
     """Saves the billing details. Invoices that were issued stay as they are."""
     form = request.form
     body: dict[str, Any] = {
-        name: form.text(name, _LONGEST.get(name, 70), required=name in _REQUIRED)
+        name: form.line(name, _LONGEST.get(name, 70), required=name in _REQUIRED)
         for name in (*_REQUIRED, *_OPTIONAL)
     }
     body |= {"country": form.country("country"), "email": _read_email(request)}

@@ -45,7 +45,7 @@ def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
     named = next((one.name for one in addresses if one.name), "")
     body = {
         "account": account,
-        "name": form.text("name", 300, required=not named) or named,
+        "name": form.line("name", 300, required=not named) or named,
         "addresses": [one.address for one in addresses],
         "language": form.choice("language", LANGUAGES),
         "notifications": "notifications" in form.values,

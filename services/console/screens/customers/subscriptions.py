@@ -21,6 +21,8 @@ from shared.money import parse_amount
 _DEPLOYMENTS = ("cloud", "on-premises")
 _TERMS = ("year", "month")
 _CURRENCIES = ("CHF", "EUR", "USD", "GBP")
+_PRICE_LIMIT = 10**14
+"""In hundredths: billing takes twelve digits."""
 _SUSPICIOUS_FACTOR = 5
 """A price that changes by so much may have a digit too many or too few, also where it was meant to change."""
 
@@ -194,7 +196,7 @@ def _path(subscription: str) -> str:
 
 def _price(request: RequestContext, currency: str | None) -> str | None:
     price = request.form.amount("price", currency)
-    if price and price.startswith("-"):
+    if price and not 0 <= parse_amount(price) < _PRICE_LIMIT:
         request.form.refuse("price", "form_amount")
         return None
     return price

@@ -34,6 +34,7 @@ class TargetPicker:
         rows = request.call_all({"all": partial(request.status.get_all, "/targets")})["all"]
         self.is_away = rows is None
         self._probed = {one["target"]: one["name"] for one in rows or () if one["source"]}
+        self._nearest: str | None = None
 
     @property
     def picked(self) -> list[str]:
@@ -46,11 +47,12 @@ class TargetPicker:
         picked = dict.fromkeys(self.picked)
         by_name = sorted(self._probed, key=lambda id: self._probed[id].casefold())
         names = {id: self._probed.get(id, id) for id in (*picked, *self._present, *by_name)}
+        slips = {self._nearest: self._form.values.get("targets", "")}  # so that it is offered
         return [
             TargetChoice(
                 target=id,
                 name=name,
-                words=" ".join(sorted(spellings(f"{name} {id}"))),
+                words=" ".join(sorted(spellings(f"{name} {id} {slips.get(id, '')}"))),
                 is_picked=id in picked,
                 is_unprobed=not self.is_away and id not in self._probed,
             )
@@ -76,6 +78,7 @@ class TargetPicker:
         values = {"typed": ", ".join(impossible or unknown)[:200]}
         message = "targets_unchecked" if self.is_away else "target_unknown"
         if not self.is_away and (close := known.nearest((impossible or unknown)[0])):
+            self._nearest = close
             message, values = "target_nearest", {**values, "name": known.names[close], "target": close}
         if impossible:
             form.refuse("targets", message, **values)

@@ -25,6 +25,8 @@ from shared.calendar import day_start, local_date
 from shared.time import DAY, HOUR, format_instant, parse_instant
 
 _OVER = ("done", "cancelled")
+_USUAL_MOST_MS = 7 * DAY
+"""Longer maintenance may be a slip in the month or year, and subscribers get it by email at once."""
 
 
 @SCREEN.get("/maintenance/new")
@@ -109,6 +111,9 @@ def _read_plan(request: RequestContext) -> dict[str, Any]:
             form.refuse("ends_at", "ends_before")
         elif ends_at <= request.now:
             form.refuse("ends_at", "ends_in_past")
+        elif ends_at - starts_at > _USUAL_MOST_MS:
+            days = request.locale.duration(ends_at - starts_at)
+            form.ask("ends_at", days, "unusually_long", duration=days)
     return {
         "title": read_texts(form, "title", TITLE_MOST),
         "text": read_texts(form, "text", TEXT_MOST),

@@ -24,7 +24,8 @@ TITLE_MOST, TEXT_MOST = 300, 20_000
 
 def read_texts(form: Form, name: str, most: int) -> dict[str, str]:
     """What was typed into the fields `{name}-{language}`, by language. One of them must have a text."""
-    texts = {one: form.text(f"{name}-{one}", most, required=False) for one in LANGUAGES}
+    read = form.line if name == "title" else form.text
+    texts = {one: read(f"{name}-{one}", most, required=False).replace("\t", " ") for one in LANGUAGES}
     written: dict[str, str] = {language: text for language, text in texts.items() if text}
     if not written:
         form.refuse(f"{name}-{_shown_language(form)}", "form_required")

@@ -83,7 +83,7 @@ def _check_is_new(request: RequestContext, name: str) -> None:
 def _read_settings(request: RequestContext, before: dict[str, Any] | None) -> dict[str, Any]:
     """What was typed. What the form has no field for stays as it was `before`."""
     form = request.form
-    name, host = form.text("name", 200), _read_host(form)
+    name, host = form.line("name", 200), _read_host(form)
     values = form.values
     interval = form.choice("interval", [str(one) for one in _list_intervals(before)])
     locations = [one.removeprefix(_LOCATION) for one in values if one.startswith(_LOCATION)]

@@ -9,7 +9,7 @@ from fastapi.responses import Response
 
 from services.console.people import Role
 from services.console.screen import Match
-from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices
+from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices, read_past_moment
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import quote_path
 from shared.time import Instant, format_instant
@@ -51,11 +51,11 @@ def open_ticket(request: StaffRequest) -> Response:
         response.headers["garant-draft"] = "keep"
         return response
     severity, kind = form.choice("severity", SEVERITIES), form.choice("kind", KINDS)
-    received_at = form.moment("received_at", request.zone, required=False)
+    received_at = read_past_moment(request, "received_at")
     ticket = {
         "account": form.values.get("account"),
         "contact": form.values.get("contact") or None,
-        "subject": form.text("subject", 300),
+        "subject": form.line("subject", 300),
         "text": form.text("text", 100_000, required=False) or None,
         "attachments": request.read_files("files"),
         "severity": severity,

@@ -61,7 +61,7 @@ def accept_email(request: StaffRequest, message: int) -> Response:
 @SCREEN.post("/quarantine/{message}/join", Role.SUPPORT)
 def join_ticket(request: StaffRequest, message: int) -> Response:
     """Adds the email to a ticket that exists."""
-    if ticket := request.form.text("ticket", 100):
+    if ticket := request.form.line("ticket", 100):
         return _decide(request, message, "release", {"ticket": ticket})
     return show_email(request, message)
 
@@ -69,7 +69,7 @@ def join_ticket(request: StaffRequest, message: int) -> Response:
 @SCREEN.post("/quarantine/{message}/discard", Role.SUPPORT)
 def discard_email(request: StaffRequest, message: int) -> Response:
     """Notes why nobody answers the email, or any from its sender that waits. They are kept."""
-    reason = request.form.text("reason")
+    reason = request.form.line("reason")
     if reason and "everything" in request.form.values:
         sender = request.support.get(f"/messages/{message}")["sender"]
         request.support.post("/quarantine/discard", {"sender": sender, "reason": reason})

@@ -40,7 +40,7 @@ def save_template(request: StaffRequest, template: str) -> Response:
             form.values.get(f"title-{language}", "").strip()
             or form.values.get(f"text-{language}", "").strip()
         ):
-            title, text = form.text(f"title-{language}", 100), form.text(f"text-{language}", 20_000)
+            title, text = form.line(f"title-{language}", 100), form.text(f"text-{language}", 20_000)
             texts[language] = {"title": title, "text": text}
     if not texts:
         form.refuse(f"text-{request.locale.language}", "form_required")

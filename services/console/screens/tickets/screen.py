@@ -7,11 +7,14 @@ from collections.abc import Iterable
 from services.console.screen import Screen
 from services.console.staff_request import RequestContext
 from shared.locale import Locale
+from shared.time import MINUTE
 
 SCREEN = Screen("tickets", position=1, shortcut="t")
 
 SEVERITIES = ("down", "serious", "moderate", "limited")
 KINDS = ("account", "bug", "global", "unclassified")
+_CLOCK_SKEW_MS = 5 * MINUTE
+"""How far somebody's watch may be ahead; within that, support decides."""
 
 
 def name_choices(locale: Locale, prefix: str, values: Iterable[str]) -> list[tuple[str, str]]:
@@ -21,8 +24,16 @@ def name_choices(locale: Locale, prefix: str, values: Iterable[str]) -> list[tup
 
 def read_customer(request: RequestContext, *, required: bool = True) -> str | None:
     """The account of the customer whose company, person or id was typed into the field `account`."""
-    typed = request.form.text("account", 100, required=required)
+    typed = request.form.line("account", 100, required=required)
     account = request.customers.find_account(typed) if typed else None
     if typed and account is None:
         request.form.refuse("account", "no_such_customer")
     return account
+
+
+def read_past_moment(request: RequestContext, name: str) -> int | None:
+    """When something happened (ms); None where the field is empty."""
+    at = request.form.moment(name, request.zone, required=False)
+    if at is not None and at > request.now + _CLOCK_SKEW_MS:
+        request.form.refuse(name, "in_the_future")
+    return at

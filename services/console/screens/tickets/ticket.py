@@ -15,6 +15,7 @@ from services.console.screens.tickets.screen import (
     SEVERITIES,
     name_choices,
     read_customer,
+    read_past_moment,
 )
 from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff_request import RequestContext, StaffRequest
@@ -106,7 +107,7 @@ def set_kind(request: StaffRequest, ticket: str) -> Response:
 @SCREEN.post("/{ticket}/response", Role.SUPPORT)
 def record_response(request: StaffRequest, ticket: str) -> Response:
     """Notes that somebody answered in another way, such as by phone."""
-    at = request.form.moment("answered_at", request.zone, required=False)
+    at = read_past_moment(request, "answered_at")
     if at is not None and at < parse_instant(request.support.get(_api_address(ticket))["received_at"]):
         request.form.refuse("answered_at", "answered_before_request")
     return _act(request, ticket, "response", {"at": None if at is None else format_instant(Instant(at))})
@@ -279,6 +280,8 @@ def _read_work(request: RequestContext, least: int) -> dict[str, Any]:
     """The minutes that were typed, at least `least`, and when they were worked: now, or at noon of an earlier
     day."""
     minutes, day = _read_minutes(request, least), request.form.day("day")
+    if day is not None and day > local_date(request.now, request.zone):
+        request.form.refuse("day", "in_the_future")
     is_earlier = day is not None and day != local_date(request.now, request.zone)
     at = day_start(day, request.zone) + 12 * HOUR if day and is_earlier else request.now
     return {"minutes": minutes, "at": format_instant(Instant(at))}

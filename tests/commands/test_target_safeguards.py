@@ -1,0 +1,56 @@
+"""What `garant target add` probes for a pasted address, and what `garant target remove` asks first."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from fastapi import FastAPI
+
+from services.billing.api import build_api
+from shared.target_address import check_of_address, read_target_address
+from tests.billing.helper import RULES, billing_database
+from tests.commands.helper import TOKEN, garant, run, serve_api
+from tests.databases import SetClock
+
+
+@pytest.mark.parametrize(
+    ("typed", "host", "check"),
+    [
+        ("Shop.example", "Shop.example", None),
+        ("2001:db8::1", "2001:db8::1", None),
+        ("db:5432", "db", "tcp:5432"),
+        ("shop.example/up", "shop.example", "https:/up"),
+        ("shop.example:80/up", "shop.example", "http:/up"),
+        ("HTTP://shop.example:8080?x=1#top", "shop.example", "http:8080/?x=1"),
+        ("https://[2001:db8::1]:443/my page", "2001:db8::1", "https:/my%20page"),
+    ],
+)
+def test_an_address_gives_a_host_and_a_check(typed: str, host: str, check: str | None) -> None:
+    address = read_target_address(typed)
+    found = check_of_address(address)
+    assert (address.host, found and found.name) == (host, check)
+
+
+def test_somebody_at_a_terminal_is_asked_before_a_target_with_subscriptions_is_removed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("cli.commands.target_safeguards._is_interactive", lambda: True)
+    status, removed, clock = FastAPI(), list[str](), SetClock("2026-01-15T12:00:00.000Z")
+
+    @status.delete("/targets/{target}")
+    def remove(target: str) -> None:
+        removed.append(target)
+
+    with (
+        billing_database("sqlite", tmp_path) as engine,
+        serve_api(build_api(engine, RULES, TOKEN, clock, list, list), "billing"),
+        serve_api(status, "status"),
+    ):
+        garant("subscription start S-1 --account A-1 --price 1 --starts-on 2026-01-01 --target shop")
+        declined = run("target remove shop", typed="n\n")
+        assert (declined.exit_code, "S-1" in declined.output, removed) == (1, True, [])
+        garant("target remove shop", typed="y\n")
+        assert "S-1" in garant("target remove shop --yes")
+        garant("target remove unused")
+    assert removed == ["shop", "shop", "unused"]
