@@ -79,7 +79,7 @@ def build_api(
         credit_routes(engine, clock),
         customer_routes(engine, clock),
         taken_id_routes(engine),
-        vat_routes(rules, clock),
+        vat_routes(engine, rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only),
         restore_routes(engine, rules, clock),
         import_routes(engine, rules, clock),

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import yaml
 from fastapi.testclient import TestClient
 
 from services.billing.api import build_api
 from tests.billing.helper import ON_BOTH, Billing
+from tests.billing.invoice_kinds import SELLER
 from tests.billing.seller import rules_with_seller
 from tests.billing.test_api import start
 from tests.commands.helper import TOKEN
@@ -33,3 +35,8 @@ def test_the_country_decides_the_vat(billing: Billing, http: TestClient, tmp_pat
     selling = TestClient(api, headers={"Authorization": f"Bearer {TOKEN}"})
     rates = [selling.get(f"/vat?country={one}").json()["percent"] for one in ("CH", "LI", "SC")]
     assert rates == ["8.1", "8.1", "0"]
+
+
+def test_a_stored_seller_has_vat_too(http: TestClient) -> None:
+    http.put("/seller", json=yaml.safe_load(SELLER)).raise_for_status()
+    assert http.get("/vat?country=CH").json() == {"percent": "8.1"}

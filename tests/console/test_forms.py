@@ -107,7 +107,9 @@ def test_a_pasted_line_loses_its_tabs_and_invisible_characters() -> None:
 
 
 @pytest.mark.parametrize(("confirmed", "is_refused"), [("", True), ("12", True), ("120", False)])
-def test_a_confirmation_counts_only_for_the_value_that_was_asked_about(confirmed: str, is_refused: bool) -> None:
+def test_a_confirmation_counts_only_for_the_value_that_was_asked_about(
+    confirmed: str, is_refused: bool
+) -> None:
     sent = form(price_confirmed=confirmed)
     sent.ask("price", "120", "form_amount")
     assert (sent.questions, "price" in sent.errors) == ({"price": "120"}, is_refused)
