@@ -190,7 +190,7 @@ def test_a_change_from_another_day_on_leaves_the_price_of_that_day(page: Page) -
 def test_who_changes_what_somebody_else_has_changed_is_told(page: Page) -> None:
     id = start_subscription()
     page.goto(f"/customers/{id}")
-    page.get_by_role("link", name="Edit").click()
+    page.get_by_role("link", name="Edit", exact=True).click()
     colleague = BILLING._replace(author="anna")
     colleague.post(f"/subscriptions/{id}/cancellation", {"ends_on": str(TODAY + timedelta(days=90))})
     page.get_by_label("Price").fill("1500")
@@ -291,7 +291,7 @@ def test_price_and_target_are_read_as_people_write_them(
     page: Page, price: str, targets: str, stored: str
 ) -> None:
     id = fill_new_customer(page, price)
-    page.get_by_label("Targets").fill(targets)
+    page.locator("#field-targets").fill(targets)
     send(page)
     started = BILLING.get(f"/subscriptions/{id}")
     assert (started["price"], started["targets"]) == (stored, ["demo-app"])
@@ -299,7 +299,7 @@ def test_price_and_target_are_read_as_people_write_them(
 
 def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> None:
     id = fill_new_customer(page, "1,000")
-    page.get_by_label("Targets").fill("Demo aplication")
+    page.locator("#field-targets").fill("Demo aplication")
     send(page)
     expect(page.locator("#field-price-error")).to_contain_text("1000 or 1.00")
     expect(page.locator("#field-targets-error")).to_contain_text("Demo application (demo-app)")
@@ -307,11 +307,11 @@ def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> No
     expect(page.locator(".offered label:visible")).to_have_text("Demo application demo-app")
 
     page.locator("#field-price").fill("CHF 1000")
-    page.get_by_label("Targets").fill("next-year")
+    page.locator("#field-targets").fill("next-year")
     send(page)
     assert find_accessibility_problems(page) == []
     page.get_by_label("Use next-year anyway").check()
-    page.get_by_label("Targets").fill("last-year")  # that was not confirmed
+    page.locator("#field-targets").fill("last-year")  # that was not confirmed
     send(page)
     page.get_by_label("Use last-year anyway").check()
     send(page)
