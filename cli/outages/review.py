@@ -103,9 +103,9 @@ def _publish(plan: ImportPlan, author: str) -> None:
     try:
         with click.progressbar(length=len(plan.corrections), file=sys.stderr, hidden=hidden) as bar:
             publish_import(STATUS._replace(author=author), plan, bar.update)
-    except RequestRefused as error:
+    except (RequestRefused, KeyboardInterrupt) as error:
         raise OperatorError(
-            f"The import was interrupted: {error}\nRun the same command again to complete it. Until then, "
+            f"The import was interrupted. {error}\nRun the same command again to complete it. Until then, "
             "outages may be missing from the history."
         ) from None
 

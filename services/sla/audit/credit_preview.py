@@ -13,7 +13,7 @@ from typing import Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.present_history import PresentHistories, apply_event
+from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
 from services.sla.projections import credits
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
@@ -23,7 +23,6 @@ from services.sla.projections.timeline import NEVER, Timeline, add_correction
 from services.sla.projections.uptime import next_close
 from shared import calendar
 from shared.events import CreditGranted, DowntimeCorrected, Event, EventRejected
-from shared.kafka import open_reader
 from shared.settings import KafkaSettings
 from shared.time import DAY, MINUTE, Instant, parse_instant
 
@@ -110,8 +109,8 @@ def preview_credits(
 ) -> CreditPreview:
     """Returns what would follow if `events` were published in this order at `now` (ms). Raises an
     OperatorError where the journal cannot be read."""
-    with open_reader(settings) as reader:
-        return preview_on(PresentHistories(settings, reader), events, now or time.time_ns() // 1_000_000)
+    with open_histories(settings) as histories:
+        return preview_on(histories, events, now or time.time_ns() // 1_000_000)
 
 
 def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -> CreditPreview:

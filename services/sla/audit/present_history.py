@@ -3,9 +3,12 @@ that are published but not recorded yet."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from itertools import chain
 from typing import Any
+
+from kafka.errors import KafkaError
 
 from services.sla.audit.journal import KafkaJournal
 from services.sla.journal_routing import JournalRoutes, account_of, read_routes
@@ -14,7 +17,7 @@ from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import restore_history
 from shared.codec import Undecodable, decode_event, encode, encode_entry
 from shared.events import ClockAdvanced, EmittedEvent, Event, SubscriptionChanged, SubscriptionStarted
-from shared.kafka import Record, partition_offsets, read_topic
+from shared.kafka import BrokerUnreachable, Record, open_reader, partition_offsets, read_topic
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 
@@ -27,7 +30,7 @@ class PresentHistories:
         self._journal = KafkaJournal(settings)
         self.partitions = range(len(self._journal.partition_sizes()))
         self._settings = settings.model_copy(update={"account_partitions": len(self.partitions)})
-        self._reader = reader
+        self.reader = reader
         self._routes: JournalRoutes = read_routes(self._settings)
         self._subscription_records = list(read_topic(settings, SUBSCRIPTION_EVENTS, reader=reader))
         self._uptime_partitions = partition_offsets(settings, UPTIME_CHANGES, reader=reader)[UPTIME_CHANGES]
@@ -71,8 +74,18 @@ class PresentHistories:
 
     def _unrecorded(self, history: History, topic: Topic, partitions: Iterable[int]) -> list[Record]:
         starts = {number: _next_offset(history, topic, number) for number in partitions}
-        records = read_topic(self._settings, topic, starts, self._reader)
+        records = read_topic(self._settings, topic, starts, self.reader)
         return sorted(records, key=lambda record: record.timestamp_ms)
+
+
+@contextmanager
+def open_histories(settings: KafkaSettings) -> Iterator[PresentHistories]:
+    """Connects to Kafka. Whatever fails there within the block is raised as an OperatorError."""
+    try:
+        with open_reader(settings) as reader:
+            yield PresentHistories(settings, reader)
+    except KafkaError as error:
+        raise BrokerUnreachable(f"Kafka at {settings.bootstrap} cannot be read: {error}") from error
 
 
 def apply_event(projection: SlaProjection, event: Event, now: int) -> list[EmittedEvent]:

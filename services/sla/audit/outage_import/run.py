@@ -11,13 +11,13 @@ from msgspec import Struct
 from services.sla.audit.credit_holds import mark_held, wait_for_subscriptions
 from services.sla.audit.credit_preview import CreditPreview, preview_on
 from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, ObservedSpan, plan_import
-from services.sla.audit.present_history import PresentHistories
+from services.sla.audit.present_history import open_histories
 from services.sla.projections.timeline import Timeline
 from shared.api_client import ServiceClient
 from shared.codec import Undecodable, decode_event, encode
 from shared.errors import OperatorError
 from shared.events import DowntimeCorrected
-from shared.kafka import offsets_since, open_reader, read_topic
+from shared.kafka import offsets_since, read_topic
 from shared.settings import KafkaSettings
 from shared.time import DAY, Instant, format_instant
 from shared.topics import UPTIME_CHANGES
@@ -58,11 +58,10 @@ def preview_import(
     """Returns what the import of `spans` at `now` (ms) would do. Raises SubscriptionsUnpublished, and an
     OperatorError where the journal cannot be read."""
     _check_published(billing)
-    with open_reader(settings) as reader:
-        histories = PresentHistories(settings, reader)
+    with open_histories(settings) as histories:
         history = histories.read(0, now)[0].history  # every partition has every target
         timelines = {name: history.targets.get(name) or Timeline() for name in {one.target for one in spans}}
-        imported = set(_imported_corrections(settings, timelines, reader))
+        imported = set(_imported_corrections(settings, timelines, histories.reader))
         plan = plan_import(spans, timelines, history.terms, imported, now)
         at = max([now, *(key[3] for key in imported)])
         events = [correction_event(span, at) for span in plan.corrections]
@@ -74,8 +73,8 @@ def preview_correction(
 ) -> CreditPreview:
     """Returns the credits that would follow from a single correction. Raises like `preview_import`."""
     _check_published(billing)
-    with open_reader(settings) as reader:
-        preview = preview_on(PresentHistories(settings, reader), [correction_event(span, now)], now)
+    with open_histories(settings) as histories:
+        preview = preview_on(histories, [correction_event(span, now)], now)
     return mark_held(billing, preview)
 
 
