@@ -10,6 +10,8 @@ from shared.user_input.words import fold_text, nearest, word_keys
 
 _NO_COUNTRIES = {"AC", "CP", "CQ", "DG", "EA", "EU", "EZ", "IC", "QO", "TA", "UN", "XA", "XB", "ZZ"}
 """Regions to which Unicode's CLDR gives a code, but which no invoice may name."""
+_NOT_STATED = {"na", "nc", "so"}
+"""N/A is not Namibia, n.c. not New Caledonia, and s.o. not Somalia."""
 _OTHER_NAMES = {
     "AT": ("A",),
     "CH": ("Svizra", "Swiss"),
@@ -42,7 +44,7 @@ def read_country(text: str) -> str:
     enough."""
     if (code := text.strip().upper()) in country_names("en"):
         return code
-    if found := next(filter(None, map(_codes_by_name().get, word_keys(text))), None):
+    if found := next(filter(None, map(_codes_by_name().get, word_keys(text) - _NOT_STATED)), None):
         return found
     close = nearest(text, (name for language in LANGUAGES for name in country_names(language).values()))
     hint = f"did you mean {close}?" if close else "write its name or its code, like CH"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct
 
@@ -53,14 +53,26 @@ def find_header(
 
 def split_rows(lines: Sequence[str], start: int, delimiter: str) -> list[CsvRow]:
     """The rows from the line with the index `start` on. Raises TableUnreadable."""
+    return list(iterate_rows(lines, start, delimiter))
+
+
+def iterate_rows(lines: Sequence[str], start: int, delimiter: str) -> Iterator[CsvRow]:
+    """Like `split_rows`, but holds the cells of one row at a time."""
     # Unless it is strict, a quote that is never closed swallows all rows after it.
     reader = csv.reader(lines[start:], delimiter=delimiter, strict=True, skipinitialspace=True)
-    rows: list[CsvRow] = []
-    first = start
-    try:
-        for cells in reader:
-            rows.append(CsvRow(first + 1, cells, "".join(lines[first : start + reader.line_num])))
-            first = start + reader.line_num
-    except csv.Error as error:
-        raise TableUnreadable(f"is no CSV file: {error}; correct the row on line {first + 1}") from error
-    return rows
+    while (first := start + reader.line_num) < len(lines):
+        try:
+            cells = next(reader)
+        except csv.Error as error:
+            line = lines[first]
+            if (
+                start + reader.line_num > first + 1
+                or line.count('"') % 2
+                or len(line) > csv.field_size_limit()
+            ):
+                raise TableUnreadable(
+                    f"is no CSV file: {error}; correct the row on line {first + 1}"
+                ) from error
+            # Something follows a closing quote, as in `"Rose" AG`. Spreadsheets read that, too.
+            cells = next(csv.reader([line], delimiter=delimiter, skipinitialspace=True))
+        yield CsvRow(first + 1, cells, "".join(lines[first : start + reader.line_num]))

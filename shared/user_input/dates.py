@@ -112,6 +112,14 @@ def _read_clock(found: re.Match[str]) -> time | None:
 def _stated_zone(found: re.Match[str], local: datetime, text: str) -> tzinfo | None:
     if found["sign"]:
         offset = timedelta(hours=int(found["hours"]), minutes=int(found["minutes"] or 0))
+        is_range = (
+            found["sign"] == "-"
+            and not found["name"]
+            and offset > timedelta(hours=local.hour, minutes=local.minute)
+            and not (found["second"] or _YEAR_FIRST.fullmatch(found["day"]))
+        )
+        if is_range or offset > timedelta(hours=12 if found["sign"] == "-" else 14):  # 1.2.2027 10:00-11:00
+            raise UnreadableValue("moment", text, "has two times; write one, like 2027-02-01 14:30")
         return timezone(-offset if found["sign"] == "-" else offset)
     if found["name"] not in _CENTRAL_EUROPE:
         return UTC if found["name"] else None

@@ -67,6 +67,6 @@ def _is_unit(text: str) -> bool:
     if fold_text(text).removesuffix(".") in (*UNITS, "%", "utc"):
         return True
     try:
-        return read_currency(text) == text or not text.isalpha()
+        return read_currency(text) == text or len(text) > 3 or not text.isalpha()
     except UnreadableValue:
         return False

@@ -35,8 +35,19 @@ _CENT = Decimal("0.01")
 class ExactNumber(str):
     """A number that a spreadsheet stored as one: its point is always a decimal point."""
 
-    shows_cents = False
-    """Whether its cell shows two decimals, so that its owner takes it for the rounded amount."""
+    __slots__ = ()
+
+
+class ExactCents(ExactNumber):
+    """Its cell shows two decimals, so that its owner takes it for the rounded amount."""
+
+    __slots__ = ()
+
+
+class MergedNumber(ExactNumber):
+    """Its cell is merged with the one above: it may count for each of the rows, or for all together."""
+
+    __slots__ = ()
 
 
 class _Number(NamedTuple):
@@ -55,6 +66,11 @@ def find_decimal_mark(texts: Iterable[str]) -> DecimalMark | None:
     return marks.pop() if len(marks) == 1 else None
 
 
+def is_number(text: str) -> bool:
+    """Whether it is a number and nothing else, be it an ambiguous one."""
+    return _parse(plain_text(text)) is not None
+
+
 def read_decimal(text: str, *, decimal_mark: DecimalMark | None = None) -> Decimal:
     """Raises UnreadableValue; AmbiguousValue for 1,000 without a `decimal_mark`."""
     number = _parse(plain_text(text))
@@ -71,13 +87,13 @@ def read_whole_number(text: str, *, decimal_mark: DecimalMark | None = None) -> 
     return int(value)
 
 
-def read_percent(text: str, *, decimal_mark: DecimalMark | None = None) -> Decimal:
+def read_percent(text: str, *, decimal_mark: DecimalMark | None = None) -> Decimal:  # noqa: ARG001
     """99.5 for "99,5 %". Nobody groups the thousands of a percentage, so 99,999 has three decimals. Raises
     UnreadableValue."""
     number = _parse(re.sub(r"(?i) ?(%|per ?cento?|prozent|pour ?cent)$", "", plain_text(text)))
     if number is None:
         raise UnreadableValue("percent", text, "is not a percentage; write it like 99.5")
-    return _resolve("percent", text, number, decimal_mark) if decimal_mark else number.value
+    return number.value
 
 
 def read_amount(text: str, currency: str | None = None, *, decimal_mark: DecimalMark | None = None) -> Amount:
@@ -91,7 +107,7 @@ def read_amount(text: str, currency: str | None = None, *, decimal_mark: Decimal
         raise UnreadableValue("currency", text, f"{problem}; write the number alone, like 1200.00")
     # Money has two decimals: three of them are a slip, or the habit of whoever typed this one cell.
     value = _resolve("amount", text, number, None if number.unclear == decimal_mark else decimal_mark)
-    if isinstance(text, ExactNumber) and text.shows_cents:
+    if isinstance(text, ExactCents):
         value = value.quantize(_CENT, ROUND_HALF_UP)
     if value != value.quantize(_CENT):
         raise UnreadableValue("amount", text, "has more than two decimals; round it, like 1200.00")

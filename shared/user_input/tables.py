@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import compress, count, pairwise
 from typing import NamedTuple
 
 from msgspec import Struct
 
-from shared.user_input.csv_rows import MAX_TITLE_ROWS, find_header, split_lines, split_rows
+from shared.user_input.csv_rows import MAX_TITLE_ROWS, find_header, iterate_rows, split_lines
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.headers import Column, KnownColumns
-from shared.user_input.numbers import ExactNumber
+from shared.user_input.numbers import ExactNumber, MergedNumber, is_number
 from shared.user_input.spreadsheet_output import from_text_cell
 from shared.user_input.text_files import TextUnreadable, decode_text
-from shared.user_input.words import clean_text, fold_text, nearest
+from shared.user_input.words import clean_text, fold_text, nearest, plain_text
 
 __all__ = ["MAX_TABLE_BYTES", "Row", "Table", "TableUnreadable", "read_table"]
 
@@ -26,7 +26,15 @@ MAX_LINE = 20_000
 """In characters."""
 
 _OTHER_FORMATS = {b"\xd0\xcf\x11\xe0": "an old or encrypted Excel workbook", b"%PDF": "a PDF"}
-_TOTALS = re.compile(r"(grand |sub)?total[e]?|sum|summe|somme|somma|gesamt(summe)?|total general")
+_SPREADSHEET_ROWS = 2**20
+"""Spreadsheets save every row that once had a format, up to their last one."""
+_TOTALS = re.compile(
+    r"((grand |sub)?totale?( general| complessivo)?|sum|somme|somma|gesamt|(gesamt)?(summe|ergebnis))"
+    r"( chf| eur| usd| gbp)?"
+)
+_LINE_END = re.compile(r"\r\n?|\n")
+_LOST_DIGITS = re.compile(r"\d(?:[.,]\d+)?E\+0?[1-9]\d")
+_SPLIT_NUMBER = re.compile(r"(?<![\w.-])(?:\d{1,3},\d{3}(?:\.\d+)?|\d+(?:\.\d{3})*,\d\d?)$")
 _SPREADSHEET_ERROR = re.compile(r"#(?:N/[AD]|NV|[A-Z]+(?:/0)?[!?])|#{3,}|Err:\d{3}")
 _CONTROL = re.compile("[\0-\x08\x0e-\x1f\x7f-\x9f\ufffd]")
 
@@ -57,7 +65,7 @@ class _Grid(NamedTuple):
     """A header and the rows below it, each with its line. A workbook has no `delimiter`."""
 
     header: Sequence[str]
-    rows: Sequence[tuple[int, Sequence[str]]]
+    rows: Iterable[tuple[int, Sequence[str]]]
     delimiter: str | None = None
 
 
@@ -77,14 +85,8 @@ def read_table(data: bytes, columns: Mapping[str, Sequence[str]], *, required: C
         raise TableUnreadable(f"has no header; name the columns in a row above the data: {names}")
     header = [_clean_cell(cell) for cell in grid.header]
     found = known.find(header)
-    lines = [(line, [_clean_cell(cell) for cell in cells]) for line, cells in grid.rows]
-    lines = [(line, cells) for line, cells in lines if any(cells) and cells != header]
-    rows = [_read_row(line, cells, header, found, grid.delimiter) for line, cells in lines]
-    if rows and _is_total(lines[-1][1], rows[-1]):
-        del rows[-1], lines[-1]
-    ignored = _find_ignored(
-        header, found, [cells for (_, cells), row in zip(lines, rows, strict=True) if not row.problem]
-    )
+    rows, filled = _read_rows(grid, header, found)
+    ignored = _find_ignored(header, found, filled)
     for name in required:
         if name not in found:
             close = nearest(name, ignored)
@@ -95,25 +97,31 @@ def read_table(data: bytes, columns: Mapping[str, Sequence[str]], *, required: C
 
 
 def _read_csv(data: bytes, known: KnownColumns) -> _Grid | None:
+    too_many = TableUnreadable(f"has more than {MAX_ROWS:,} rows; split it")
+    if max(data.count(b"\n"), data.count(b"\r")) > _SPREADSHEET_ROWS:
+        raise too_many
     try:
-        lines = split_lines(decode_text(data))
+        text = decode_text(data)
     except TextUnreadable as error:
         raise TableUnreadable(str(error)) from None
-    if not any(line.strip() for line in lines):
+    if not text.strip():
         raise TableUnreadable("is empty; export the table again")
+    line_end = _LINE_END.search(text, len(text.rstrip(";,|\t\r\n ")))
+    lines = split_lines(text[: line_end.end()] if line_end else text)
     if too_long := next((number for number, line in enumerate(lines, 1) if len(line) > MAX_LINE), None):
         raise TableUnreadable(f"has more than {MAX_LINE:,} characters on line {too_long}; save it as CSV")
     while lines and re.fullmatch(r'[\s;,|"`\x1a]*', lines[-1]) and lines[-1].count('"') % 2 == 0:
-        lines.pop()  # spreadsheets save every row that once had a format
+        lines.pop()
     if len(lines) > MAX_ROWS + MAX_TITLE_ROWS:
-        raise TableUnreadable(f"has more than {MAX_ROWS:,} rows; split it")
+        raise too_many
     found = find_header(lines, lambda cells: known.count(cells[:MAX_COLUMNS]))
     if found is None:
         return None
-    header, *rows = split_rows(lines, *found)
+    rows = iterate_rows(lines, *found)
+    header = next(rows)
     if any(header.cells[MAX_COLUMNS:]):
         raise TableUnreadable(f"has more than {MAX_COLUMNS} columns; delete those that are not needed")
-    return _Grid(header.cells, [(row.line, row.cells) for row in rows], found[1])
+    return _Grid(header.cells, ((row.line, row.cells) for row in rows), found[1])
 
 
 def _read_xlsx(data: bytes, known: KnownColumns, required: Collection[str]) -> _Grid | None:
@@ -136,8 +144,27 @@ def _read_xlsx(data: bytes, known: KnownColumns, required: Collection[str]) -> _
     return best
 
 
+def _read_rows(grid: _Grid, header: Sequence[str], found: Mapping[str, Column]) -> tuple[list[Row], set[int]]:
+    """The rows, and the places in which one of them has something. Only our columns are kept in memory."""
+    rows: list[Row] = []
+    filled: set[int] = set()
+    last: Sequence[str] = ()
+    for line, typed in grid.rows:
+        cells = [cell and _clean_cell(cell) for cell in typed]
+        if any(cells) and cells != header:
+            if rows and not rows[-1].problem:
+                filled.update(compress(count(), last))
+            rows.append(_read_row(line, cells, header, found, grid.delimiter))
+            last = cells
+    if rows and _is_total(last, rows[-1]):
+        del rows[-1]
+    elif rows and not rows[-1].problem:
+        filled.update(compress(count(), last))
+    return rows, filled
+
+
 def _clean_cell(cell: str) -> str:
-    if isinstance(cell, ExactNumber):
+    if isinstance(cell, ExactNumber) or (cell.isascii() and cell.isalnum()):
         return cell
     text = clean_text(cell.strip("\0")).replace("\u00a0", " ").replace("\t", " ")
     return from_text_cell(re.sub("\r\n?", "\n", text) if "\r" in text else text)
@@ -153,29 +180,39 @@ def _read_row(
     missing = frozenset(name for name, column in found.items() if delimiter and column.place >= len(cells))
     problem = _find_moved_cells(cells, header, delimiter) if delimiter else None
     for name, value in values.items():
-        if problem is None and _SPREADSHEET_ERROR.fullmatch(value):
-            problem = f"{name} has the spreadsheet error {value}; correct the cell"
-        elif problem is None and _CONTROL.search(value):
-            problem = f"{name} has a control character or a garbled letter; type it again"
+        problem = problem or _find_cell_problem(name, value)
     return Row(line, values, problem, missing)
+
+
+def _find_cell_problem(name: str, cell: str) -> str | None:
+    if isinstance(cell, MergedNumber):
+        return f"{name} is merged with the cell above; give each row its own number"
+    if _SPREADSHEET_ERROR.fullmatch(cell):
+        return f"{name} has the spreadsheet error {cell}; correct the cell"
+    if _LOST_DIGITS.fullmatch(cell):
+        return f"{name} has {cell}, which has lost digits; format the cell as text, and type it again"
+    if _CONTROL.search(cell):
+        return f"{name} has a control character or a garbled letter; type it again"
+    return None
 
 
 def _with_unit(cell: str, unit: str) -> str:
     """The header's unit goes into each cell without one, where the readers of values will see it."""
-    if (
-        not unit
-        or not re.search(r"\d[.,]?[-–]*$", cell)
-        or re.search(r"(?i)[€$£%]|^[a-z]+\.? ?\d[\d.,' ]*$", cell)
-    ):
-        return cell
     if unit.upper() == "UTC":
-        has_offset = re.search(r":\d\d(\.\d+)? ?[+-]\d\d?:?\d*$", cell)
-        return cell if has_offset or cell.isdigit() else f"{cell}{'' if ':' in cell else ' 00:00'} UTC"
-    if not isinstance(cell, ExactNumber):
-        return f"{cell} {unit}"
-    exact = ExactNumber(f"{cell} {unit}")
-    exact.shows_cents = cell.shows_cents
-    return exact
+        return _in_utc(cell)
+    # Only into numbers: the s of "Server(s)" is no unit.
+    if unit and (is_number(cell) or re.fullmatch(r"\d+:\d\d", cell)):
+        return type(cell)(f"{cell} {unit}")
+    return cell
+
+
+def _in_utc(cell: str) -> str:
+    text = plain_text(cell).lower()
+    has_zone = re.search(r"(z|utc|gmt|ces?t)([+-][\d:]+)?$|:\d\d(\.\d+)? ?([ap]m ?)?[+-]\d\d?:?\d*$", text)
+    if has_zone or text.isdigit() or not re.search(r"\d", text):
+        return cell
+    has_time = re.search(r":|\d ?(h|uhr|[ap]\.?m)|\d,? (\D+ )?\d\d?\.\d\d(\.\d\d)?$", text)
+    return f"{cell} UTC" if has_time else f"{cell} 00:00 UTC"
 
 
 def _find_moved_cells(cells: Sequence[str], header: Sequence[str], delimiter: str) -> str | None:
@@ -184,7 +221,7 @@ def _find_moved_cells(cells: Sequence[str], header: Sequence[str], delimiter: st
     is_split = (
         delimiter == ","
         and (len(cells) > len(header) or any(cells[named:]))
-        and any(re.search(r"(?<![\w.-])\d+,\d[\d.]*$", f"{one},{other}") for one, other in pairwise(cells))
+        and any(other and _SPLIT_NUMBER.search(f"{one},{other}") for one, other in pairwise(cells))
     )
     if is_split or any(cells[len(header) :]):
         return f"has more cells than columns; put quotes around values that contain {delimiter!r}"
@@ -198,10 +235,7 @@ def _is_total(cells: Sequence[str], row: Row) -> bool:
     return bool(_TOTALS.fullmatch(fold_text(label).rstrip(": "))) and has_only_figures and has_gaps
 
 
-def _find_ignored(
-    header: Sequence[str], found: Mapping[str, Column], rows: Sequence[Sequence[str]]
-) -> tuple[str, ...]:
-    filled = {place for cells in rows for place, cell in enumerate(cells) if cell}
+def _find_ignored(header: Sequence[str], found: Mapping[str, Column], filled: set[int]) -> tuple[str, ...]:
     names = {place: f"column {place + 1}" for place in filled}
     names |= {place: " ".join(name.split()) for place, name in enumerate(header) if name}
     used = {column.place for column in found.values()}

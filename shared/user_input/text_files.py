@@ -16,8 +16,11 @@ _BOMS = {
 }
 _SAMPLE_BYTES = 2_000
 _ACCENTED = re.compile(rb"[A-Za-z]?[\x80-\xff]+[A-Za-z]?")
+_LIKE_UTF8 = re.compile(rb"[\xc2-\xc5\xe2][\x80-\xbf]")
 _LIKELY = re.compile(
-    r"[äöüéèàâêîôûçëïìòùßáíóúñãõåøæœ€£°«»\u00a0]|(?<![a-z])[ÄÖÜÉÈÀÇÅØ]|(?<![A-Za-z])[–—“„‘]|[’”](?![A-Z])"
+    r"[äöüéèàâêîôûçëïìòùßáíóúñãõåøæœ£°«»\u00a0’]|(?<![a-z])(?!(?<=[A-Z]).[a-z])[ÄÖÜÉÈÀÇÅØ]"
+    r"|(?<![A-Za-z])[–—“„‘§•·]"
+    r"|[”®™…²](?![A-Za-z])|€(?![a-z])|(?<=[A-Z])[ÂÊÎÔÛËÏÌÒÙÁÍÓÚÑŒ](?![a-z])|(?<![A-Za-z])[ÎŒŠ](?=[a-z])"
 )
 """What Western European text has beyond ASCII, where it usually stands."""
 _OTHER_SCRIPT = re.compile(r"[^\0-\x7f]{4}|[a-z][³¹¿¯¥][a-z]|[\udc80-\udcff]")
@@ -49,14 +52,17 @@ def decode_text(data: bytes) -> str:
             if encoding != "utf-8":
                 raise TextUnreadable("is cut off or damaged; save it again") from None
     # Lines from two programs may have been joined in one file.
-    lines = data.removeprefix(BOM_UTF8).splitlines(keepends=True)
-    encoding = _find_old_encoding(b"".join(line for line in lines if not _is_utf8(line)))
-    texts = []
-    for number, line in enumerate(lines, 1):
-        is_utf8 = line.isascii() or (re.search(rb"[\xc2-\xc5\xe2]", line) and _is_utf8(line))
-        texts.append(line.decode("utf-8" if is_utf8 else encoding, "surrogateescape"))
-        if not is_utf8 and _OTHER_SCRIPT.search(texts[-1]):
+    data = data.removeprefix(BOM_UTF8)
+    pieces = data.splitlines(keepends=True) if _LIKE_UTF8.search(data) else [data]
+    encoding = _find_old_encoding(b"".join(piece for piece in pieces if not _is_utf8(piece)))
+    texts: list[str] = []
+    for piece in pieces:
+        is_utf8 = piece.isascii() or (_LIKE_UTF8.search(piece) and _is_utf8(piece))
+        text = piece.decode("utf-8" if is_utf8 else encoding, "surrogateescape")
+        if not is_utf8 and (other := _OTHER_SCRIPT.search(text)):
+            number = len(texts) + len(piece[: other.end()].splitlines())
             raise TextUnreadable(f"has an unknown encoding on line {number}; save it as UTF-8")
+        texts.append(text)
     return "".join(texts)
 
 

@@ -2,38 +2,49 @@
 
 from __future__ import annotations
 
-import io
 import re
 import warnings
+from bisect import bisect_right
 from contextlib import closing
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import lru_cache
-from typing import Any
-from zipfile import ZipFile
+from operator import itemgetter
+from typing import Any, NamedTuple
 
 from openpyxl import load_workbook
+from openpyxl.cell.read_only import ReadOnlyCell
+from openpyxl.worksheet._reader import WorkSheetParser
 
+from shared.user_input.durations import UNITS
 from shared.user_input.errors import TableUnreadable
-from shared.user_input.numbers import ExactNumber, find_currency
+from shared.user_input.numbers import ExactCents, ExactNumber, MergedNumber, find_currency
+from shared.user_input.xlsx_archive import open_archive
 
-MAX_UNPACKED_BYTES = 60_000_000
-
-_NEVER_CALCULATED = re.compile(rb'<c (?![^<>]*t="str")[^<>]*><f[^<>]*>[^<]*</f>(?:<v ?/>|<v></v>)?</c>')
-"""A formula that a program wrote without its result. It would read as an empty cell."""
+_DIGITS_KEPT = 15
 _LITERALS = re.compile(r'"[^"]*"|\[[^\]]*\]|\\.|[_*].')
+_FORMAT_PART = re.compile(r'(0)|"([^"]*)"|\\(.)|\[[^\]]*\]|[_*].|(.)')
+_ESCAPED_CONTROL = re.compile(r"_x(00[01][0-9A-Fa-f])_")
 
 SheetRows = list[tuple[int, list[str]]]
 """The number and the cells of each row that has any."""
 
 
+class _Format(NamedTuple):
+    """`unit` is a currency or a unit of time. `pattern` is "S-{}{}{}" for a format that shows 42 as S-042."""
+
+    digits: str
+    unit: str | None
+    pattern: str | None
+
+
 def read_sheets(data: bytes, max_rows: int, max_columns: int) -> dict[str, SheetRows]:
     """The visible sheets by their titles. Raises TableUnreadable."""
     try:
-        _check_archive(data, max_rows)
+        file = open_archive(data, max_rows)
         with warnings.catch_warnings():
             warnings.filterwarnings("ignore", module="openpyxl")  # about what it would lose when saving
-            with closing(load_workbook(io.BytesIO(data), read_only=True, data_only=True)) as workbook:
+            with closing(load_workbook(file, read_only=True, keep_links=False)) as workbook:
                 visible = (sheet for sheet in workbook.worksheets if sheet.sheet_state == "visible")
                 return {sheet.title: _read_rows(sheet, max_columns) for sheet in visible}
     except TableUnreadable:
@@ -42,37 +53,52 @@ def read_sheets(data: bytes, max_rows: int, max_columns: int) -> dict[str, Sheet
         raise TableUnreadable("is damaged, or no Excel workbook; save it again as xlsx or CSV") from error
 
 
-def _check_archive(data: bytes, max_rows: int) -> None:
-    with ZipFile(io.BytesIO(data)) as archive:
-        files = archive.infolist()
-        if sum(file.file_size for file in files) > MAX_UNPACKED_BYTES:
-            most = MAX_UNPACKED_BYTES // 1_000_000
-            raise TableUnreadable(f"is larger than {most} MB when unpacked; save the one sheet as CSV")
-        if not any(file.filename.endswith("workbook.xml") for file in files):
-            raise TableUnreadable("is no Excel workbook; save it as xlsx or CSV")
-        for file in files:
-            xml = archive.read(file) if "worksheets/" in file.filename else b""
-            if xml.count(b"</row>") > max_rows:
-                raise TableUnreadable(f"has a sheet with more than {max_rows:,} rows; split it")
-            if _NEVER_CALCULATED.search(xml):
-                raise TableUnreadable("has formulas without results; open it in a spreadsheet, and save it")
-
-
 def _read_rows(sheet: Any, max_columns: int) -> SheetRows:
-    sheet.reset_dimensions()  # some programs state too few rows there, and the others would be lost
-    rows = []
-    for number, cells in enumerate(sheet.iter_rows(), 1):
-        if any(cell.value is not None for cell in cells[max_columns:]):
-            raise TableUnreadable(f"has more than {max_columns} columns; delete those that are not needed")
-        if any(texts := [_read_cell(cell) for cell in cells[:max_columns]]):
-            rows.append((number, texts))
+    # `iter_rows` would make up every empty row and cell before the last one, and hides which are merged.
+    rows, workbook = [], sheet.parent
+    with sheet._get_source() as source:
+        parser: Any = WorkSheetParser(
+            source,
+            sheet._shared_strings,
+            data_only=True,
+            epoch=workbook.epoch,
+            date_formats=workbook._date_formats,
+            timedelta_formats=workbook._timedelta_formats,
+        )
+        for number, cells in parser.parse():
+            parser.row_dimensions.clear()
+            texts = {
+                cell["column"]: text
+                for cell in cells
+                if cell["value"] is not None and (text := _read_cell(ReadOnlyCell(sheet, **cell)))
+            }
+            if max(texts, default=0) > max_columns:
+                raise TableUnreadable(
+                    f"has more than {max_columns} columns; delete those that are not needed"
+                )
+            if texts:
+                rows.append((number, [texts.get(column + 1, "") for column in range(max(texts))]))
+    for merged in parser.merged_cells.mergeCell if parser.merged_cells else ():
+        first, last = (bisect_right(rows, one, key=itemgetter(0)) for one in (merged.min_row, merged.max_row))
+        if 0 < first < last and rows[first - 1][0] == merged.min_row:
+            _fill_down(rows[first - 1 : last], merged.min_col - 1)
     return rows
+
+
+def _fill_down(rows: SheetRows, place: int) -> None:
+    """A merged cell is stored in its first row alone, but stands beside all of them."""
+    (_, first), *others = rows
+    if place < len(first):
+        text = MergedNumber(first[place]) if isinstance(first[place], ExactNumber) else first[place]
+        for _, cells in others:
+            cells += [""] * (place + 1 - len(cells))
+            cells[place] = text
 
 
 def _read_cell(cell: Any) -> str:
     match cell.value:
-        case None:
-            return ""
+        case str(value):
+            return _ESCAPED_CONTROL.sub(lambda found: chr(int(found[1], 16)), value)
         case bool(value):
             return str(value).lower()
         case int(value) | float(value):
@@ -87,23 +113,39 @@ def _read_cell(cell: Any) -> str:
             return str(value)
 
 
-def _read_number(value: float, number_format: str) -> ExactNumber:
-    digits, currency = _read_format(number_format)
-    exact = Decimal(value if isinstance(value, int) else f"{value:.15g}")  # Excel keeps 15 digits
+def _read_number(value: float, number_format: str) -> str:
+    if abs(value) >= 10**_DIGITS_KEPT:
+        return f"{Decimal(value):.5E}"  # as in CSV, where it shows that the last digits are lost
+    digits, unit, pattern = _read_format(number_format)
+    exact = Decimal(value if isinstance(value, int) else f"{value:.{_DIGITS_KEPT}g}")
     if "%" in digits:
         return ExactNumber(f"{(exact * 100).normalize():f}%")
     text = f"{exact.normalize():f}"
-    if re.fullmatch("0+", digits) and text.isdigit():
-        text = text.zfill(len(digits))  # the postal code 01067
-    number = ExactNumber(f"{text} {currency}" if currency else text)
-    number.shows_cents = re.search(r"\.00(?![0#?])", digits) is not None
-    return number
+    if pattern and text.isdigit():
+        places = pattern.count("{}")
+        text = text.zfill(places)  # the postal code 01067
+        split = len(text) - places + 1
+        text = pattern.format(text[:split], *text[split:])
+        if not text.isdigit():
+            return text
+    kind = ExactCents if re.search(r"\.00(?![0#?])", digits) else ExactNumber
+    return kind(f"{text} {unit}" if unit else text)
 
 
 @lru_cache(maxsize=256)
-def _read_format(number_format: str) -> tuple[str, str | None]:
-    """A format's digits, and the currency that it names. A bare $ is whichever currency the reader's computer
-    has."""
+def _read_format(number_format: str) -> _Format:
+    """A bare $ is whichever currency the reader's computer has."""
     positive = number_format.partition(";")[0]
-    named = re.search(r'\[\$([^\]-]+)|"([^"$]+)"|([€£])', positive)
-    return _LITERALS.sub("", positive).strip(), find_currency("".join(named.groups(""))) if named else None
+    digits = _LITERALS.sub("", positive).strip()
+    parts = _FORMAT_PART.findall(positive)
+    shown = "".join("{}" if zero else re.sub("[{}]", "", "".join(texts)) for zero, *texts in parts).strip()
+    if symbol := re.search(r"\[\$([^\]-]+)", positive):
+        return _Format(digits, find_currency(symbol[1]), None)
+    word = shown.replace("General", "").strip("{}#?.,'’-– ")
+    if word.lower() in UNITS and not shown.startswith(word):
+        return _Format(digits, word, None)
+    is_prefix = shown.startswith(f"{word}-")  # the ALL of ALL-0042 is no currency
+    if "$" in word or (not is_prefix and find_currency(word)):
+        return _Format(digits, find_currency(word.replace("$", "")), None)
+    is_id = re.fullmatch(r"[-/ ]*0[-/ 0]*", digits) and shown.endswith("{}")
+    return _Format(digits, None, shown if is_id else None)

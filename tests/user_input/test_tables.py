@@ -2,6 +2,7 @@
 
 import csv
 import io
+import re
 import unicodedata
 import zipfile
 from datetime import date, datetime, timedelta
@@ -41,10 +42,10 @@ def as_xlsx(formats=None, hidden=(), **sheets):
     return file.getvalue()
 
 
-def repacked(data, change):
+def repacked(data, change, part="worksheets/"):
     with zipfile.ZipFile(io.BytesIO(data)) as old, zipfile.ZipFile(file := io.BytesIO(), "w", 8) as new:
         for name in old.namelist():
-            new.writestr(name, change(old.read(name)) if "worksheets/" in name else old.read(name))
+            new.writestr(name, change(old.read(name)) if part in name else old.read(name))
     return file.getvalue()
 
 
@@ -111,6 +112,7 @@ def test_a_unit_in_the_header_counts_for_its_cells():
         ("id,price\nS-1,1,200.00", "more cells than columns"),
         ("id,price,name\nS-1,1,200.00,", "more cells than columns"),
         ("id,price,,\nS-1,99,50,", "more cells than columns"),
+        ("id,price,name\nS-1,1.200,50,", "more cells than columns"),
         ("id;name;price\nS-1;a;b;5", "more cells than columns"),
         ("id,price,name\nS-1,5,#REF!", "name has the spreadsheet error #REF!"),
         ("id,price,name\nS-1,5,M\ufffdller", "name has a control character or a garbled letter"),
@@ -147,7 +149,107 @@ def test_no_row_of_a_workbook_is_left_out_in_silence():
     assert cells(as_xlsx(hidden=["Old"], New=[HEADER, *ROWS], Old=[HEADER, ROWS[0]])) == ROWS
 
 
+def merged(data, *ranges):
+    merges = "".join(f'<mergeCell ref="{one}"/>' for one in ranges)
+    end = f"</sheetData><mergeCells>{merges}</mergeCells>".encode()
+    return repacked(data, lambda xml: xml.replace(b"</sheetData>", end))
+
+
+def test_a_merged_cell_counts_for_each_of_its_rows_unless_it_may_be_their_sum():
+    data = as_xlsx(Data=[HEADER, ["S-1", "Rose", 5, date(2027, 2, 1)], ["S-2"], ["S-3"]])
+    assert cells(merged(data, "B2:B3", "D2:D9"))[1:] == [
+        ["S-2", "Rose", "", "2027-02-01"],
+        ["S-3", "", "", "2027-02-01"],
+    ]
+    assert "price is merged" in read(merged(data, "C2:C3")).rows[1].problem
+
+
+@pytest.mark.parametrize(
+    ("value", "number_format", "text"),
+    [
+        (42, '"S-"0000', "S-0042"),
+        (42, r"\K000", "K042"),
+        (42, '"ALL-"000', "ALL-042"),
+        (1234567, r"000\-000", "1234-567"),
+        (1200, "0_ ;\\-0\\ ", "1200"),
+        (1200, "#,##0", "1200"),
+        (1200, '0".–"', "1200"),
+        (1200, '"Fr. "0', "1200 CHF"),
+        (1200, '"$"#,##0', "1200"),
+        (1200, r"#,##0.00\ \E\U\R", "1200 EUR"),
+        (1200, r"[$CHF-807]\ #,##0.00", "1200 CHF"),
+        (1200, r'_ "CHF"\ * #,##0.00_ ;_ "CHF"\ * \-#,##0.00_ ', "1200 CHF"),
+        (1200, r'_-* #,##0.00\ "€"_-;\-* #,##0.00\ "€"_-', "1200 EUR"),
+        (1200, r"_-* #,##0.00\ _€_-;\-* #,##0.00\ _€_-", "1200"),
+        (1.5, '0.0" h"', "1.5 h"),
+        ("Rose_x000D_\nAG", "General", "Rose\nAG"),
+    ],
+)
+def test_a_cell_is_read_with_what_its_format_shows(value, number_format, text):
+    assert read(as_xlsx({"B2": number_format}, Data=[HEADER, ["S-1", value]])).column("name") == [text]
+
+
+def test_a_long_number_that_has_lost_digits_is_refused():
+    for data in (as_xlsx(Data=[HEADER, [1234567890123450000, "", 5]]), "id;price\n1,23457E+11;5"):
+        assert "has lost digits" in read(data).rows[0].problem
+    assert read(as_xlsx(Data=[HEADER, [123456789012345]])).column("id") == ["123456789012345"]
+
+
+def test_strict_workbooks_and_distant_rows():
+    def strict(xml):
+        return re.sub(
+            rb"schemas.openxmlformats.org/(spr\w+|officeD\w+)/2006", rb"purl.oclc.org/ooxml/\1", xml
+        )
+
+    data = as_xlsx(Data=[HEADER, *ROWS])
+    assert cells(repacked(data, strict, part="")) == ROWS
+    assert cells(repacked(data, lambda xml: xml.replace(b'<row r="3"', b'<row r="3000000000"'))) == ROWS
+
+
+@pytest.mark.parametrize(
+    ("name", "encoding"),
+    [
+        *(
+            (one, "cp1252")
+            for one in ("D’Angelo", "HÔTEL", "FORÊT", "Acme®", "Acme™", "Škoda", "§ 3", "Œuvre")
+        ),
+        *((one, "mac_roman") for one in ("Ärzte", "Köln", "Hôtel", "Groß", "Genève", "L’Oréal")),
+        *((one, "cp850") for one in ("Zürich", "Köln und Zürich")),
+    ],
+)
+def test_a_single_accent_tells_the_encoding(name, encoding):
+    assert read(f"id;price;name\r\n1;2;{name}\r\n".encode(encoding)).column("name") == [name]
+
+
+def test_what_the_first_release_read_is_still_read():
+    text = 'id,price,name,starts_on\n"S-1" ,5,"Rose" AG,\n1001,1200.00,Tulip,,\n'
+    assert cells(text) == [["S-1", "Rose AG", "5", ""], ["1001", "Tulip", "1200.00", ""]]
+
+
+def test_a_unit_in_the_header_goes_into_every_bare_value_and_no_other():
+    table = read("id;Name(s);Preis in Euro\n1;web-01;1200.—\n2;10.0.0.1;5\nErgebnis;;1205")
+    assert table.column("name") == ["web-01", "10.0.0.1"]
+    assert [find_currency(one) for one in table.column("price")] == ["EUR", "EUR"]
+    times = (
+        "Jul 1, 2026 2:30 PM",
+        "1.7.2026 14.30",
+        "1.7.26, 14.30 Uhr",
+        "1.7.2026 14h30",
+        "1.7.26 16:30 CEST",
+    )
+    table = read("id;price;Beginn (UTC)\n" + "".join(f"1;2;{one}\n" for one in times))
+    moments = {format_instant(read_moment(one, "Europe/Zurich")) for one in table.column("starts_on")}
+    assert moments == {"2026-07-01T14:30:00.000Z"}
+
+
 FILES = {
+    "without results; open": lambda: repacked(
+        as_xlsx(Data=[HEADER, ["S-1", "", "=1+1"]]), lambda xml: re.sub(rb"<v ?/>|<v></v>", b"<v>0</v>", xml)
+    ),
+    "row of more than 1 MB": lambda: repacked(
+        as_xlsx(Data=[HEADER]), lambda xml: xml.replace(b"</row>", b"<c/>" * 300_000 + b"</row>")
+    ),
+    "50,000 rows; split": lambda: b"id,price" + b"\n" * 9_000_000,
     "is empty": lambda: b"",
     "has no header": lambda: b"S-1,5\n",
     "has no column price; is it 'prise'": lambda: b"id,prise\n",

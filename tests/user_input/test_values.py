@@ -95,6 +95,7 @@ def test_percentages_whole_numbers_and_currencies():
     assert [str(read_percent(one)) for one in ("99,5 %", "99.999", "99,950%", "80 Prozent")] == [
         *("99.5", "99.999", "99.950", "80")
     ]
+    assert read_percent("99,999", decimal_mark=".") == Decimal("99.999")
     assert [read_whole_number(one) for one in ("12", "12.0", "10'000")] == [12, 12, 10_000]
     assert [read_currency(one) for one in ("chf", "Fr.", "€", "Euro", "sek")] == [
         "CHF",
@@ -160,6 +161,8 @@ def test_moments():
     assert readings(moment, "2026-10-25 02:30") == ("2026-10-25 02:30+02:00", "2026-10-25 02:30+01:00")
     assert moment("2026-10-25 02:30+01:00") == moment("2026-10-25 02:30 CET") == "2026-10-25T01:30:00.000Z"
     assert readings(moment, "2026-07-01 14:30 CET") == ("2026-07-01 14:30+01:00", "2026-07-01 14:30+02:00")
+    refused(moment, "1.7.2026 10:00-11:00", "2026-07-01 14:30-15:00")
+    assert moment("2026-07-01 03:00-04:00") == "2026-07-01T07:00:00.000Z"
     assert readings(moment, "03/04/2026 10:00") == ("2026-03-04 10:00", "2026-04-03 10:00")
     refused(
         moment, "2026-03-29 02:30", "2026-07-01 25:00", "2026-07-01 14:30 PM", "2026-07-01 14:30 EST", "14:30"
@@ -193,7 +196,8 @@ def test_countries():
         names = country_names(language)
         assert len(names) == 250  # ISO 3166, and Kosovo
         assert [read_country(name) for name in names.values()] == list(names)
-    refused(read_country, "", "Sc hweizz", "EU", "XX", "Congo")
+    refused(read_country, "", "Sc hweizz", "EU", "XX", "Congo", "N/A", "n.a.", "n.c.")
+    assert read_country("NA") == "NA"
     with pytest.raises(UnreadableValue, match="did you mean Schweiz"):
         read_country("Schweitz")
 
