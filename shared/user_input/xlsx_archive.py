@@ -9,6 +9,7 @@ from zipfile import ZIP_DEFLATED, ZipFile
 from shared.user_input.errors import TableUnreadable
 
 MAX_UNPACKED_BYTES = 60_000_000
+MAX_CELLS = 500_000
 
 _LONGEST_ROW_BYTES = 1_000_000
 """The library holds a whole row in memory, at some twenty times its size."""
@@ -33,9 +34,11 @@ def open_archive(data: bytes, max_rows: int) -> io.BytesIO:
         if workbook is None:
             raise TableUnreadable("is no Excel workbook; save it as xlsx or CSV")
         awaits_calculation = b'fullCalcOnLoad="1"' in workbook
-        for file in files:
-            if "worksheets/" in file.filename:
-                _check_sheet(archive.read(file), max_rows, awaits_calculation)
+        cells = 0
+        for xml in (archive.read(file) for file in files if "worksheets/" in file.filename):
+            if (cells := cells + xml.count(b"</c>")) > MAX_CELLS:
+                raise TableUnreadable(f"has more than {MAX_CELLS:,} filled cells; save the one sheet as CSV")
+            _check_sheet(xml, max_rows, awaits_calculation)
         is_strict = any(namespace in workbook for namespace in _USUAL_NAMESPACES)
         return _with_usual_namespaces(archive) if is_strict else io.BytesIO(data)
 
