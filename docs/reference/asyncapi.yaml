@@ -2080,6 +2080,7 @@ components:
       - document
     DowntimeCorrected:
       title: DowntimeCorrected
+      description: '`imported`: it is history from a former monitor. It counts the same, but is no news to anybody.'
       type: object
       properties:
         type:
@@ -2112,6 +2113,9 @@ components:
           type: string
           format: date-time
           pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        imported:
+          type: boolean
+          default: false
       required:
       - type
       - target
