@@ -219,7 +219,7 @@ def _uninvoiced_terms(
     for term in subscription.terms():
         last = last_invoiced
         if hold is not None and hold.covers(term):
-            if invoice_from is None:
+            if hold.is_waiting:
                 continue
             last = hold.last_invoiced  # later terms may have been invoiced while this one waited
         is_open = last is None or term[0] > last or term[0] in cancelled

@@ -13,6 +13,7 @@ from sqlalchemy import Connection, delete, func, insert, select
 from services.billing.credit_balances import RESTORED
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import read_entries
+from services.billing.imports.waiting_terms import list_waiting_terms
 from services.billing.invoice_schedule import list_pending_invoices, next_term
 from services.billing.parties import InvoicingRules
 from services.billing.restore_tables import unbooked_events, unconfirmed_restores
@@ -144,11 +145,12 @@ def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
 
 
 def ask_for_confirmation(connection: Connection, rules: InvoicingRules, now: Instant) -> None:
-    """Stops all documents where Kafka cannot have told of every one: an invoice is due, which may have been
-    issued without a credit, or a void may have had its credit note."""
+    """Stops all documents where Kafka cannot have told of every one: an invoice is due or waits after an
+    import, which may have been issued without a credit, or a void may have had its credit note."""
     if rules.credits_only:
         return
-    if _has_lost_void(connection) or list_pending_invoices(connection, rules, now, limit=1):
+    is_waiting = any(list_waiting_terms(connection))
+    if is_waiting or _has_lost_void(connection) or list_pending_invoices(connection, rules, now, limit=1):
         insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
 
 

@@ -8,6 +8,8 @@ import json
 import pytest
 from sqlalchemy import insert, select
 
+from services.billing.invoice_schedule import HELD
+from services.billing.restore_invoices import ask_for_confirmation, hold_subscription, is_restore_unconfirmed
 from services.billing.tables import invoice_emails
 from services.support.tables import notifications
 from shared.api_client import BILLING, RequestRefused
@@ -15,7 +17,7 @@ from shared.database import write_transaction
 from shared.events import TargetStateChanged
 from shared.money import format_amount
 from shared.time import parse_instant
-from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, open_vendor
+from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, codes, open_vendor
 from tests.billing.helper import ON_BOTH, credit, lines
 from tests.billing.seller import close_month
 from tests.commands.helper import garant, garant_json, run
@@ -171,3 +173,33 @@ def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics):
         ("S-1/outage/2025-05-10T00:00:00.000Z", "20.00")
     ]
     assert "Total: CHF +20.00" in vendor.run(sheet, "--dry-run").stdout
+
+
+@pytest.mark.parametrize("is_released", [False, True])
+def test_terms_from_before_the_import_are_blocked_drafts_after_a_restore(vendor, is_released):
+    vendor.apply(f"{HEADER},ends_on", f"S-1,A-1,100,month,2025-11-01,,{MUSTER},2025-12-01")
+    vendor.billing.book(credit("10.00"))
+    if is_released:
+        garant("invoice release S-1")
+    with write_transaction(vendor.billing.engine) as connection:
+        hold_subscription(connection, "S-1", vendor.billing.clock())
+    vendor.issue_due()
+    assert recipients(vendor) == []
+    assert [(one["term_start"], one["blocked_by"]) for one in BILLING.get("/drafts")] == [
+        ("2025-11-01", HELD)
+    ]
+
+
+def test_a_restore_asks_for_the_last_number_where_waiting_invoices_may_have_been_released(vendor):
+    vendor.apply(HEADER, f"S-1,A-1,100,year,2025-11-01,,{MUSTER}")
+    with write_transaction(vendor.billing.engine) as connection:
+        ask_for_confirmation(connection, vendor.rules, vendor.billing.clock())
+        assert is_restore_unconfirmed(connection)
+
+
+def test_a_file_without_addresses_keeps_the_language_that_the_customer_was_given(vendor):
+    sheet = f"{SOLD},language", "S-1,A-1,100,year,2026-02-01,en"
+    vendor.apply(*sheet)
+    BILLING.put("/customers/A-1", {"name": "M", "postal_code": "8000", "town": "Zürich", "language": "de"})
+    assert codes(vendor.apply(*sheet)) == [["language_kept"]]
+    assert BILLING.get("/customers/A-1")["language"] == "de"

@@ -215,7 +215,9 @@ def _plan_language(plans: list[RowPlan], details: dict[str, str]) -> list[RowPla
         language, current = plan.row.language, of_account or plan.subscription.started.language
         if language is None or language == current:
             continue
-        if details and len(wanted) == 1:
+        # A file of subscriptions alone repeats their language, and must not undo that of the billing details.
+        is_repeated = language == plan.subscription.started.language and not plan.row.customer
+        if details and len(wanted) == 1 and not is_repeated:
             details["language"] = language
             plan.result.changes.append(Change("language", current, language))
             changed.append(plan)
