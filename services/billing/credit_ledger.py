@@ -12,7 +12,19 @@ from collections.abc import Mapping
 from datetime import date
 from typing import Any, Literal
 
-from sqlalchemy import ColumnElement, Connection, Engine, Row, and_, func, insert, or_, select, text
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Engine,
+    Row,
+    and_,
+    bindparam,
+    func,
+    insert,
+    or_,
+    select,
+    text,
+)
 
 from services.billing.credit_balances import LedgerEntry, compute_balances
 from services.billing.credit_events import publish_approved
@@ -64,18 +76,20 @@ _entry_columns: list[ColumnElement[Any]] = [
     IS_HELD.label(name) if name == "held" else ledger_entries.c[name]
     for name in LedgerEntry.__struct_fields__
 ]
+# Every draft runs this, and building a statement takes longer than running it.
+_ENTRIES = (
+    select(*_entry_columns)
+    .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
+    .where(ledger_entries.c.subscription.in_(bindparam("ids", expanding=True)))
+    .order_by(ledger_entries.c.sequence)
+)
 
 
 def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntry]:
     """The ledger entries of `subscriptions`, in the order in which they were booked."""
     entries: list[LedgerEntry] = []
     for start in range(0, len(subscriptions), MAX_IN_QUERY):
-        rows = connection.execute(
-            select(*_entry_columns)
-            .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
-            .where(ledger_entries.c.subscription.in_(subscriptions[start : start + MAX_IN_QUERY]))
-            .order_by(ledger_entries.c.sequence)
-        )
+        rows = connection.execute(_ENTRIES, {"ids": subscriptions[start : start + MAX_IN_QUERY]})
         entries += [LedgerEntry(**row._mapping) for row in rows]
     return entries
 

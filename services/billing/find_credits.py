@@ -93,6 +93,8 @@ def list_releases(connection: Connection, subscription: str, credit: str) -> Seq
 
 def read_last_revisions(connection: Connection, credits: Collection[str]) -> dict[str, dict[str, Any]]:
     """The last revision of each of these credits in the ledger, by id, as it is on the topic sla.credits."""
+    if not credits:
+        return {}
     c = ledger_entries.c
     of_credits = c.subscription.in_({credit_subscription(one) for one in credits}), c.credit.in_(credits)
     records = select(c.credit, c.record).where(*of_credits, c.kind == "credit").order_by(c.revision)

@@ -33,6 +33,18 @@ def preview_invoice(
     term that has begun is invoiced whole.
     """
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
+    return preview_for_parties(connection, subscription, term, parties, rules, replaced)
+
+
+def preview_for_parties(
+    connection: Connection,
+    subscription: Subscription,
+    term: Term,
+    parties: Parties | InvoiceBlocked | None,
+    rules: InvoicingRules,
+    replaced: Invoice | None = None,
+) -> InvoiceDraft:
+    """Like `preview_invoice`, for a caller that has found the `parties`."""
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
     held = [one.open for one in balances if one.held and (one.account, one.currency) == subscription.payer]

@@ -11,7 +11,7 @@ from datetime import date
 from itertools import groupby
 
 from msgspec import Struct
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, bindparam, select
 
 from services.billing.invoice_document import decode_document
 from services.billing.invoice_draft import InvoiceDraft
@@ -20,6 +20,15 @@ from services.billing.subscription_state import Subscription, Term
 from services.billing.tables import invoice_lines, invoices, voids
 from services.billing.vat import VatRate, rate_on
 from shared.money import Amount
+
+# Every draft runs this, and building a statement takes longer than running it.
+_FEES = (
+    select(invoices.c.term_start, invoices.c.term_end, invoices.c.due_on, voids.c.voided_at, invoice_lines)
+    .join_from(invoices, invoice_lines)
+    .outerjoin(voids, voids.c.number == invoices.c.number)
+    .where(invoices.c.subscription == bindparam("id"), invoice_lines.c.kind == "fee")
+    .order_by(invoices.c.term_start, invoices.c.edition, invoice_lines.c.line)
+)
 
 
 class InvoicedTerm(Struct, frozen=True):
@@ -34,16 +43,8 @@ class InvoicedTerm(Struct, frozen=True):
 
 def read_invoiced_terms(connection: Connection, subscription: str) -> dict[date, InvoicedTerm]:
     """The terms that have an invoice, valid or void, by their first dates and in their order."""
-    c, line = invoices.c, invoice_lines.c
-    fees = (
-        select(c.term_start, c.term_end, c.due_on, voids.c.voided_at, invoice_lines)
-        .join_from(invoices, invoice_lines)
-        .outerjoin(voids, voids.c.number == c.number)
-        .where(c.subscription == subscription, line.kind == "fee")
-        .order_by(c.term_start, c.edition, line.line)
-    )
     terms = {}
-    for _, rows in groupby(connection.execute(fees), lambda row: row.number):
+    for _, rows in groupby(connection.execute(_FEES, {"id": subscription}), lambda row: row.number):
         first, *later = rows
         rates: tuple[VatRate, ...] = ()
         # The parts of a free term over a change of the rate have no dates.

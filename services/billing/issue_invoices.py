@@ -18,14 +18,15 @@ from services.billing.credit_balances import compute_balances
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import read_entries
 from services.billing.credit_notes import credit_voided_invoice
-from services.billing.customers import find_parties
+from services.billing.customers import Parties, find_parties
 from services.billing.final_invoices import FinalInvoice, find_final_invoice
 from services.billing.find_credits import read_last_revisions
 from services.billing.invoice_document import choose_language, encode_document, write_invoice
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_emails import queue_email
 from services.billing.invoice_preview import deductible_credits as deductible_credits
-from services.billing.invoice_preview import preview_invoice
+from services.billing.invoice_preview import preview_for_parties
+from services.billing.invoice_preview import preview_invoice as preview_invoice
 from services.billing.invoice_schedule import (
     HELD,
     PendingInvoice,
@@ -161,7 +162,20 @@ def issue_term(
     parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
     if isinstance(parties, InvoiceBlocked):
         raise parties
-    draft = preview_invoice(connection, subscription, term, rules, replaced)
+    return issue_for_parties(connection, subscription, term, parties, rules, clock, replaced)
+
+
+def issue_for_parties(
+    connection: Connection,
+    subscription: Subscription,
+    term: Term,
+    parties: Parties | None,
+    rules: InvoicingRules,
+    clock: Clock,
+    replaced: Invoice | None = None,
+) -> str:
+    """Like `issue_term`, for a caller that has found the `parties`."""
+    draft = preview_for_parties(connection, subscription, term, parties, rules, replaced)
     if (
         replaced
         and draft.is_final
@@ -216,7 +230,7 @@ def _store_lines(connection: Connection, number: str, draft: InvoiceDraft, now: 
     """Stores the lines of an invoice, and what they use of each credit."""
     balances = {one.credit: one for one in compute_balances(read_entries(connection, draft.subscription))}
     for place, line in enumerate(draft.lines, start=1):
-        connection.execute(insert(invoice_lines).values(number=number, line=place, **structs.asdict(line)))
+        connection.execute(insert(invoice_lines), {"number": number, "line": place, **structs.asdict(line)})
         if line.credit is not None:
             credit, of_line = balances[line.credit], {"invoice": number, "invoice_line": place}
             record_use(connection, now, number, credit, line.amount, kind="deduction", **of_line)

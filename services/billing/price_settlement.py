@@ -12,7 +12,7 @@ from datetime import date
 from fractions import Fraction
 from itertools import pairwise
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, bindparam, select
 
 from services.billing.credit_balances import PRICE, LedgerEntry
 from services.billing.invoice_draft import PriceChange
@@ -23,6 +23,18 @@ from shared.money import Amount, round_half_up
 
 CREDIT_NOTE = "credit note "
 """How the note of a ledger entry begins that a credit note made."""
+
+# Every draft runs this, and building a statement takes longer than running it.
+_SETTLEMENTS = (
+    select(invoices.c.due_on, invoice_lines)
+    .join_from(invoices, invoice_lines)
+    .outerjoin(voids, voids.c.number == invoices.c.number)
+    .where(
+        invoices.c.subscription == bindparam("id"),
+        voids.c.number.is_(None),
+        invoice_lines.c.kind == "price-settlement",
+    )
+)
 
 
 class _Settled:
@@ -72,18 +84,8 @@ def read_fee(
 def _read_settled(
     connection: Connection, subscription: str, entries: Iterable[LedgerEntry]
 ) -> defaultdict[date, _Settled]:
-    lines = (
-        select(invoices.c.due_on, invoice_lines)
-        .join_from(invoices, invoice_lines)
-        .outerjoin(voids, voids.c.number == invoices.c.number)
-        .where(
-            invoices.c.subscription == subscription,
-            voids.c.number.is_(None),
-            invoice_lines.c.kind == "price-settlement",
-        )
-    )
     terms = defaultdict[date, _Settled](_Settled)
-    for row in connection.execute(lines):
+    for row in connection.execute(_SETTLEMENTS, {"id": subscription}):
         settled = terms[date.fromisoformat(row.period)]
         settled.amount += row.amount
         if row.due_on is not None:  # else another system added the VAT

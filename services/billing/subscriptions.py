@@ -212,9 +212,9 @@ def find_held_subscriptions(connection: Connection, subscription: str | None = N
     """The subscriptions, or only this one, that are not invoiced before somebody sets from when: they were
     restored from Kafka, which does not know whether another system has invoiced them."""
     c = invoice_starts.c
+    was_held = c.subscription.in_(select(c.subscription).where(c.invoice_from.is_(None)))
     rows = select(c.subscription, c.invoice_from).order_by(c.sequence)
-    if subscription is not None:
-        rows = rows.where(c.subscription == subscription)
+    rows = rows.where(was_held if subscription is None else c.subscription == subscription)
     last = {row.subscription: row.invoice_from for row in connection.execute(rows)}
     return {id for id, invoice_from in last.items() if invoice_from is None}
 

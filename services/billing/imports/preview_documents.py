@@ -23,10 +23,10 @@ from services.billing.imports.plan_rows import ImportPlan
 from services.billing.imports.store_rows import import_rows
 from services.billing.imports.waiting_terms import sum_fees
 from services.billing.invoice_draft import InvoiceDraft
-from services.billing.invoice_preview import draft_for_parties, preview_invoice
+from services.billing.invoice_preview import draft_for_parties, preview_for_parties
 from services.billing.invoice_schedule import HELD, MAX_TERMS_AT_ONCE, read_uninvoiced_terms
 from services.billing.invoices import lock_invoices
-from services.billing.issue_invoices import issue_term
+from services.billing.issue_invoices import issue_for_parties
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import find_held_subscriptions, read_subscriptions
@@ -137,13 +137,13 @@ class _Forecast(Struct):
 
     def _draft(self, term: Term) -> InvoiceDraft:
         if self.has_history:
-            return preview_invoice(self.connection, self.subscription, term, self.rules)
+            return preview_for_parties(self.connection, self.subscription, term, self.parties, self.rules)
         fee = self.subscription.price_on(term[0])
         return draft_for_parties(self.subscription, term, fee, self.parties, self.rules)
 
     def _issue(self, term: Term) -> None:
         if self.has_history and not isinstance(self.parties, InvoiceBlocked):
-            issue_term(self.connection, self.subscription, term, self.rules, self.clock)
+            issue_for_parties(self.connection, self.subscription, term, self.parties, self.rules, self.clock)
 
     def _describe(self, draft: InvoiceDraft, state: InvoiceState) -> PlannedInvoice:
         term = draft.term_start, draft.term_end
