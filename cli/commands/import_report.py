@@ -11,11 +11,13 @@ from msgspec import to_builtins
 from rich.console import Console
 from rich.progress import Progress as ProgressBar
 
-from cli.commands.output import one_line
+from cli.commands.output import one_line, print_json
+from shared.api_client import SUPPORT
 from shared.customer_import.columns import ADDRESS_COLUMNS
 from shared.customer_import.findings import Finding
 from shared.customer_import.report import PlannedInvoice, Report, RowResult, sum_totals
 from shared.customer_import.run_import import Progress
+from shared.customer_import.sla_preview import add_sla_preview
 
 _HEADINGS = {
     "due": "Issued automatically, within a day",
@@ -73,7 +75,9 @@ def print_documents(report: Report) -> None:
         click.echo("\nNo invoice is issued now.")
     click.echo(f"\nEmails: {len(report.emails) or 'none'}")
     for email in report.emails:
-        about = f"document of {email.subscription}" if email.subscription else f"{email.kind} notification"
+        about = (
+            f"document of {email.subscription}" if email.kind == "invoice" else f"{email.kind} notification"
+        )
         click.echo(f"  {email.to}: {about}")
 
 
@@ -93,28 +97,24 @@ def _print_invoices(invoices: Sequence[PlannedInvoice]) -> None:
         )
 
 
-def print_credits(report: Report) -> None:
-    """Prints the credits that subscriptions would earn for the past, if Kafka can be read."""
-    if _covers_past(report):
-        from cli.outages import credit_report  # it loads the projections
+def print_preview(report: Report, *, as_json: bool) -> None:
+    """Prints a preview, with the credits that follow. In JSON they are null where Kafka cannot be read."""
+    from cli.outages import credit_report  # these load the projections
+    from services.sla.audit.credit_preview import CreditPreview
 
-        if (preview := credit_report.try_preview(report.events)) is not None:
-            click.echo()
-            credit_report.print_credits(preview)
-
-
-def read_credits_as_json(report: Report) -> dict[str, Any]:
-    """The same for programs. `credits` is null where Kafka cannot be read."""
-    if not _covers_past(report):
-        return {"credits": []}
-    from cli.outages import credit_report
-
-    preview = credit_report.try_preview(report.events)
-    return {"credits": None if preview is None else credit_report.credits_as_json(preview)["credits"]}
-
-
-def _covers_past(report: Report) -> bool:
-    return any(one.code == "credits_may_follow" for one in report.warnings)
+    preview = credit_report.try_preview(report.events) if report.events else CreditPreview()
+    if preview is not None:
+        report = add_sla_preview(report, SUPPORT, preview.credited, preview.quota_warnings)
+    if as_json:
+        credits = None if preview is None else credit_report.credits_as_json(preview)["credits"]
+        print_json(report_as_json(report) | {"credits": credits})
+        return
+    print_results(report, is_preview=True)
+    print_documents(report)
+    if preview is not None and report.events:
+        click.echo()
+        credit_report.print_credits(preview)
+    click.echo(f"\nDry run: {describe_counts(report)}. Nothing was changed.")
 
 
 def describe_counts(report: Report) -> str:

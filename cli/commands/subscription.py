@@ -110,16 +110,13 @@ def import_subscriptions(
     with import_report.show_progress() as progress:
         run = preview_import if dry_run else partial(apply_import, all_or_nothing=all_or_nothing)
         report = run(sheet, services, known_targets=known_targets, progress=progress)
-    if as_json:
-        credits = import_report.read_credits_as_json(report) if dry_run else {}
-        print_json(import_report.report_as_json(report) | credits)
+    if dry_run:
+        import_report.print_preview(report, as_json=as_json)
+    elif as_json:
+        print_json(import_report.report_as_json(report))
     else:
-        import_report.print_results(report, is_preview=dry_run)
-        if dry_run:
-            import_report.print_documents(report)
-            import_report.print_credits(report)
-            click.echo(f"\nDry run: {import_report.describe_counts(report)}. Nothing was changed.")
-        elif not report.is_applied:
+        import_report.print_results(report, is_preview=False)
+        if not report.is_applied:
             click.echo(f"Nothing was imported. Rows to correct: {report.counts['refused']}.", err=True)
         elif report.counts["started"]:
             _mention_waiting_invoices()

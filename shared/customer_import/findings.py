@@ -52,6 +52,10 @@ MESSAGES = {
         "those days earn credits at once. These lower the invoices, or come as an emailed credit note where "
         "the subscription has ended"
     ),
+    "credit_notes_follow": (
+        "subscriptions that have an end and earn credits: {count}. What no invoice deducts comes as an "
+        "emailed credit note"
+    ),
     "contacts_follow": "support does not answer; billing hands it the contacts as soon as it does",
 }
 """The English text of each code. It may name the finding's `column`, and its `values`."""

@@ -69,7 +69,7 @@ class PlannedInvoice(Struct, frozen=True):
 
 class PlannedEmail(Struct, frozen=True):
     """An email that follows from the import without anybody's doing. terms and quota are notifications that
-    have been waiting for the account to have a contact."""
+    have been waiting for the account to have a contact, or a support hours warning that a change causes."""
 
     kind: Literal["invoice", "terms", "quota"]
     account: str

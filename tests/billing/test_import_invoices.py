@@ -11,16 +11,19 @@ from sqlalchemy import insert, select
 from services.billing.invoice_schedule import HELD
 from services.billing.restore_invoices import ask_for_confirmation, hold_subscription, is_restore_unconfirmed
 from services.billing.tables import invoice_emails
+from services.sla.audit.credit_preview import preview_partition
 from services.support.tables import notifications
-from shared.api_client import BILLING, RequestRefused
+from shared.api_client import BILLING, SUPPORT, RequestRefused
+from shared.customer_import.sla_preview import add_sla_preview
 from shared.database import write_transaction
-from shared.events import TargetStateChanged
+from shared.events import TargetStateChanged, TicketOpened, WorkLogged
 from shared.money import format_amount
 from shared.time import parse_instant
 from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, codes, open_vendor
 from tests.billing.helper import ON_BOTH, credit, lines
 from tests.billing.seller import close_month
 from tests.commands.helper import garant, garant_json, run
+from tests.sla.story import Story
 from tests.status.test_targets import publish
 
 HEADER = f"{SOLD},invoice_from,{ADDRESS}"
@@ -172,7 +175,31 @@ def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics):
     assert [(one["credit"], one["after"]) for one in credits] == [
         ("S-1/outage/2025-05-10T00:00:00.000Z", "20.00")
     ]
-    assert "Total: CHF +20.00" in vendor.run(sheet, "--dry-run").stdout
+    result = vendor.run(sheet, "--dry-run")
+    assert ("Total: CHF +20.00" in result.stdout, result.stderr) == (True, "")
+    ended = sheet.replace("targets", "targets,ends_on").replace("shop", "shop,2025-09-01")
+    warnings = json.loads(vendor.run(ended, "--dry-run", "--json").stdout)["warnings"]
+    assert [(one["code"], one["values"]) for one in warnings] == [("credit_notes_follow", {"count": "1"})]
+
+
+def test_the_preview_shows_the_warning_about_support_hours_that_a_later_end_causes(vendor):
+    story = Story()
+    story.at("2026-01-02 09:00")
+    sheet = f"{SOLD},ends_on,contacts", "S-1,A-1,2000,year,2026-01-01,2026-01-10,eva@muster.example"
+    for event in vendor.preview(*sheet).events:
+        story.record(event)
+    vendor.apply(*sheet)
+    opened, worked = parse_instant("2026-01-09T09:00:00Z"), parse_instant("2026-01-12T09:00:00Z")
+    story.at("2026-01-09 11:00").record(TicketOpened("A-1", "S-1", "T-1", "moderate", "account", opened))
+    story.at("2026-01-12 11:00").record(WorkLogged("A-1", "T-1", "W-1", 120, worked))
+
+    report = vendor.preview("subscription,ends_on,contacts", "S-1,,Max <max@muster.example>")
+    preview = preview_partition(story.projection, report.events, vendor.billing.clock())
+    emails = add_sla_preview(report, SUPPORT, preview.credited, preview.quota_warnings).emails
+    assert [(one.kind, one.to) for one in emails] == [
+        ("quota", "eva@muster.example"),
+        ("quota", "max@muster.example"),
+    ]
 
 
 @pytest.mark.parametrize("is_released", [False, True])

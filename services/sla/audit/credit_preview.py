@@ -7,6 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from copy import copy
+from datetime import date
 from fractions import Fraction
 from typing import Any, Literal
 
@@ -22,7 +23,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from services.sla.projections.timeline import NEVER, Timeline, add_correction
 from services.sla.projections.uptime import next_close
 from shared import calendar
-from shared.events import CreditGranted, DowntimeCorrected, Event, EventRejected
+from shared.events import CreditGranted, DowntimeCorrected, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.settings import KafkaSettings
 from shared.time import DAY, MINUTE, Instant, parse_instant
 
@@ -77,13 +78,20 @@ class CurrencyTotal(Struct):
 class CreditPreview(Struct, frozen=True):
     """`changes` are in the order of customers and months, `revisions` in that in which billing would get
     them. `rejected` says why events would be rejected. `unrecorded` events were published but not in the
-    journal yet; they are taken into account. `knows_holds`: billing was asked what it would hold."""
+    journal yet; they are taken into account. `knows_holds`: billing was asked what it would hold.
+    `quota_warnings` are those that customers would be emailed, one for each subscription."""
 
     changes: list[CreditChange] = []
     revisions: list[CreditGranted] = []
     rejected: list[str] = []
     unrecorded: int = 0
     knows_holds: bool = False
+    quota_warnings: list[QuotaWarned] = []
+
+    @property
+    def credited(self) -> set[str]:
+        """The subscriptions that would get more credit."""
+        return {change.subscription for change in self.changes if change.difference > 0}
 
     @property
     def totals(self) -> list[CurrencyTotal]:
@@ -132,6 +140,7 @@ def preview_on(histories: PresentHistories, events: Sequence[Event], now: int) -
         [revision for part in parts for revision in part.revisions],
         list(dict.fromkeys(reason for part in parts for reason in part.rejected)),
         unrecorded,
+        quota_warnings=[warning for part in parts for warning in part.quota_warnings],
     )
 
 
@@ -152,7 +161,20 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
         if before != after:
             changes.append(replace(change, before=before, after=after, highest=max(before, after)))
     rejected = [each.reason for each in emitted if isinstance(each, EventRejected)]
-    return CreditPreview(sorted(changes, key=_by_customer), revisions, rejected)
+    warnings = _emailed_warnings(history, emitted, now)
+    return CreditPreview(sorted(changes, key=_by_customer), revisions, rejected, quota_warnings=warnings)
+
+
+def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: int) -> list[QuotaWarned]:
+    """Support tells only of the highest threshold that stays reached, in a year that is not over."""
+    today, last = calendar.local_date(now, history.terms.zone), {}
+    for event in emitted:
+        if type(event) is QuotaWarned:
+            subscription, year = history.subscriptions[event.subscription], event.year_starts_on
+            until = min(calendar.add_months(year, 12), subscription.ends_on or date.max)
+            if today < until and event.percent in subscription.quota_years[year].warned_percents:
+                last[event.subscription] = event
+    return list(last.values())
 
 
 def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:

@@ -1,0 +1,43 @@
+"""Completes the preview of an import with what the SLA service would make of its events."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+
+from msgspec import structs
+
+from shared.api_client import ServiceClient
+from shared.customer_import.findings import finding
+from shared.customer_import.report import PlannedEmail, Report
+from shared.events import QuotaWarned, SubscriptionCancelled
+
+
+def add_sla_preview(
+    report: Report, support: ServiceClient, credited: Collection[str], quota_warnings: Sequence[QuotaWarned]
+) -> Report:
+    """The `report` once it is known which subscriptions are `credited`, and who is warned about support
+    hours. It is for showing: `apply_import` takes the digest of the report as it was. Raises RequestRefused
+    and TokenMissing."""
+    warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
+    ending = {
+        one.subscription for one in report.events if isinstance(one, SubscriptionCancelled) and one.ends_on
+    }
+    if count := len(ending.intersection(credited)):
+        warnings.append(finding("credit_notes_follow", count=count))
+    emails = [
+        PlannedEmail("quota", one.account, address, one.subscription)
+        for one in quota_warnings
+        for address in dict.fromkeys(_list_recipients(report, support, one.account))
+    ]
+    return structs.replace(report, warnings=warnings, emails=report.emails + emails)
+
+
+def _list_recipients(report: Report, support: ServiceClient, account: str) -> Iterator[str]:
+    """The account's contacts who get notifications, and those whom the import adds."""
+    for contact in support.get("/contacts", account=account):
+        if contact["notifications"]:
+            yield from contact["addresses"][:1]
+    for row in report.rows:
+        for change in row.changes if row.account == account else ():
+            if change.column == "contacts" and not change.before:
+                yield change.after.rpartition("<")[2].removesuffix(">")
