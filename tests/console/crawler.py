@@ -52,7 +52,8 @@ class Page(HTMLParser):
 @contextmanager
 def signed_in_client(address, person, language):
     """The client of somebody who has signed in."""
-    headers = OWN | {"Accept-Language": language}
+    # A connection that waits for its next turn may be closed by the server just as it is used.
+    headers = OWN | {"Accept-Language": language, "Connection": "close"}
     with httpx.Client(base_url=address, headers=headers, timeout=WITHIN_S) as client:
         assert client.post("/sign-in", data={"person": person}).status_code == 303
         yield client

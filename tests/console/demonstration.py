@@ -10,6 +10,7 @@ from services.console.people import LOCAL_PEOPLE
 from services.console.screens.credits.screen import address_of
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.locale import LANGUAGES
+from tests.console.console import form_token
 from tests.console.crawler import Page, crawl, find_route, signed_in_client
 
 
@@ -27,6 +28,7 @@ def check_links_and_searches(address):
         "/tickets/{ticket}/work/{entry}",
     } <= {find_route(link) for link in links}
     _check_searches(address)
+    _check_import_preview(address)
 
 
 def _check_searches(address):
@@ -52,3 +54,14 @@ def _check_searches(address):
             # Every fifth: each person and each language once.
             for search, link in (searches | (expected if number % 5 == 0 else {})).items():
                 assert link in Page(client.get(search).text).links, (search, person.id, language)
+
+
+def _check_import_preview(address):
+    """A second subscription to the target that was down for over a day would earn a credit, too."""
+    page, (held,) = "/customers/subscriptions/import", BILLING.get("/held")
+    starts_on = BILLING.get(f"/subscriptions/{held['subscription']}")["starts_on"]
+    file = f"subscription,account,price,term,starts_on,target\nS-1,A-1,365,year,{starts_on},walser-dispo"
+    with signed_in_client(address, "bruno", "en") as client:
+        sent = {"form": form_token(client.get(page).text)}
+        preview = client.post(page, data=sent, files={"file": ("customers.csv", file)}).text
+    assert "Outage of" in preview.partition('id="credit-preview"')[2]

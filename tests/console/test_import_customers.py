@@ -89,6 +89,7 @@ def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
     expect(page.locator("#invoices-due summary")).to_contain_text("1 invoice · CHF 2,594.40")
     expect(page.locator("#invoices-waiting summary")).to_contain_text("4 invoices · CHF 2,162.00")
     expect(page.locator("#emails tbody th")).to_have_text(["c@societe.example"])
+    expect(page.get_by_text("credits that would follow cannot be shown")).to_be_visible()  # no Kafka here
     check_look(page)
     assert subscriptions() == []
 

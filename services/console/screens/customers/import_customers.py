@@ -19,11 +19,16 @@ from services.console.progress_response import Progress, respond_with_progress
 from services.console.screens.customers.import_report import describe_report
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff_request import RequestContext, StaffRequest
+from services.sla.audit.credit_holds import mark_held
+from services.sla.audit.credit_preview import preview_credits
 from shared.api_client import RequestRefused, ServiceAway
 from shared.customer_import.columns import COLUMNS
+from shared.customer_import.report import Report
 from shared.customer_import.run_import import PreviewOutdated, Services, apply_import, preview_import
 from shared.customer_import.sheet import read_sheet
 from shared.errors import OperatorError
+from shared.kafka import wait_for_broker
+from shared.settings import KafkaSettings
 from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
 
 log = structlog.get_logger()
@@ -88,9 +93,22 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
     return _render(
         request,
         **describe_report(request, report),
+        **_preview_credits(request, report),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
     )
+
+
+def _preview_credits(request: RequestContext, report: Report) -> dict[str, Any]:
+    """Recorded outages earn credits for subscriptions that began in the past."""
+    if not report.events:
+        return {}
+    kafka: KafkaSettings = request.request.app.state.kafka
+    try:
+        wait_for_broker(kafka.model_copy(update={"wait_s": 0.0}))
+        return {"credits": mark_held(request.billing, preview_credits(kafka, report.events))}
+    except OperatorError as error:
+        return {"credits_unknown": str(error)}
 
 
 def _render(request: RequestContext, **values: Any) -> Response:
