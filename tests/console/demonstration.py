@@ -64,4 +64,4 @@ def _check_import_preview(address):
     with signed_in_client(address, "bruno", "en") as client:
         sent = {"form": form_token(client.get(page).text)}
         preview = client.post(page, data=sent, files={"file": ("customers.csv", file)}).text
-    assert "Outage of" in preview.partition('id="credit-preview"')[2]
+    assert "Outage on" in preview.partition('id="credit-preview"')[2]
