@@ -49,14 +49,12 @@ def list_targets(as_json: bool) -> None:
     show_default=True,
     help="icmp, tcp:443, https:/health or http:8080/; may be repeated.",
 )
-@click.option(
-    "--location", "locations", multiple=True, help="Where to probe it from; everywhere if left out."
-)
+@click.option("--location", "locations", multiple=True, help="A location to probe it from. Default: all.")
 @click.option("--interval", "interval_s", type=SECONDS, help="Time between two probes, like 30 or 5min.")
 @click.option("--group", help="Group of the status page that shows it; the first one if left out.")
 @click.option("--not-public", is_flag=True, help="Do not show it on the status page.")
 @click.option(
-    "--try", "is_trial", is_flag=True, help="Probe it once from each location first. Add it if it answers."
+    "--try", "is_trial", is_flag=True, help="Test it from each location; add it only if it is reachable."
 )
 def add_target(
     name: str,
@@ -186,7 +184,7 @@ def cancel_maintenance(target: str, maintenance: str) -> None:
 @click.argument("state", type=click.Choice(["up", "down", "unmeasured"]))
 @from_option
 @until_option
-@click.option("--reason", required=True, help="Why. It is kept for ever, so do not name anybody.")
+@click.option("--reason", required=True, help="The reason. Stored permanently: no personal data.")
 @author_option
 @dry_run_option
 @yes_option

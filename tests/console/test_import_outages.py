@@ -30,7 +30,7 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     olga.get_by_label("Actual status").select_option("down")
     olga.get_by_label("Reason").fill("Restart")
     olga.get_by_role("button", name="Preview credits").click()
-    expect(olga.get_by_text("Unmeasured time is the cause of 1 of these credits")).to_be_visible()
+    expect(olga.get_by_text("Gaps in monitoring cause 1 of these credits")).to_be_visible()
     olga.get_by_role("link", name="Import the outages with the whole observed period").click()
 
     table = f"Monitor;From;Duration\nArchiv;{day} 09:00;5 min\nArchiv;{day} 12:00;30 h\n"
@@ -43,7 +43,7 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     expect(olga.locator("#problems li")).to_contain_text(["enter Archiv=archive", "has no time zone"])
 
     olga.get_by_label("Time zone of the file").fill("utc")
-    olga.get_by_label("Further targets").fill("Archiv=archive")
+    olga.get_by_label("Additional targets").fill("Archiv=archive")
     olga.get_by_role("button", name="Preview credits").click()
     expect(olga.locator("#credit-preview tbody tr")).to_have_count(2)
     assert find_accessibility_problems(olga) == []
