@@ -18,8 +18,8 @@ _SAMPLE_BYTES = 2_000
 _ACCENTED = re.compile(rb"[A-Za-z]?[\x80-\xff]+[A-Za-z]?")
 _LIKE_UTF8 = re.compile(rb"[\xc2-\xc5\xe2][\x80-\xbf]")
 _LIKELY = re.compile(
-    r"[äöüéèàâêîôûçëïìòùßáíóúñãõåøæœšž£°«»\u00a0’]|(?<![a-z])(?!(?<=[A-Z]).[a-z])[ÄÖÜÉÈÀÇÅØ]"
-    r"|(?<![A-Za-z])[–—“„‘§•·]"
+    r"[äöüéèàâêîôûçëïìòùßáíóúñãõåøæœ£°«»\u00a0’]|(?<![a-z])(?!(?<=[A-Z]).[a-z])[ÄÖÜÉÈÀÇÅØ]"
+    r"|(?<![A-Za-z])[–—“„‘§•·]|(?<=[aeiou])š"
     r"|[”®™…²](?![A-Za-z])|€(?![a-z])|(?<=[A-Z])[ÂÊÎÔÛËÏÌÒÙÁÍÓÚÑŒ](?![a-z])|(?<![A-Za-z])[ÎŒŠ](?=[a-z])"
 )
 """What Western European text has beyond ASCII, where it usually stands."""
