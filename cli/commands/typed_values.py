@@ -21,7 +21,7 @@ from shared.user_input.errors import AmbiguousValue, UnreadableValue
 _ZONE_SETTING, _USUAL_ZONE = "GARANT_CONSOLE_ZONE", "Europe/Zurich"
 
 
-class TypedValue(click.ParamType):
+class TypedValue(click.ParamType[Any]):
     """What `read` makes of a text. A text that it cannot read ends the command with exit status 1, as if the
     service had refused it; with `is_usage_error` with 2, like a wrong number."""
 

@@ -49,7 +49,7 @@ def machine() -> Iterator[pytest.MonkeyPatch]:
     ],
 )
 @pytest.mark.usefixtures("machine")
-def test_a_value_is_read_as_people_write_it(type: click.ParamType, typed: str, value: object) -> None:
+def test_a_value_is_read_as_people_write_it(type: click.ParamType[object], typed: str, value: object) -> None:
     assert type(typed) == value
 
 
@@ -65,7 +65,7 @@ def test_a_value_is_read_as_people_write_it(type: click.ParamType, typed: str, v
         (ADDRESS, "a@x.example, b@x.example", "several addresses"),
     ],
 )
-def test_an_unclear_value_is_refused(type: click.ParamType, typed: str, message: str) -> None:
+def test_an_unclear_value_is_refused(type: click.ParamType[object], typed: str, message: str) -> None:
     with pytest.raises((OperatorError, click.BadParameter), match=message):
         type(typed)
 

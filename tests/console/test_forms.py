@@ -85,7 +85,7 @@ def test_what_a_service_refuses_stands_beside_its_field_or_above_the_form() -> N
         raise ServiceAway("no answer", "billing")
 
 
-def test_what_can_mean_two_things_is_refused_with_both():
+def test_what_can_mean_two_things_is_refused_with_both() -> None:
     sent = form(price="1,000", hours="1.000", day="03/04/2027")
     assert (sent.amount("price"), sent.number("hours", 1, 9_999), sent.day("day")) == (None, None, None)
     assert "«1,000» kann 1000 oder 1.00 bedeuten" in sent.errors["price"]
@@ -93,9 +93,15 @@ def test_what_can_mean_two_things_is_refused_with_both():
     assert "2027-03-04 oder 2027-04-03" in sent.errors["day"]
 
 
-def test_every_kind_of_value_has_its_own_message():
+def test_every_kind_of_value_has_its_own_message() -> None:
     sent = form(a="x y", b="x y", c="x y", d="x y", e="x y", f="x y", g="5 €", h="2026-03-29T02:30")
-    values = [sent.decimal("a"), sent.percent("b"), sent.duration("c", 1), sent.country("d"), sent.url("e")]
+    values: list[object] = [
+        sent.decimal("a"),
+        sent.percent("b"),
+        sent.duration("c", 1),
+        sent.country("d"),
+        sent.url("e"),
+    ]
     values += [sent.addresses("f"), sent.amount("g", "CHF"), sent.moment("h", "Europe/Zurich")]
     assert values == [None] * 8
     assert len(set(sent.errors.values())) == 8
