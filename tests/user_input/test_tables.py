@@ -211,7 +211,7 @@ def test_strict_workbooks_and_distant_rows():
     [
         *(
             (one, "cp1252")
-            for one in ("D’Angelo", "HÔTEL", "FORÊT", "Acme®", "Acme™", "Škoda", "§ 3", "Œuvre")
+            for one in ("D’Angelo", "HÔTEL", "FORÊT", "Acme®", "Acme™", "Škoda", "Miloš", "§ 3", "Œuvre")
         ),
         *((one, "mac_roman") for one in ("Ärzte", "Köln", "Hôtel", "Groß", "Genève", "L’Oréal")),
         *((one, "cp850") for one in ("Zürich", "Köln und Zürich")),
