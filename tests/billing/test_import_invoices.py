@@ -23,6 +23,8 @@ from tests.billing.customer_imports import ADDRESS, MUSTER, SOLD, codes, open_ve
 from tests.billing.helper import ON_BOTH, credit, lines
 from tests.billing.seller import close_month
 from tests.commands.helper import garant, garant_json, run
+from tests.console.console import new_console, sign_in
+from tests.console.test_import_customers import read_seen, send
 from tests.sla.story import Story
 from tests.status.test_targets import publish
 
@@ -162,7 +164,7 @@ def test_no_credit_note_goes_out_while_terms_of_an_ended_subscription_wait(vendo
     assert [one["total"] for one in BILLING.get("/credit-notes")] == ["10.81"]
 
 
-def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics):
+def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics, tmp_path):
     def at(day):
         return parse_instant(f"2025-{day}T00:00:00Z")
 
@@ -180,6 +182,15 @@ def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics):
     ended = sheet.replace("targets", "targets,ends_on").replace("shop", "shop,2025-09-01")
     warnings = json.loads(vendor.run(ended, "--dry-run", "--json").stdout)["warnings"]
     assert [(one["code"], one["values"]) for one in warnings] == [("credit_notes_follow", {"count": "1"})]
+
+    console = new_console(tmp_path, vendor.billing.clock)
+    console.app.state.kafka = topics
+    sign_in(console, "bruno")
+    preview = send(console, ended)
+    assert "have an end date and earn credits: 1." in preview.text
+    result = send(console, ended, seen=read_seen(preview))
+    assert "rows imported" in result.text
+    assert "cover days in the past" not in preview.text + result.text
 
 
 def test_the_preview_shows_the_warning_about_support_hours_that_a_later_end_causes(vendor):

@@ -26,6 +26,7 @@ from shared.customer_import.columns import COLUMNS
 from shared.customer_import.report import Report
 from shared.customer_import.run_import import PreviewOutdated, Services, apply_import, preview_import
 from shared.customer_import.sheet import read_sheet
+from shared.customer_import.sla_preview import add_sla_preview
 from shared.errors import OperatorError
 from shared.kafka import wait_for_broker
 from shared.settings import KafkaSettings
@@ -88,27 +89,30 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         else:
             for subject in ("subscriptions", "contacts", "invoices"):
                 request.announce(subject)
+            # The preview has told of the credits.
+            report.warnings = [one for one in report.warnings if one.code != "credits_may_follow"]
             return _render(request, **describe_report(request, report))
     report = preview_import(sheet, services, progress=progress)
     return _render(
         request,
-        **describe_report(request, report),
-        **_preview_credits(request, report),
+        **_describe_with_credits(request, report),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
     )
 
 
-def _preview_credits(request: RequestContext, report: Report) -> dict[str, Any]:
+def _describe_with_credits(request: RequestContext, report: Report) -> dict[str, Any]:
     """Recorded outages earn credits for subscriptions that began in the past."""
     if not report.events:
-        return {}
+        return describe_report(request, report)
     kafka: KafkaSettings = request.request.app.state.kafka
     try:
         wait_for_broker(kafka.model_copy(update={"wait_s": 0.0}))
-        return {"credits": mark_held(request.billing, preview_credits(kafka, report.events))}
+        credits = mark_held(request.billing, preview_credits(kafka, report.events))
     except OperatorError as error:
-        return {"credits_unknown": str(error)}
+        return describe_report(request, report) | {"credits_unknown": str(error)}
+    report = add_sla_preview(report, request.support, credits.credited, credits.quota_warnings)
+    return describe_report(request, report) | {"credits": credits}
 
 
 def _render(request: RequestContext, **values: Any) -> Response:
