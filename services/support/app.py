@@ -21,6 +21,7 @@ from services.support.api import build_api
 from services.support.consumer import TOPICS, read_positions, subscribe, wait_for_subscriptions
 from services.support.email.delivery import deliver_emails
 from services.support.email.mailbox import MailboxState
+from services.support.email.placeholder_sender import replace_placeholder_sender
 from services.support.gauges import update_gauges
 from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
@@ -64,6 +65,7 @@ async def serve(
         await asyncio.to_thread(migrate, engine, SUPPORT_DATABASE, DatabaseSettings().wait_s)
         with write_transaction(engine) as connection:
             ensure_notifications_start(connection, clock)  # at the first start: now
+            replace_placeholder_sender(connection, settings.address)
         await _run(settings, kafka, engine, service_token(TOKEN, settings.token, home), clock)
     engine.dispose()
 
