@@ -10,6 +10,7 @@ import click
 
 from cli.commands.options import LANGUAGES, account_option, author_option, json_option
 from cli.commands.output import print_json, print_rows
+from cli.commands.seller import fetch_seller
 from cli.commands.typed_values import AMOUNT, DATE
 from shared.api_client import BILLING, quote_path
 from shared.locale import Language
@@ -55,28 +56,27 @@ def show_invoice(number: str, pdf: Path | None, as_json: bool) -> None:
     "--seller",
     type=click.Path(path_type=Path),
     envvar="GARANT_BILLING_SELLER_FILE",
-    required=True,
-    help="The file about the seller; GARANT_BILLING_SELLER_FILE if left out.",
+    help="A file about the seller; else GARANT_BILLING_SELLER_FILE, or the seller that billing has.",
 )
 @click.option("--language", type=LANGUAGES, default="de", show_default=True)
 @click.option("--currency", default="CHF", show_default=True)
-def preview_invoice(file: Path, seller: Path, language: Language, currency: str) -> None:
+def preview_invoice(file: Path, seller: Path | None, language: Language, currency: str) -> None:
     """Write a sample invoice, to see what yours will look like.
 
-    No service is needed.
+    With a file about the seller, no service is needed.
     """
     from services.billing.invoice_document import sample_invoice  # only this command needs it
     from services.billing.invoice_pdf import render_pdf
-    from services.billing.parties import read_seller
+    from services.billing.parties import Seller, read_seller
 
-    settings = read_seller(seller)
+    settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller()["seller"])
     today = date.today()  # noqa: DTZ011 - the person's today
     try:
         for each in settings.accounts:
             settings.account_for(each)
         sample = sample_invoice(settings, language, currency, today)
     except ValueError as error:
-        raise click.ClickException(f"{seller}: {error}") from None
+        raise click.ClickException(f"{seller or 'the seller'}: {error}") from None
     file.write_bytes(render_pdf(sample, is_sample=True))
     click.echo(f"written: {file}")
 

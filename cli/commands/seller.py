@@ -75,20 +75,26 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
 @json_option
 def show_seller(as_json: bool) -> None:
     """Show the seller, and where it is kept."""
-    found = BILLING.get("/seller")
     if as_json:
-        print_json(found)
-    elif found["seller"] is None:
-        raise click.ClickException(
-            found["problem"] or "there is no seller yet; see `garant seller set --help`"
-        )
+        print_json(BILLING.get("/seller"))
     else:
+        found = fetch_seller()
         seller = found["seller"]
         accounts = {f"iban {currency}": number for currency, number in seller.pop("accounts").items()}
         rates = ", ".join(f"{one['percent']} % from {one['since']}" for one in seller.pop("vat_rates"))
         fields = {name: None if value == "" else value for name, value in seller.items()}
         origin = {name: found[name] for name in ("source", "changed_at", "author")}
         print_fields(fields | accounts | {"vat_rates": rates if seller["vat_number"] else None} | origin)
+
+
+def fetch_seller() -> dict[str, Any]:
+    """What billing says of its seller. Raises ClickException where it has none that can be used."""
+    found: dict[str, Any] = BILLING.get("/seller")
+    if found["seller"] is None:
+        raise click.ClickException(
+            found["problem"] or "there is no seller yet; see `garant seller set --help`"
+        )
+    return found
 
 
 def _read_file(file: Path) -> dict[str, Any]:

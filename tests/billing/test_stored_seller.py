@@ -111,7 +111,11 @@ def test_the_command_takes_options_or_a_file(billing: Billing, tmp_path: Path) -
         assert "Also give --vat-number" in run("seller set", *options).output
         assert "nothing is stored" in garant("seller set --dry-run", *options, "--vat-number", "")
         assert "no seller yet" in run("seller show").output
+        sample = tmp_path / "sample.pdf"
+        assert "no seller yet" in run("invoice preview", str(sample)).output
         garant("seller set", *options, "--vat-number", "", "--country", "Schweiz")
+        garant("invoice preview", str(sample))
+        assert sample.read_bytes().startswith(b"%PDF")
         garant("seller set --town Bern --iban", f"eur={IBAN}")
         seller = garant_json("seller show")["seller"]
         assert (seller["name"], seller["town"], seller["country"]) == ("Beispiel AG", "Bern", "CH")
