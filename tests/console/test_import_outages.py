@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
+from fastapi import FastAPI
 from playwright.sync_api import Page, expect
 
 from shared.api_client import BILLING, STATUS
+from shared.user_input.tables import MAX_TABLE_BYTES
+from tests.commands.helper import serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.waiting import eventually
 
@@ -64,3 +67,25 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     expect(olga.get_by_text("history from a former monitor, imported by Olga")).to_be_visible()
     STATUS.delete("/targets/archive")
     BILLING.post("/subscriptions/archivists/cancellation", {"ends_on": str(month + timedelta(days=31))})
+
+
+def test_a_large_file_stays_in_the_form_as_it_was_chosen(browser, start_console, tmp_path):
+    status, file = FastAPI(), tmp_path / "outages.csv"
+    status.add_api_route("/targets", lambda: [])
+    with serve_api(status, "status"), browser.new_page(base_url=start_console(), locale="en-GB") as page:
+        page.goto("/sign-in?after=/targets/outages/import")
+        page.get_by_role("button", name="Olga").click()
+        field = page.get_by_label("File", exact=True)
+        file.write_bytes(b"x" * (MAX_TABLE_BYTES + 1))
+        field.set_input_files(file)
+        expect(page.get_by_role("alert")).to_contain_text("larger than 10 MB")
+
+        file.write_text("target,start,end,note\n" + f"shpo,2025-03-04 09:00Z,,{'x' * 900}\n" * 2_000)
+        field.set_input_files(file)
+        page.get_by_role("button", name="Preview credits").click()
+        expect(page.locator("#field-observed_from-error")).to_be_visible()
+        file.write_text("saved later")
+        page.get_by_label("Observed from").fill("2025-01-01")
+        page.get_by_label("Observed until").fill("2025-12-31")
+        page.get_by_role("button", name="Preview credits").click()
+        expect(page.locator("#problems")).to_contain_text("shpo")

@@ -181,19 +181,20 @@ function pasteFiles(event) {
   addFiles(form, files);
 }
 
-/* A file that is sent as soon as it is chosen. The field keeps a copy: what is confirmed later is then what was previewed,
+/* A file that is previewed and then confirmed. The field keeps a copy: what is confirmed is then what was previewed,
 whatever happens on disk, and choosing the same file again is a change. */
-async function sendAtOnce(input) {
+async function keepFile(input) {
+  const isSentAtOnce = "sendAtOnce" in input.dataset;
   const [file] = input.files;
   const isTooLarge = file?.size > Number(input.dataset.most);
   input.parentElement.querySelector(".error").hidden = !isTooLarge;
-  document.querySelector(input.form.getAttribute("hx-target")).replaceChildren();
+  if (isSentAtOnce) document.querySelector(input.form.getAttribute("hx-target")).replaceChildren();
   if (isTooLarge) input.value = "";
   if (!file || isTooLarge) return;
   const copy = new DataTransfer();
   copy.items.add(new File([await file.arrayBuffer()], file.name));
   input.files = copy.files;
-  input.form.requestSubmit();
+  if (isSentAtOnce) input.form.requestSubmit();
 }
 
 /* An answer that takes a while begins with how far it is: see progress_response.py. */
@@ -370,7 +371,7 @@ if (document.body.dataset.person !== undefined) {
   document.getElementById("palette").addEventListener("keydown", keyInPalette);
   for (const name of ["dragover", "dragleave", "drop"]) document.addEventListener(name, dropFiles);
   document.addEventListener("paste", pasteFiles);
-  document.addEventListener("change", ({ target }) => { if (target.matches("[data-send-at-once]")) sendAtOnce(target); });
+  document.addEventListener("change", ({ target }) => { if (target.matches("[data-keep-file]")) keepFile(target); });
   document.body.addEventListener("htmx:beforeSend", showProgress);
   document.addEventListener("input", (event) => {
     const form = event.target.closest("form[data-keep]");

@@ -1,9 +1,8 @@
 """Imports a former monitor's outages: the file is checked, the credits that follow are shown, and then it is
-confirmed."""
+confirmed. The file stays in the browser, which sends it again each time."""
 
 from __future__ import annotations
 
-import base64
 from functools import partial
 from typing import Any
 
@@ -24,60 +23,48 @@ from shared.errors import OperatorError
 from shared.locale import Locale
 from shared.user_input.dates import read_moment
 from shared.user_input.errors import UnreadableValue
-
-_MAX_BYTES = 700_000
-"""The file goes back to the browser in a hidden field, and a field may have a megabyte."""
+from shared.user_input.tables import MAX_TABLE_BYTES
 
 
 @SCREEN.get("/outages/import")
 def begin_import(request: StaffRequest) -> Response:
     """A form for the file and the observed period."""
-    return _render(request, None)
+    return _render(request)
 
 
 @SCREEN.post("/outages/import", Role.OPERATIONS)
 def import_outages(request: StaffRequest) -> Response:
     """Shows what the import would do. Imports it if that is what the person has seen and confirmed."""
-    form, file = request.form, _read_file(request)
+    form = request.form
     try:
-        found = _read_observations(request, file)
+        found = _read_observations(request)
     except ImportRefused as refusal:
         form.refuse("", "import_refused")
         problems = [_describe(problem, request.locale) for problem in refusal.problems[:SHOWN_MOST]]
-        return _render(request, file, problems=problems, more=len(refusal.problems) - len(problems))
+        return _render(request, problems=problems, more=len(refusal.problems) - len(problems))
     if found is None:
-        return _render(request, file)
+        return _render(request)
     try:
         preview = preview_import(request.request.app.state.kafka, request.billing, found.spans, request.now)
     except OperatorError as error:
         form.refuse("", "cost_unknown", why=str(error))
-        return _render(request, file)
+        return _render(request)
     if form.values.get("confirmed") == preview.digest:
         try:
             publish_import(request.status, preview.plan)
         except RequestRefused as error:
             form.refuse("", "import_interrupted", why=str(error))
-            return _render(request, file)
+            return _render(request)
         return request.redirect("/targets", request.locale.text("import_done"))
     is_outdated = bool(form.values.get("confirmed"))
-    return _render(request, file, preview=preview, ignored=found.ignored_columns, is_outdated=is_outdated)
+    return _render(request, preview=preview, ignored=found.ignored_columns, is_outdated=is_outdated)
 
 
-def _read_file(request: RequestContext) -> dict[str, str] | None:
-    """The file that was chosen now, or else before, with its content in base64."""
-    values = request.form.values
-    kept = {"name": values.get("file_name", ""), "content": values.get("file_content", "")}
-    file = next(iter(request.read_files("file")), kept)
-    if not file["name"]:
-        request.form.refuse("file", "form_required")
-    elif len(file["content"]) > _MAX_BYTES * 4 // 3 + 3:
-        request.form.refuse("file", "import_too_large", most=_MAX_BYTES // 1_000)
-    return None if "file" in request.form.errors else file
-
-
-def _read_observations(request: RequestContext, file: dict[str, str] | None) -> Observations | None:
+def _read_observations(request: RequestContext) -> Observations | None:
     """None where a field is wrong. Raises ImportRefused."""
-    form, zone = request.form, None
+    form, data, zone = request.form, request.read_file("file"), None
+    if data is None:
+        form.refuse("file", "form_required")
     try:
         zone = read_zone(typed) if (typed := form.text("zone", 100, required=False)) else None
     except UnreadableValue:
@@ -88,12 +75,7 @@ def _read_observations(request: RequestContext, file: dict[str, str] | None) -> 
     if start is not None and end is not None and not start < end <= request.now:
         form.refuse("observed_until", "ends_wrong")
     lines = form.text("targets", 100_000, required=False).splitlines()
-    if form.errors or file is None or start is None or end is None:
-        return None
-    try:
-        data = base64.b64decode(file["content"])
-    except ValueError:
-        form.refuse("file", "form_required")
+    if form.errors or data is None or start is None or end is None:
         return None
     named = [line.strip() for line in lines if line.strip()]
     return read_outages(data, (start, end), zone, named, read_known_targets(request.status))
@@ -108,7 +90,7 @@ def _describe(problem: Problem, locale: Locale) -> tuple[int, str]:
     return problem.line, f"{problem.error.typed}: {describe_unreadable(problem.error, locale)}"
 
 
-def _render(request: RequestContext, file: dict[str, str] | None, **found: Any) -> Response:
+def _render(request: RequestContext, **found: Any) -> Response:
     nothing: dict[str, Any] = {
         "preview": None,
         "problems": [],
@@ -116,4 +98,4 @@ def _render(request: RequestContext, file: dict[str, str] | None, **found: Any) 
         "ignored": (),
         "is_outdated": False,
     }
-    return request.render("import_outages.html", file=file, **(nothing | found))
+    return request.render("import_outages.html", most_bytes=MAX_TABLE_BYTES, **(nothing | found))
