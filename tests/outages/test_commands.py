@@ -6,6 +6,7 @@ from __future__ import annotations
 from datetime import date
 
 import pytest
+from aiokafka.errors import KafkaConnectionError
 
 from cli.outages import review
 from services.billing.api import build_api
@@ -13,6 +14,7 @@ from services.billing.credit_limits import CreditLimits
 from services.billing.limit_preview_api import limit_preview_routes
 from services.sla.audit.credit_preview import preview_credits
 from shared.codec import decode_credit
+from shared.errors import OperatorError
 from shared.events import SubscriptionStarted, TargetStateChanged
 from shared.kafka import partition_offsets
 from shared.money import Amount, format_amount
@@ -126,6 +128,15 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
     assert (corrected.exit_code, corrected.stdout.splitlines()[0]) == (0, "target: shop")
     assert "cannot be shown" in corrected.stderr
     assert "GARANT_KAFKA_BOOTSTRAP" in refusal("target correct shop up", *SHORT, "--dry-run")
+
+
+def test_a_failure_while_the_snapshot_is_read_does_not_stand_in_the_way_of_a_correction(topics, monkeypatch):
+    def fail(*_):
+        raise KafkaConnectionError
+
+    monkeypatch.setattr("services.sla.audit.present_history.restore_history", fail)
+    with pytest.raises(OperatorError, match="cannot be read"):  # a correction goes on after this one
+        preview_credits(topics, [subscription(1, "shop")])
 
 
 def count_records(topics):

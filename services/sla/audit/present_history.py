@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from itertools import chain
 from typing import Any
 
+from aiokafka.errors import KafkaError as AsyncKafkaError
 from kafka.errors import KafkaError
 
 from services.sla.audit.journal import KafkaJournal
@@ -84,7 +85,7 @@ def open_histories(settings: KafkaSettings) -> Iterator[PresentHistories]:
     try:
         with open_reader(settings) as reader:
             yield PresentHistories(settings, reader)
-    except KafkaError as error:
+    except (KafkaError, AsyncKafkaError) as error:  # snapshots are read with the other client
         raise BrokerUnreachable(f"Kafka at {settings.bootstrap} cannot be read: {error}") from error
 
 
