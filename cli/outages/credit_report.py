@@ -74,6 +74,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 **{name: format_amount(getattr(each, name)) for name in (*_AMOUNTS, "difference", "highest")},
                 "uptime_percent": each.uptime_percent,
                 "due_to_unmeasured_time": each.is_due_to_gaps,
+                "subscription_ended": each.has_ended,
                 "held": each.held if preview.knows_holds else None,
             }
             for each in preview.changes
@@ -109,6 +110,7 @@ def _table(changes: Sequence[CreditChange]) -> list[str]:
 def _row(change: CreditChange) -> tuple[str, ...]:
     notes = [f"uptime {change.uptime_percent} %"] if change.uptime_percent else []
     notes += ["on hold"] if change.held else []
+    notes += ["subscription ended"] if change.has_ended else []
     if change.highest > max(change.before, change.after):
         notes.append(f"{format_amount(change.highest)} for a moment")
     amounts = format_amount(change.before), format_amount(change.after)
@@ -134,6 +136,11 @@ def _summary(preview: CreditPreview) -> list[str]:
         if total.expected:
             line += f"; {_signed(total.expected)} expected when the open month closes"
         lines.append(f"{line}.")
+    if refunded := preview.refunded:
+        lines.append(
+            f"Credits of subscriptions that have ended: {len(refunded)}. If Garant issues your invoices, it "
+            "issues and emails credit notes for these automatically."
+        )
     if preview.revisions and not preview.knows_holds:
         lines.append("Billing could not be asked which of them its daily limits would put on hold.")
     if preview.unrecorded:

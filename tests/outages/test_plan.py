@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from cli.outages.credit_report import print_credits
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.outage_import.plan import KeptSpan, ObservedSpan, plan_import
 from services.sla.audit.outage_import.run import correction_event
@@ -18,6 +19,7 @@ from shared.terms import Exact
 from shared.time import DAY, HOUR, MINUTE
 from tests.sla.story import (
     Story,
+    cancelled,
     corrected,
     granted,
     instant,
@@ -179,3 +181,12 @@ def test_the_status_page_counts_imported_history_but_announces_none_of_it():
 
 def test_a_correction_that_is_not_imported_keeps_its_bytes():
     assert b"imported" not in encode(corrected(START, END, "up"))
+
+
+def test_the_preview_says_that_ended_subscriptions_get_credit_notes(capsys):
+    story = customers(("app",), ("app",), ("app",))
+    story.record(cancelled("2026-12-01", "S-1", "A-1"), cancelled("2027-01-01", "S-2", "A-2"))
+    found = preview(story, *Importer(story).events(history((100, 10 * HOUR))))
+    assert (found.credited, [one.subscription for one in found.refunded]) == ({"S-1", "S-2", "S-3"}, ["S-1"])
+    print_credits(found)
+    assert "have ended: 1. If Garant issues your invoices, it issues and emails" in capsys.readouterr().out

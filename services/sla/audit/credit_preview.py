@@ -42,7 +42,8 @@ class CreditChange(Struct, frozen=True):
     """A credit's total `before` and `after` the events, and the `highest` between them (hundredths).
 
     `month` is like "2026-11". `is_due_to_gaps`: the month would have met its commitment if its unmeasured
-    time were known to be up. `held`: billing would hold it because of a daily limit.
+    time were known to be up. `held`: billing would hold it because of a daily limit. `has_ended`: its
+    subscription has, so no invoice will deduct it.
     """
 
     account: str
@@ -59,6 +60,7 @@ class CreditChange(Struct, frozen=True):
     uptime_percent: str | None = None
     is_due_to_gaps: bool = False
     held: bool = False
+    has_ended: bool = False
 
     @property
     def difference(self) -> int:
@@ -111,6 +113,11 @@ class CreditPreview(Struct, frozen=True):
         """The credits that rise only because so little of their month was measured."""
         return [change for change in self.changes if change.is_due_to_gaps and change.difference > 0]
 
+    @property
+    def refunded(self) -> list[CreditChange]:
+        """The credits for which billing issues and emails a credit note."""
+        return [change for change in self.changes if change.has_ended and change.difference > 0]
+
 
 def preview_credits(
     settings: KafkaSettings, events: Sequence[Event], now: int | None = None
@@ -160,6 +167,9 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
         after = change.after if credit in expected_after else 0
         if before != after:
             changes.append(replace(change, before=before, after=after, highest=max(before, after)))
+    today = calendar.local_date(now, history.terms.zone)
+    ended = {name for name, one in history.subscriptions.items() if (one.ends_on or date.max) <= today}
+    changes = [replace(change, has_ended=change.subscription in ended) for change in changes]
     rejected = [each.reason for each in emitted if isinstance(each, EventRejected)]
     warnings = _emailed_warnings(history, emitted, now)
     return CreditPreview(sorted(changes, key=_by_customer), revisions, rejected, quota_warnings=warnings)
