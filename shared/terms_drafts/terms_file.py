@@ -56,7 +56,7 @@ def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
         for key, one in _as_typed(document.root).items()
         if not document.only_holds_anchors(key, fields)
     }
-    written = _as_typed(yaml.compose(json.dumps(defaults, default=str), yaml.SafeLoader)) | written
+    written = yaml.load(json.dumps(defaults, default=str), yaml.BaseLoader) | written  # noqa: S506 - all text
     terms: TermsPublished = _Reader(document).read_struct(written, (TermsPublished,), ())
     document.check()
     return terms
