@@ -195,7 +195,7 @@ def test_differences_are_explained_and_known_ones_are_left_out(
 @pytest.mark.parametrize("kind", WHAT_TO_DO)
 def test_an_advised_command_has_every_argument_that_it_needs(kind: str) -> None:
     for words in re.findall(r": garant (.+?)\.?$", WHAT_TO_DO[kind]):
-        command, arguments = app, words.split()
+        command, arguments = app, words.replace("AMOUNT", "1.00").split()
         while isinstance(command, Group):
             command = command.get_command(Context(command), arguments.pop(0))
         command.make_context(None, arguments)
