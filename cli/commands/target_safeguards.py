@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import redirect_stdout
 
 import click
 from click.core import ParameterSource
@@ -44,9 +45,10 @@ def confirm_removal(target: str, *, is_confirmed: bool) -> None:
     else:
         if not found["count"]:
             return
-        click.echo(f"Subscriptions that depend on {target}: {found['count']}")
-        print_rows(found["subscriptions"], ("subscription", "account"))
-        click.echo("Once it is removed, its outages are no longer measured or credited.")
+        with redirect_stdout(sys.stderr):  # scripts read "removed:" alone from standard output
+            click.echo(f"Subscriptions that depend on {target}: {found['count']}")
+            print_rows(found["subscriptions"], ("subscription", "account"))
+            click.echo("Once it is removed, its outages are no longer measured or credited.")
     if not is_confirmed and _is_interactive():
         click.confirm(f"Remove {target}?", abort=True)
 

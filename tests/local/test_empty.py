@@ -105,6 +105,8 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         assert steps(page) == ["seller", "mailbox"]
         assert "2 invoices are blocked No seller details yet" in today(page)
         assert "1 subscription is not monitored Target shpo doesn’t exist" in today(page)
+        assert "shpo Not monitored" in (page.goto("/customers/A-2") and page.locator("main").inner_text())
+        page.goto("/today")
 
         enter_seller(page)
         (invoice,) = eventually(lambda: BILLING.get("/invoices"))
@@ -114,7 +116,7 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         sheet.write_text(SHEET)
         garant("subscription", "import", str(sheet))
         assert "2 invoices from an import await review CHF 1,000.00" in today(page)
-        garant("target", "remove", "shop")
+        assert re.match(r"removed: shop\n.*depend on shop: 1.*S-1", garant("target", "remove", "shop"), re.S)
         eventually(lambda: "Target shop was removed · Muster AG" in today(page))
         page.get_by_role("link", name="Connect your mailbox").click()
         expect(page.locator("#mailbox-sends")).to_contain_text("Missing", timeout=WITHIN_S * 1_000)

@@ -80,6 +80,7 @@ def show(request: StaffRequest, account: str) -> Response:
             "quotas": _rows(support.get, f"/accounts/{quote_path(account)}/quotas"),
             "tickets": _rows(support.get, "/tickets", account=account, limit=_SHOWN_MOST),
             "targets": _rows(request.sla.get, "/targets"),
+            "measuring": _rows(request.status.get, "/measuring"),
             "promises": _rows(request.status.get, "/targets", limit=1),
             "address": partial(read_address, request, account),
         }
@@ -113,6 +114,7 @@ def show(request: StaffRequest, account: str) -> Response:
         invoices=rows["invoices"],
         contacts=rows["contacts"],
         tickets=rows["tickets"],
+        measuring=found["measuring"],
         promised=next((one["promised_percent"] for one in rows["promises"]), None),
     )
 
