@@ -68,7 +68,7 @@ def test_the_first_view_is_small(tmp_path: Path) -> None:
         with visitor.stream("GET", address) as response:
             size += sum(map(len, response.iter_raw()))
 
-    assert len(assets) == 5
+    assert len(assets) == 7
     assert size < 100_000
 
 
