@@ -127,11 +127,12 @@ class RecordWriter:
 
 def read_records(data: bytes, start: int = 0) -> Iterator[ArchivedRecord]:
     """Yields the records of a Parquet file from offset `start` on."""
-    file = pq.ParquetFile(pa.BufferReader(data))
+    # Arrow's own threads may still hold `data` when Python exits, and then abort the process.
+    file = pq.ParquetFile(pa.BufferReader(data), pre_buffer=False)
     read_table = _read_results if "location" in file.schema_arrow.names else _read_rows
     for number in range(file.num_row_groups):
         if file.metadata.row_group(number).column(0).statistics.max >= start:
-            for record in read_table(file.read_row_group(number)):
+            for record in read_table(file.read_row_group(number, use_threads=False)):
                 if record.offset >= start:
                     yield record
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import random
+import subprocess
+import sys
 from collections.abc import Iterator, Sequence
 
 import duckdb
@@ -116,3 +118,13 @@ def test_duckdb_reads_the_columns(tmp_path_factory: pytest.TempPathFactory) -> N
     file.write_bytes(write_file(list(day_of_results(slots=2)), results=True))
     rows = duckdb.read_parquet(str(file)).filter("location = 'geneva'").fetchall()
     assert len(rows) == 2 * 250
+
+
+def test_reading_starts_no_thread_that_could_abort_the_process_at_its_exit() -> None:
+    script = (
+        "import sys, psutil; from cli.archive.record_files import read_records\n"
+        "before = psutil.Process().num_threads()\n"
+        "print(len(list(read_records(sys.stdin.buffer.read()))), psutil.Process().num_threads() - before)"
+    )
+    data = write_file([ArchivedRecord(0, FIRST, b"shop", b"{}", ())], results=False)
+    assert subprocess.check_output([sys.executable, "-c", script], input=data).split() == [b"1", b"0"]
