@@ -51,6 +51,7 @@ def test_somebody_at_a_terminal_is_asked_before_a_target_with_subscriptions_is_r
         declined = run("target remove shop", typed="n\n")
         assert (declined.exit_code, "S-1" in declined.output, removed) == (1, True, [])
         garant("target remove shop", typed="y\n")
-        assert "S-1" in garant("target remove shop --yes")
+        confirmed = run("target remove shop --yes")
+        assert ("S-1" in confirmed.stderr, confirmed.stdout) == (True, "removed: shop\n")
         garant("target remove unused")
     assert removed == ["shop", "shop", "unused"]
