@@ -13,7 +13,6 @@ from msgspec import Struct, structs
 from shared.customer_import.columns import COLUMNS, DEPLOYMENTS, TERMS
 from shared.customer_import.findings import Finding, finding
 from shared.money import format_amount
-from shared.time import FIRST_YEAR, LAST_YEAR
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
 from shared.user_input.dates import DateOrder, find_date_order, read_date
@@ -149,10 +148,7 @@ def _read_text(text: str) -> str:
 
 
 def _read_day(text: str, order: DateOrder | None) -> str:
-    day = read_date(text, order=order)
-    if not FIRST_YEAR <= day.year <= LAST_YEAR:
-        raise UnreadableValue("date", text, f"is not between {FIRST_YEAR} and {LAST_YEAR}; correct the year")
-    return day.isoformat()
+    return read_date(text, order=order).isoformat()
 
 
 def _read_price(text: str, mark: DecimalMark | None) -> str:
