@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -72,3 +73,8 @@ def one_line(value: object) -> str:
         value = ", ".join(str(one) for one in value)
     text = "" if value is None else str(value)
     return "".join(one if one.isprintable() else " " for one in text)
+
+
+def is_interactive() -> bool:
+    """Whether somebody sees a question and can answer it."""
+    return sys.stdin.isatty() and sys.stdout.isatty()

@@ -8,7 +8,7 @@ from contextlib import redirect_stdout
 import click
 from click.core import ParameterSource
 
-from cli.commands.output import print_rows
+from cli.commands.output import is_interactive, print_rows
 from shared.api_client import BILLING, RequestRefused
 from shared.errors import OperatorError
 from shared.tokens import TokenMissing
@@ -49,9 +49,5 @@ def confirm_removal(target: str, *, is_confirmed: bool) -> None:
             click.echo(f"Subscriptions that depend on {target}: {found['count']}")
             print_rows(found["subscriptions"], ("subscription", "account"))
             click.echo("Once it is removed, its outages are no longer measured or credited.")
-    if not is_confirmed and _is_interactive():
+    if not is_confirmed and is_interactive():
         click.confirm(f"Remove {target}?", abort=True)
-
-
-def _is_interactive() -> bool:
-    return sys.stdin.isatty() and sys.stdout.isatty()

@@ -10,7 +10,7 @@ from typing import Any
 import click
 from msgspec.structs import replace
 
-from cli.commands.output import one_line, print_json, print_rows
+from cli.commands.output import is_interactive, one_line, print_json, print_rows
 from cli.outages.credit_report import credits_as_json, print_credits, reach_kafka, report_unknown
 from services.sla.audit.format_values import format_duration
 from services.sla.audit.outage_import.plan import ImportPlan, ObservedSpan, TargetPlan
@@ -83,11 +83,6 @@ def review_correction(span: ObservedSpan, *, dry_run: bool, yes: bool) -> None:
         report_unknown(error)
     if not dry_run and not yes and is_interactive():
         click.confirm(f"Correct {span.target}?", abort=True)
-
-
-def is_interactive() -> bool:
-    """Whether somebody sees a question and can answer it."""
-    return sys.stdin.isatty() and sys.stdout.isatty()
 
 
 def _with_ids(spans: Sequence[ObservedSpan]) -> list[ObservedSpan]:

@@ -35,7 +35,7 @@ def test_an_address_gives_a_host_and_a_check(typed: str, host: str, check: str |
 def test_somebody_at_a_terminal_is_asked_before_a_target_with_subscriptions_is_removed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("cli.commands.target_safeguards._is_interactive", lambda: True)
+    monkeypatch.setattr("cli.commands.target_safeguards.is_interactive", lambda: True)
     status, removed, clock = FastAPI(), list[str](), SetClock("2026-01-15T12:00:00.000Z")
 
     @status.delete("/targets/{target}")
