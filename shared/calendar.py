@@ -13,7 +13,7 @@ from functools import lru_cache
 from importlib import resources
 from zoneinfo import ZoneInfo
 
-from shared.time import DAY, SECOND
+from shared.time import DAY, HOUR, MINUTE, SECOND
 
 _DAY = timedelta(days=1)
 
@@ -42,41 +42,51 @@ def day_start(day: date, zone_name: str) -> int:
     return int(local.timestamp()) * SECOND
 
 
-_likely: dict[str, tuple[int, int, date]] = {}
-"""For each zone the last date that `local_date` returned, with when it begins and ends (ms)."""
-
-
 def local_date(ms: int, zone_name: str) -> date:
     """The local date at instant `ms`."""
-    start, end, likely = _likely.get(zone_name, (0, 0, date.min))
-    if start <= ms < end:
-        return likely
-    day = _local_date(ms, zone_name)
-    start, end = day_start(day, zone_name), day_start(day + _DAY, zone_name)
-    if end - start == DAY:  # where clocks change, a date may have a gap
-        _likely[zone_name] = start, end, day
-    return day
+    known = _local_midnight(ms // DAY, zone_name)
+    if known is None:
+        return _local_time(ms, zone_name).date()
+    midnight, before, after = known
+    return before if ms < midnight else after
 
 
-def _local_date(ms: int, zone_name: str) -> date:
-    return datetime.fromtimestamp(ms // SECOND, tz=UTC).astimezone(zone(zone_name)).date()
+@lru_cache(maxsize=65_536, typed=True)
+def _local_midnight(number: int, zone_name: str) -> tuple[int, date, date] | None:
+    """When the local date changes (ms) in UTC day `number`, and the dates before and after.
+
+    None where clocks change that day: the date may then skip or go back. They never change twice in a day.
+    """
+    first, last = _local_time(number * DAY, zone_name), _local_time((number + 1) * DAY - 1, zone_name)
+    if first.utcoffset() != last.utcoffset():
+        return None
+    elapsed = first.hour * HOUR + first.minute * MINUTE + first.second * SECOND
+    return (number + 1) * DAY - elapsed, first.date(), last.date()
 
 
+def _local_time(ms: int, zone_name: str) -> datetime:
+    return datetime.fromtimestamp(ms // SECOND, tz=UTC).astimezone(zone(zone_name))
+
+
+@lru_cache(maxsize=65_536)
 def next_day_start(day: date, zone_name: str) -> int:
     """When the local date `day` ends (ms): 23, 24 or 25 hours after it began."""
     return day_start(day + _DAY, zone_name)
 
 
+@lru_cache(maxsize=65_536)
 def month_of(day: date) -> date:
     """The first date of the month that contains `day`; months are represented by it."""
     return day.replace(day=1)
 
 
+@lru_cache(maxsize=65_536)
 def next_month(month: date) -> date:
     """The first date of the month after `month`."""
     return add_months(month, 1)
 
 
+@lru_cache(maxsize=65_536, typed=True)
 def add_months(anchor: date, months: int) -> date:
     """`anchor` moved by whole months. Where the month has no such day, it is the month's last."""
     index = anchor.year * 12 + anchor.month - 1 + months
@@ -92,6 +102,7 @@ def term_start(starts_on: date, term_months: int, index: int) -> date:
     return add_months(starts_on, term_months * index)
 
 
+@lru_cache(maxsize=65_536, typed=True)
 def term_of(day: date, starts_on: date, term_months: int) -> tuple[date, date]:
     """The term that contains `day`: its first date, and the first date after it."""
     months = (day.year - starts_on.year) * 12 + day.month - starts_on.month

@@ -54,6 +54,26 @@ def test_every_instant_lies_in_its_local_date(ms: int, zone: str) -> None:
 
 
 @pytest.mark.parametrize(
+    ("day", "zone"),
+    [
+        ("2026-10-25", ZURICH),
+        ("2026-07-01", "UTC"),
+        ("2006-10-29", "America/St_Johns"),  # turned back from 00:01 to the date before
+        ("2011-12-30", "Pacific/Apia"),  # a date is skipped
+        ("1972-01-07", "Africa/Monrovia"),  # from an offset with seconds
+    ],
+)
+def test_the_local_date_is_that_of_the_clock_around_its_changes(day, zone):
+    middle = starts(day, zone)
+    for second in range(middle - 72 * HOUR, middle + 72 * HOUR, 30_000):
+        for ms in (second - 1, second):
+            assert (
+                calendar.local_date(ms, zone)
+                == datetime.fromtimestamp(ms // 1000, calendar.zone(zone)).date()
+            )
+
+
+@pytest.mark.parametrize(
     "name", ["", "Mars/Olympus", "Europe", ".Zurich", "../etc", "Europe/Zurich/", "leapseconds", "a\0b"]
 )
 def test_an_unknown_zone_is_refused(name: str) -> None:
