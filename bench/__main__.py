@@ -4,144 +4,144 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 import tempfile
+import time
+import traceback
 import uuid
 from collections.abc import Iterator
-from functools import partial
+from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import msgspec
 from kafka import KafkaAdminClient
+from kafka.errors import KafkaError
 from rich.console import Console
 from rich.table import Table
 
-from bench import (
-    disk,
-    intake,
-    latency,
-    memory,
-    probe,
-    report,
-    restart,
-    status,
-    status_latency,
-    status_render,
-    status_web,
-    support,
-    throughput,
-    tickets,
-    year,
-)
+from bench import report
+from bench.machine import QUIET_PERCENT, machine, wait_until_quiet
+from bench.parts import PARTS
+from bench.results import Result, find_results, read_lines
+from bench.throughput import Line
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from tests.broker import running_broker
 
-PARTS = (
-    "throughput",
-    "latency",
-    "restart",
-    "memory",
-    "replay",
-    "agent",
-    "disk",
-    "support",
-    "intake",
-    "tickets",
-    "status",
-)
+_VERDICTS = {True: "met", False: "MISSED", None: ""}
+
+
+def _arguments() -> argparse.ArgumentParser:
+    arguments = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
+    add = arguments.add_argument
+    add("--only", nargs="+", choices=PARTS, default=list(PARTS), help="some parts only, in this order")
+    add("--results", type=int, default=1_000_000, help="probe results of the throughput part")
+    add("--rounds", type=int, default=5, help="turns of the throughput part")
+    add("--outages", type=int, default=300, help="outages ended in the latency part")
+    add("--tickets", type=int, default=100_000, help="open tickets of the support part")
+    add("--emails", type=int, default=1_000, help="emails of the intake part")
+    add("--targets", type=int, default=100_000, help="of the restart and memory parts")
+    add("--subscriptions", type=int, default=20_000, help="of the same parts")
+    add("--years", type=int, default=4, help="duration of the history of the replay part")
+    add("--seconds", type=float, default=15.5, help="duration of each run of the agent")
+    add("--changes", type=int, default=300, help="outages ended in the status part")
+    add("--wait", type=float, default=20, help="seconds to wait for a quiet machine before and after a part")
+    add(
+        "--from",
+        dest="saved",
+        nargs="+",
+        type=Path,
+        metavar="FILE",
+        help="read saved output; measure nothing",
+    )
+    add("--write", action="store_true", help=f"renew the tables of these parts in {report.PAGE.name}")
+    add("--even-if-busy", action="store_true", help="also write what a busy machine measured, marked as such")
+    return arguments
 
 
 def main() -> None:
-    """Prints the raw lines as they come and the summary last; with --write, the page too."""
-    arguments = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
-    arguments.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="some parts only")
-    arguments.add_argument(
-        "--results", type=int, default=1_000_000, help="probe results of the throughput part"
-    )
-    arguments.add_argument("--rounds", type=int, default=5, help="turns of the throughput part")
-    arguments.add_argument("--outages", type=int, default=300, help="outages ended in the latency part")
-    arguments.add_argument("--tickets", type=int, default=100_000, help="open tickets of the support part")
-    arguments.add_argument("--emails", type=int, default=1_000, help="emails of the intake part")
-    arguments.add_argument("--targets", type=int, default=100_000, help="of the restart and memory parts")
-    arguments.add_argument("--subscriptions", type=int, default=20_000, help="of the same parts")
-    arguments.add_argument("--years", type=int, default=4, help="duration of the history of the replay part")
-    arguments.add_argument("--seconds", type=float, default=15.5, help="duration of each run of the agent")
-    arguments.add_argument("--write", action="store_true", help=f"write {report.PAGE.name}")
+    """Prints the raw lines as they come and the summary last; with --write, renews the page. Exits with
+    status 1 if a part failed or was not written; a missed goal is a result like any other."""
+    arguments = _arguments()
     chosen = arguments.parse_args()
-    console = Console(stderr=True)
-    lines = [report.machine(named="GARANT_KAFKA_BOOTSTRAP" in os.environ)]
-    with (
-        tempfile.TemporaryDirectory() as home,
-        running_broker(Path(home) / "kafka", console) as bootstrap,
-    ):
-        for line in _measure(bootstrap, chosen):
-            print(msgspec.json.encode(line).decode(), flush=True)
-            lines.append(line)
-    console.print(_table(lines))
-    if chosen.write:
-        report.PAGE.parent.mkdir(parents=True, exist_ok=True)
-        report.PAGE.write_text(report.page(lines))
-        console.print(f"written: {report.PAGE}")
-
-
-def _measure(bootstrap: str, chosen: argparse.Namespace) -> Iterator[dict[str, Any]]:
-    prefix = f"bench-{uuid.uuid4().hex[:8]}-"
+    console = Console(stderr=True, markup=False, highlight=False)
     try:
-        if "throughput" in chosen.only:
-            settings = KafkaSettings(bootstrap=bootstrap, prefix=f"{prefix}throughput-")
-            yield from throughput.measure(settings, 1_000, chosen.results, chosen.rounds)
-        if "latency" in chosen.only:
-            settings = KafkaSettings(bootstrap=bootstrap, prefix=f"{prefix}latency-")
-            yield throughput.alone(latency.measure, settings, chosen.outages)
-        if "restart" in chosen.only:
-            settings = KafkaSettings(bootstrap=bootstrap, prefix=f"{prefix}restart-")
-            yield from restart.measure(settings, chosen.targets, chosen.subscriptions)
-        if "memory" in chosen.only:
-            yield memory.measure(chosen.targets, chosen.subscriptions)
-        if "replay" in chosen.only:
-            yield throughput.alone(year.measure_replay)
-            yield throughput.alone(year.measure_growth, chosen.years)
-        if "support" in chosen.only:
-            yield throughput.alone(support.measure, chosen.tickets, chosen.tickets)
-        if "intake" in chosen.only:
-            for kind in ("sqlite", "postgresql"):
-                yield throughput.alone(intake.measure, chosen.emails, kind)
-        if "tickets" in chosen.only:
-            for kind in ("sqlite", "postgresql"):
-                yield throughput.alone(tickets.measure, 50_000, kind)
-        if "status" in chosen.only:
-            yield throughput.alone(status.measure, 500, 10, 1_000)
-            yield throughput.alone(status.memory, 1_000_000, 500, 20)
-            yield from status_render.measure()
-            yield status_web.measure()
-            settings = KafkaSettings(bootstrap=bootstrap, prefix=f"{prefix}page-")
-            yield status_latency.measure(settings, 500, 300, 0.5)
-        if "agent" in chosen.only:
-            settings = KafkaSettings(bootstrap=bootstrap, prefix=f"{prefix}agent-")
-            ensure_topics(settings)
-            os.environ |= {"GARANT_KAFKA_BOOTSTRAP": bootstrap, "GARANT_KAFKA_PREFIX": settings.prefix}
-            for asked in (1_000, 6_000):
-                line = throughput.alone(partial(probe.measure, kafka=True), asked, chosen.seconds)
-                yield {"part": "agent", "asked_per_second": asked, **line}
-        if "disk" in chosen.only:
-            yield {"part": "disk", **disk.measure()}
-    finally:
-        _clean(bootstrap, prefix)
+        if chosen.write:
+            report.renew(report.PAGE.read_text(), [])  # a missing marker shows before the run, not after it
+        lines = [line for file in chosen.saved for line in read_lines(file)] if chosen.saved else None
+        found = find_results(_run(chosen, console) if lines is None else lines)
+    except (OSError, ValueError) as error:
+        arguments.exit(2, f"{error}\n")
+    results = [found[name] for name in chosen.only if name in found]
+    if not results:
+        arguments.exit(1, "there is no result of any of these parts\n")
+    console.print(_table(results))
+    problems = [f"{each.name}: failed or was interrupted" for each in results if not each.complete]
+    complete = [each for each in results if each.complete]
+    for each in complete:
+        if not each.quiet:
+            idle = "unknown" if each.idle_percent is None else f"{each.idle_percent} %"
+            console.print(f"{each.name}: the machine was not quiet (idle: {idle}, not {QUIET_PERCENT} %)")
+            if chosen.write and not chosen.even_if_busy:
+                problems.append(f"{each.name}: not written; measure it again, or add --even-if-busy")
+    if chosen.write and (written := [each for each in complete if each.quiet or chosen.even_if_busy]):
+        report.PAGE.write_text(report.renew(report.PAGE.read_text(), written))
+        console.print(f"written to {report.PAGE}: {', '.join(each.name for each in written)}")
+    if problems:
+        sys.exit("\n".join(problems))
 
 
-def _clean(bootstrap: str, prefix: str) -> None:
-    admin = KafkaAdminClient(bootstrap_servers=bootstrap)
+def _run(chosen: argparse.Namespace, console: Console) -> list[Line]:
+    """Measures, and prints each line as it comes. Ctrl-C ends the run and keeps what is measured."""
+    lines = []
+    with tempfile.TemporaryDirectory() as home, running_broker(Path(home) / "kafka", console) as bootstrap:
+        try:
+            for line in _measure(bootstrap, chosen):
+                print(msgspec.json.encode(line).decode(), flush=True)
+                lines.append(line)
+        except KeyboardInterrupt:
+            console.print("interrupted")
+    return lines
+
+
+def _measure(bootstrap: str, chosen: argparse.Namespace) -> Iterator[Line]:
+    yield machine(named="GARANT_KAFKA_BOOTSTRAP" in os.environ)
+    idle = wait_until_quiet(chosen.wait)
+    for name in chosen.only:
+        yield {"part": "began", "name": name, "command": _command(name, chosen), "idle_percent": idle}
+        settings = KafkaSettings(bootstrap=bootstrap, prefix=f"bench-{uuid.uuid4().hex[:8]}-")
+        began, failed = time.monotonic(), False
+        try:
+            yield from PARTS[name].measure(settings, chosen)
+        except Exception:  # the other parts go on
+            traceback.print_exc()
+            failed = True
+        finally:
+            _clean(settings)
+        took_s, idle = round(time.monotonic() - began), wait_until_quiet(chosen.wait)
+        yield {"part": "ended", "name": name, "failed": failed, "took_s": took_s, "idle_percent": idle}
+
+
+def _command(name: str, chosen: argparse.Namespace) -> str:
+    """The command that measures the part `name` again, with the same sizes."""
+    usual, given = _arguments().get_default, vars(chosen)
+    sizes = "".join(f" --{each} {given[each]}" for each in PARTS[name].options if given[each] != usual(each))
+    return f"python -m bench --only {name}{sizes}"
+
+
+def _clean(settings: KafkaSettings) -> None:
     try:
-        admin.delete_topics([name for name in admin.list_topics() if name.startswith(prefix)])
-    finally:
-        admin.close()
+        with closing(KafkaAdminClient(bootstrap_servers=settings.bootstrap)) as admin:
+            admin.delete_topics([name for name in admin.list_topics() if name.startswith(settings.prefix)])
+    except KafkaError as error:  # no reason to lose what was measured
+        print(f"the topics {settings.prefix}* are not deleted: {error}", file=sys.stderr)
 
 
-def _table(lines: list[dict[str, Any]]) -> Table:
-    table = Table("What", "Must reach", "Reached")
-    for row in report.rows(lines):
-        table.add_row(*row)
+def _table(results: list[Result]) -> Table:
+    table = Table("What", "Goal", "Measured", "Verdict")
+    for result in results:
+        for row in result.rows:
+            table.add_row(row.what, row.goal, row.reached, _VERDICTS[row.met])
+        table.add_section()
     return table
 
 

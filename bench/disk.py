@@ -16,10 +16,12 @@ from typing import Any
 
 from rich.console import Console
 
+from bench.row import Row
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
 from services.probe.check_result import SlotResults
 from services.probe.publisher import Publisher, encode_record
+from services.probe.spool import Spool
 from shared.events import CheckOutcome
 from shared.settings import KafkaSettings
 from shared.time import MINUTE, Instant, parse_instant
@@ -51,6 +53,21 @@ def measure(results: int = 250, slots: int = 20) -> dict[str, Any]:
     return {"results": count, "bytes": size, "bytes_per_result": round(size / count, 2)}
 
 
+def measure_spool(targets: int = 1_000, slots: int = 20) -> dict[str, Any]:
+    """Returns how many bytes a result takes on the disk of an agent with so many `targets` while Kafka is
+    away."""
+    with tempfile.TemporaryDirectory() as home:
+        spool = Spool(Path(home), max_bytes=1 << 30, max_age_s=86_400)
+        spool.append(map(encode_record, slot_results(LOCATIONS[0], targets, slots)))
+        spool.close()
+        assert len(spool) == targets * len(CHECKS) * slots
+        return {
+            "part": "spool",
+            "targets": targets,
+            "bytes_per_result": round(spool.bytes_on_disk / len(spool), 1),
+        }
+
+
 async def _publish(settings: KafkaSettings, targets: int, slots: int) -> None:
     for location in LOCATIONS:
         publisher = Publisher(settings, location)
@@ -74,6 +91,17 @@ def _outcome(target: str, check: str, usual_us: float, chance: Random) -> CheckO
         return CheckOutcome(target, check, "down", None, "timeout")
     trips = 4 if check == "https:/" else 1
     return CheckOutcome(target, check, "up", round(usual_us * trips * chance.lognormvariate(0, 0.1)), None)
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] == "spool":
+        what = f"A result in the spool of an agent with {line['targets']:,} targets"
+        return [Row(what, "", f"{line['bytes_per_result']} B", None)]
+    if line["part"] != "disk":
+        return []
+    size = line["bytes_per_result"]
+    return [Row("Kafka's disk for a probe result, on each replica", "<= 15 B", f"{size} B", size <= 15)]
 
 
 if __name__ == "__main__":

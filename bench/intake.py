@@ -16,6 +16,7 @@ from typing import Any
 
 from sqlalchemy import func, select
 
+from bench.row import Row
 from services.support.email.mailbox import FetchedEmail, MailboxState, receive_emails
 from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.message_store import read_position
@@ -86,6 +87,14 @@ def measure(wanted: int, kind: str) -> dict[str, Any]:
         "per_second": round(wanted / spent),
         "cpu_ms_per_email": round(1_000 * worked / wanted, 2),
     }
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "intake":
+        return []
+    what, rate = f"Emails ingested from a real mailbox ({line['database']})", line["per_second"]
+    return [Row(what, ">= 50/s", f"{rate:,}/s", rate >= 50)]
 
 
 if __name__ == "__main__":

@@ -20,6 +20,7 @@ from typing import Any
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 
+from bench.row import Row
 from bench.workload import GARANT, LOCATIONS, record
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
@@ -196,3 +197,18 @@ def percentiles(found: list[float]) -> dict[str, float]:
         "p99": round(ordered[len(ordered) * 99 // 100], 1),
         "max": round(ordered[-1], 1),
     }
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "latency":
+        return []
+    return [
+        Row(
+            f"From a result's append to its {what}, 99th percentile",
+            "< 250 ms",
+            f"{ms['p99']} ms (median {ms['p50']} ms, slowest {ms['max']} ms)",
+            ms["p99"] < 250,
+        )
+        for what, ms in (("state", line["state_ms"]), ("credit", line["credit_ms"]))
+    ]

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import services.sla.app  # noqa: F401 - measured with all modules imported
+from bench.row import Row
 from bench.throughput import RECORD_SIZES, alone
 from bench.workload import INTERVAL, fleet, target_name
 from services.sla.partition_ownership import release_memory
@@ -127,6 +128,18 @@ def resident() -> int:
         if line.startswith("VmRSS"):
             return int(line.split()[1]) * 1024
     raise RuntimeError("no VmRSS in /proc/self/status")
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "memory":
+        return []
+    target, subscription = line["bytes_a_target"], line["bytes_a_subscription"]
+    reached = f"{target:,} B, of which {line['of_it_in_the_uptime_projection']:,} B in the uptime projection"
+    return [
+        Row("Memory of a target", "<= 1,024 B", reached, target <= 1_024),
+        Row("Memory of a subscription", "<= 4,096 B", f"{subscription:,} B", subscription <= 4_096),
+    ]
 
 
 if __name__ == "__main__":

@@ -21,6 +21,7 @@ from typing import Any
 
 from prometheus_client import Counter
 
+from bench.row import Row
 from services.probe.agent import Agent
 from services.probe.config import Configuration
 from services.probe.metrics import Metrics
@@ -154,6 +155,25 @@ def _punctuality(arrivals: list[float]) -> dict[str, Any]:
         "p50_ms": round(late_ms[len(late_ms) // 2], 1),
         "p99_ms": round(late_ms[len(late_ms) * 99 // 100], 1),
     }
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "agent":
+        return []
+    asked, rate = line["asked_per_second"], line["per_second"]
+    if asked > 1_000:
+        reached = f"{rate:,}/s, with {line['cpu_share'] * 100:.0f} % of a core"
+        return [
+            Row(
+                f"TCP checks of one agent that is asked for {asked:,}/s", ">= 5,000/s", reached, rate >= 5_000
+            )
+        ]
+    within = line["started_within_20_ms_percent"]
+    reached = f"{within} % (seen by the listener: {line['listener']['within_20_ms_percent']} %)"
+    return [
+        Row(f"Checks started within 20 ms of their slot, at {asked:,}/s", ">= 99 %", reached, within >= 99)
+    ]
 
 
 def main() -> None:

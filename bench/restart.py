@@ -22,6 +22,7 @@ import msgspec
 from faststream.kafka import KafkaBroker
 
 from bench.memory import promised, watched
+from bench.row import Row
 from bench.throughput import alone
 from bench.workload import GARANT, INTERVAL
 from cli.local.ports import HOST, free_port
@@ -200,3 +201,16 @@ class Service:
         """`kill -9`."""
         self.process.kill()
         self.process.wait()
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "restart":
+        return []
+    ready, above, allowed = line["ready_s"], line["mb_above_nothing"], line["mb_allowed"]
+    owned = f"{line['targets']:,} targets and {line['subscriptions']:,} subscriptions"
+    reached = f"{ready} s ({line['ready_with_nothing_s']} s without data)"
+    return [
+        Row(f"Ready after `kill -9`, with {owned}", "< 10 s", reached, ready < 10),
+        Row("Memory of the service for that data", f"<= {allowed} MiB", f"{above} MiB", above <= allowed),
+    ]

@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from bench.row import Row
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.page_config import ComponentConfig, GroupConfig, PageConfig
 from services.status.snapshot import encode_snapshot
@@ -156,3 +157,16 @@ def memory(changes: int, components: int, years: int) -> dict[str, Any]:
 
 def _resident() -> int:
     return int(Path("/proc/self/statm").read_text().split()[1]) * 4_096
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] == "status":
+        ms = line["one_change_ms"]
+        what = f"Applying one change to {line['components']} components, 99th percentile"
+        return [Row(what, "", f"{ms['p99']} ms (median {ms['median']} ms)", None)]
+    if line["part"] == "status memory":
+        first, most = line["resident_mb"][0], max(line["resident_mb"])
+        what = f"Memory of the page over {line['changes']:,} changes in {line['years']} years"
+        return [Row(what, "flat: within 10 %", f"{first} MB, then at most {most} MB", most <= 1.1 * first)]
+    return []

@@ -23,6 +23,7 @@ import httpx
 from aiokafka import AIOKafkaProducer
 
 from bench import latency
+from bench.row import Row
 from bench.workload import GARANT, record
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
@@ -153,3 +154,13 @@ async def _changed(client: httpx.AsyncClient, target: str, before: bytes) -> flo
             return time.time_ns() / 1e6
         await asyncio.sleep(LOOK_EVERY_S)
     raise RuntimeError(f"the page of {target} does not change")
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "status latency":
+        return []
+    ms, within = line["page_ms"], line["under_500_ms_percent"]
+    what = f"Changes on the page within 500 ms of the result's append, {line['components']} components"
+    reached = f"{within} % (median {ms['p50']} ms, 99th percentile {ms['p99']} ms)"
+    return [Row(what, ">= 99 %", reached, within >= 99)]

@@ -17,6 +17,7 @@ from typing import Any
 
 import msgspec
 
+from bench.row import Row
 from services.status.pages.page_files import SiteFiles
 from services.status.pages.page_folder import PageFolder
 from services.status.pages.renderer import PageRenderer, asset
@@ -131,3 +132,18 @@ def _timed(work: Callable[[], object]) -> dict[str, float]:
         "wall_ms": round((time.perf_counter() - wall) * 1_000, 1),
         "cpu_ms": round((time.process_time() - used) * 1_000, 1),
     }
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] == "render shown" and line["language"] == "fr":
+        what = f"Rendering {COMPONENTS} components with 90 days, in French, median"
+        return [Row(what, "< 200 ms", f"{line['wall_ms']} ms", line["wall_ms"] < 200)]
+    if line["part"] == "render first page":
+        sizes = {name.replace("_", " "): each["gzip_bytes"] for name, each in line.items() if name != "part"}
+        reached = ", ".join(f"{size / 1_000:.1f} KB with {name}" for name, size in sizes.items())
+        return [Row("First page and style, compressed", "< 30 KB", reached, max(sizes.values()) < 30_000)]
+    if line["part"] == "render one change":
+        what = f"Writing the {line['files']} files that one change touches, median"
+        return [Row(what, "", f"{line['wall_ms']} ms", None)]
+    return []

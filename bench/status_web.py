@@ -20,6 +20,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, accepts, free_port
 
@@ -185,3 +186,12 @@ def measure(
         "p99_ms": round(took[len(took) * 99 // 100] * 1_000, 2),
         "statuses": dict(sorted(statuses.items())),
     }
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "status web":
+        return []
+    rate = line["requests_per_second"]
+    reached = f"{rate:,}/s (99 % within {line['p99_ms']} ms)"
+    return [Row("Page requests, with the clients on the same cores", ">= 5,000/s", reached, rate >= 5_000)]

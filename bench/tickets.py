@@ -21,6 +21,7 @@ from unittest.mock import patch
 import yaml
 from sqlalchemy import Engine, Table, insert, text
 
+from bench.row import Row
 from cli.local import demo
 from services.support.email.compose_email import Email, compose_email
 from services.support.tables import (
@@ -170,6 +171,16 @@ def _time(ask: Any) -> list[float]:
         ask()
         times.append(round(1_000 * (time.perf_counter() - begun), 1))
     return [sorted(times)[_ROUNDS // 2], sorted(times)[-2]]
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "tickets":
+        return []
+    stored = f"{line['customers']:,} customers and {line['tickets']:,} tickets ({line['database']})"
+    median, slowest = max((times[0], page) for page, times in line["ms"].items())
+    what = f"The console's slowest page with {stored}, median"
+    return [Row(what, "< 100 ms", f"{median} ms ({slowest})", median < 100)]
 
 
 if __name__ == "__main__":

@@ -1,0 +1,149 @@
+"""The parts of `make bench`, in the order in which they run: how each is measured, and who knows its rows."""
+
+from __future__ import annotations
+
+import os
+from argparse import Namespace
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import NamedTuple
+from unittest.mock import patch
+
+from bench import (
+    disk,
+    intake,
+    latency,
+    memory,
+    probe,
+    restart,
+    status,
+    status_latency,
+    status_render,
+    status_web,
+    support,
+    throughput,
+    tickets,
+    year,
+)
+from bench.row import Row
+from bench.throughput import Line, alone
+from shared.settings import KafkaSettings
+from shared.topic_admin import ensure_topics
+
+_DATABASES = ("sqlite", "postgresql")
+
+
+class Part(NamedTuple):
+    """What `--only` chooses, and what has a table on the page."""
+
+    measure: Callable[[KafkaSettings, Namespace], Iterable[Line]]
+    """Gets a topic prefix of its own, and the command's options."""
+    rows: tuple[Callable[[Line], list[Row]], ...]
+    """Each gets every line, and returns nothing for those of others."""
+    options: tuple[str, ...] = ()
+    """The options that change what it measures."""
+
+
+def _throughput(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield from throughput.measure(settings, 1_000, chosen.results, chosen.rounds)
+
+
+def _latency(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield alone(latency.measure, settings, chosen.outages)
+
+
+def _restart(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield from restart.measure(settings, chosen.targets, chosen.subscriptions)
+
+
+def _memory(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield memory.measure(chosen.targets, chosen.subscriptions)
+
+
+def _replay(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield alone(year.measure_replay)
+    yield alone(year.measure_growth, chosen.years)
+
+
+def _agent(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    ensure_topics(settings)
+    for asked in (1_000, 6_000):
+        with patch.dict(
+            os.environ, GARANT_KAFKA_BOOTSTRAP=settings.bootstrap, GARANT_KAFKA_PREFIX=settings.prefix
+        ):
+            line = alone(partial(probe.measure, kafka=True), asked, chosen.seconds)
+        yield {"part": "agent", "asked_per_second": asked, **line}
+
+
+def _disk(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
+    yield {"part": "disk", **disk.measure()}
+    for targets in (10, 1_000):
+        yield disk.measure_spool(targets)
+
+
+def _support(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield alone(support.measure, chosen.tickets, chosen.tickets)
+
+
+def _intake(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    for kind in _DATABASES:
+        yield alone(intake.measure, chosen.emails, kind)
+
+
+def _tickets(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
+    for kind in _DATABASES:
+        yield alone(tickets.measure, 50_000, kind)
+
+
+def _status(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield alone(status.measure, 500, 10, 1_000)
+    yield alone(status.memory, 1_000_000, 500, 20)
+    yield from status_render.measure()
+    yield status_web.measure()
+    yield status_latency.measure(settings, 500, chosen.changes, 0.5)
+
+
+def _throughput_rows(line: Line) -> list[Row]:
+    if line["part"] != "throughput":
+        return []
+    size = "a record each" if line["record_size"] == 1 else f"{line['record_size']} in a record"
+    reached = f"{line['ratio']:.0%} ({line['worker']['median']:,}/s beside {line['bare']['median']:,}/s)"
+    return [Row(f"Probe results, {size}, beside a bare consumer", ">= 67 %", reached, line["ratio"] >= 0.67)]
+
+
+def _replay_rows(line: Line) -> list[Row]:
+    if line["part"] != "replay":
+        return []
+    what = f"Replay of a year, {line['events']:,} events"
+    return [Row(what, "<= 60 s", f"{line['wall_s']} s", line["wall_s"] <= 60)]
+
+
+def _support_rows(line: Line) -> list[Row]:
+    if line["part"] != "support":
+        return []
+    one, two, deadline = line["events_per_second"], line["two_processes_per_second"], line["deadline_us"]
+    what, both = (
+        f"Events applied with {line['open_tickets']:,} open tickets",
+        f"{one:,}/s; {two:,}/s in two processes",
+    )
+    return [
+        Row(what, ">= 100,000/s", both, one >= 100_000),
+        Row("The deadline of one ticket", "< 50 µs", f"{deadline} µs", deadline < 50),
+    ]
+
+
+PARTS = {
+    "throughput": Part(_throughput, (_throughput_rows,), ("results", "rounds")),
+    "latency": Part(_latency, (latency.rows,), ("outages",)),
+    "restart": Part(_restart, (restart.rows,), ("targets", "subscriptions")),
+    "memory": Part(_memory, (memory.rows,), ("targets", "subscriptions")),
+    "replay": Part(_replay, (_replay_rows,), ("years",)),
+    "agent": Part(_agent, (probe.rows,), ("seconds",)),
+    "disk": Part(_disk, (disk.rows,)),
+    "support": Part(_support, (_support_rows,), ("tickets",)),
+    "intake": Part(_intake, (intake.rows,), ("emails",)),
+    "tickets": Part(_tickets, (tickets.rows,)),
+    "status": Part(
+        _status, (status.rows, status_render.rows, status_web.rows, status_latency.rows), ("changes",)
+    ),
+}
