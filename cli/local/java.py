@@ -33,8 +33,8 @@ def java_command(jars: Sequence[Path], *options: str) -> list[str]:
 
 
 def record_start(jars: Sequence[Path], run: Callable[[str], None]) -> None:
-    """Records which classes a server in `jars` loads, which Java 25 can do. Later starts then take half the
-    time and 50 MB less memory. Does nothing if there is a recording.
+    """Records which classes a server in `jars` loads, which Java 25 can do. Later starts then take less
+    time and memory. Does nothing if there is a recording.
 
     `run` starts the server with the option that it is called with, and stops it.
     """

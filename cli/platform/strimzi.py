@@ -53,8 +53,8 @@ QUOTAS = {
     "auditor": ClientQuota(1, 64, 100),
     "admin": ClientQuota(1, 1, 50),
 }
-"""Far above what a service needs: a thousand probe results a second are 0.4 MiB. A service that runs wild, or
-whose password was stolen, cannot overload the broker for the others."""
+"""Far above what a service needs. A service that runs wild, or whose password was stolen, cannot overload the
+broker for the others."""
 _TOPICS_A_SECOND = 10.0
 """Partitions of topics, for a user who may create topics."""
 

@@ -51,7 +51,7 @@ _STALL_S = 0.05
 _STOP_WITHIN_S = 6.0
 """The checks in flight have this long to end when the agent stops."""
 _BURST = 1_000
-"""Connects started before the loop does anything else: 15 to 20 ms."""
+"""Connects started before the loop does anything else, so that they start close to their slot."""
 
 
 class Run(NamedTuple):

@@ -2,7 +2,7 @@
 
 A connection that is accepted is up, even if it is reset afterwards; refused, unreachable or late is down.
 There is no task and no timer for each check: a burst is prepared before its slot, started together, and
-expires together. That keeps starts within 20 ms of their slot at 1,000 checks a second.
+expires together. That keeps starts close to their slot: see docs/reference/benchmarks.md.
 """
 
 from __future__ import annotations
