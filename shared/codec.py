@@ -18,8 +18,10 @@ from shared.events import (
     ReplayLine,
     Source,
     TargetConfigured,
+    TargetsObserved,
 )
 from shared.money import Amount, format_amount, parse_amount
+from shared.target_lists import cut_targets, paste_targets
 from shared.time import Instant, format_instant, parse_instant
 
 T = TypeVar("T")
@@ -36,6 +38,8 @@ _DECODE_ERRORS = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 _BRACKETS = re.compile(rb"[][{}]")
 _STRINGS = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"', re.DOTALL)
 _ESCAPED_NUL = b"\\u0000"
+_BACKSLASH, _SPACE, _TAB, _RETURN, _NEWLINE = b"\\ \t\r\n"
+"""Few records have any of these, and a single byte is found many times faster than several."""
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 
 
@@ -46,6 +50,14 @@ class Undecodable(ValueError):
         """Shortens a long `reason`, which may quote the whole record: it has to fit into another one."""
         half = _MAX_REASON // 2
         super().__init__(reason if len(reason) <= _MAX_REASON else f"{reason[:half]} [...] {reason[-half:]}")
+
+
+class _Line(msgspec.Struct, kw_only=True, gc=False):
+    """Is decoded like a `ReplayLine` and encoded like a `JournalEntry`, with the instant left as it is."""
+
+    recorded_at: str
+    source: Source | None = None
+    event: msgspec.Raw
 
 
 def _encode_value(value: object) -> str:
@@ -76,6 +88,7 @@ _billing_event = msgspec.json.Decoder(BillingEvent, dec_hook=_decode_value)
 _entry_with_event = msgspec.json.Decoder(DecodedEntry, dec_hook=_decode_value)
 _entry = msgspec.json.Decoder(JournalEntry, dec_hook=_decode_value)
 _line = msgspec.json.Decoder(ReplayLine, dec_hook=_decode_value)
+_plain_line = msgspec.json.Decoder(_Line)
 _any = msgspec.json.Decoder()
 
 
@@ -132,9 +145,14 @@ def decode_entry_with_event(data: bytes) -> DecodedEntry | None:
 
     `decode_entry` and `decode_event` then say what is wrong.
     """
-    if _ESCAPED_NUL in data:
+    if _BACKSLASH in data and _ESCAPED_NUL in data:
         return None
     try:
+        if len(data) >= _SHORT and (cut := cut_targets(data)):
+            entry = _entry_with_event.decode(cut[0])
+            if type(entry.event) is TargetsObserved:
+                event = TargetsObserved(cut[1].targets, entry.event.through)
+                return DecodedEntry(entry.recorded_at, entry.source, event)
         return _entry_with_event.decode(data)
     except _DECODE_ERRORS:
         return None
@@ -145,6 +163,37 @@ def decode_line(data: bytes) -> ReplayLine:
     if _is_too_deep(data):
         raise Undecodable(f"nested deeper than {MAX_NESTING} levels")
     return _decode(_line, data)  # type: ignore[no-any-return]
+
+
+def line_as_entry(data: bytes) -> tuple[bytes, DecodedEntry] | None:
+    """Returns the journal entry for a line of a replay file, encoded and decoded.
+
+    It is a shortcut for `decode_line`, `encode_entry` and `decode_entry_with_event`. Where it returns None,
+    the line is invalid or unusual, and only they can tell which.
+    """
+    cut = None
+    if len(data) >= _SHORT:
+        if cut := cut_targets(data):
+            data = cut[0]
+        elif _is_too_deep(data):
+            return None
+    if _BACKSLASH in data or data.count(b"recorded_at") != 1:
+        return None  # of a key that is repeated, perhaps with escapes, only the last value would be checked
+    try:
+        line = _plain_line.decode(data)
+        recorded_at, event = parse_instant(line.recorded_at), _event.decode(line.event)
+    except (ValueError, *_DECODE_ERRORS):
+        return None
+    if not line.recorded_at[20:23].isdigit():
+        return None  # the entry has the instant with three decimals
+    entry = _encoder.encode(line)
+    if _SPACE in entry or _TAB in entry or _RETURN in entry or _NEWLINE in entry:
+        entry = compact(entry)
+    if cut:
+        if type(event) is not TargetsObserved:
+            return None
+        entry, event = paste_targets(entry, cut[1]), TargetsObserved(cut[1].targets, event.through)
+    return entry, DecodedEntry(recorded_at, line.source, event)
 
 
 def type_of(data: bytes | msgspec.Raw) -> str | None:
@@ -190,7 +239,7 @@ _state_encoder = msgspec.msgpack.Encoder(enc_hook=_saved_form)
 
 def _decode_record(decoder: msgspec.json.Decoder[Any], data: bytes | msgspec.Raw) -> Any:
     data = bytes(data)
-    if _ESCAPED_NUL in data and _NUL.search(data):
+    if _BACKSLASH in data and _ESCAPED_NUL in data and _NUL.search(data):
         raise Undecodable("a text contains the character U+0000, which databases cannot store; leave it out")
     if _is_too_deep(data):
         raise Undecodable(f"nested deeper than {MAX_NESTING} levels")

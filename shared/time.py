@@ -33,14 +33,18 @@ def plausible_instant(ms: int) -> Instant:
     return Instant(min(max(ms, 0), _LAST))
 
 
-_SECONDS = {f"{number:02d}.": number * SECOND for number in range(60)}
-_MILLISECONDS = {f"{number:03d}Z": number for number in range(SECOND)}
-_minutes: dict[str, int] = {}
-"""The first instants of minutes that were parsed before: events come close together."""
-_MAX_MINUTES = 65_536
+_SIXTY = [f"{number:02d}" for number in range(60)]
+_SECOND_TEXTS = tuple(f"{minute}:{second}." for minute in _SIXTY for second in _SIXTY)
+"""The seconds of an hour, as they are written."""
+_MILLISECOND_TEXTS = tuple(f"{number:03d}Z" for number in range(SECOND))
+_SECONDS = dict(zip(_SECOND_TEXTS, range(0, HOUR, SECOND), strict=True))
+_MILLISECONDS = dict(zip(_MILLISECOND_TEXTS, range(SECOND), strict=True))
+_hours: dict[str, int] = {}
+"""The first instants of hours that were parsed before: events come close together."""
+_MAX_HOURS = 65_536
 
 
-@lru_cache(maxsize=65_536)
+@lru_cache(maxsize=1_024)
 def parse_instant(text: str) -> Instant:
     """Parses an instant.
 
@@ -48,12 +52,12 @@ def parse_instant(text: str) -> Instant:
     other bytes, and for an implausible year.
     """
     try:
-        return Instant(_minutes[text[:17]] + _SECONDS[text[17:20]] + _MILLISECONDS[text[20:]])
+        return Instant(_hours[text[:14]] + _SECONDS[text[14:20]] + _MILLISECONDS[text[20:]])
     except KeyError:
         instant = _parse(text)
-        if len(_minutes) >= _MAX_MINUTES:
-            _minutes.clear()
-        _minutes[text[:17]] = instant - instant % MINUTE
+        if len(_hours) >= _MAX_HOURS:
+            _hours.clear()
+        _hours[text[:14]] = instant - instant % HOUR
         return instant
 
 
@@ -73,25 +77,18 @@ def _parse(text: str) -> Instant:
     return Instant(days * DAY + seconds * SECOND + moment.microsecond // 1_000)
 
 
-_SECOND_TEXTS = tuple(_SECONDS)
-_MILLISECOND_TEXTS = tuple(_MILLISECONDS)
-
-
-@lru_cache(maxsize=65_536)
+@lru_cache(maxsize=1_024)
 def format_instant(ms: int) -> str:
     """Writes an instant: RFC 3339 in UTC with three decimals and `Z`."""
-    minute, rest = divmod(ms, MINUTE)
-    second, rest = divmod(rest, SECOND)
-    return _minute_text(minute) + _SECOND_TEXTS[second] + _MILLISECOND_TEXTS[rest]
+    return f"{_hour_text(ms // HOUR)}{_SECOND_TEXTS[ms % HOUR // SECOND]}{_MILLISECOND_TEXTS[ms % SECOND]}"
 
 
 @lru_cache(maxsize=65_536)
-def _minute_text(number: int) -> str:
-    """The text of a minute (counted since the epoch), up to the colon before the seconds."""
-    days, minutes = divmod(number, DAY // MINUTE)
+def _hour_text(number: int) -> str:
+    """The text of an hour (counted since the epoch), up to the colon before the minutes."""
+    days, hour = divmod(number, DAY // HOUR)
     day = datetime.fromordinal(_EPOCH_ORDINAL + days)
-    hour, minute = divmod(minutes, 60)
-    return f"{day.year:04d}-{day.month:02d}-{day.day:02d}T{hour:02d}:{minute:02d}:"
+    return f"{day.year:04d}-{day.month:02d}-{day.day:02d}T{hour:02d}:"
 
 
 def seconds_since(then: int | None, now: int) -> float:

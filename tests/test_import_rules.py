@@ -12,7 +12,10 @@ from shared.topics import TOPICS
 
 ROOT = Path(__file__).resolve().parents[1]
 PROJECTIONS = "services/sla/projections"
-PURE_SHARED = ("shared/events", "shared/calendar.py", "shared/codec.py", "shared/money.py", "shared/terms.py")
+PURE_SHARED = (
+    *("shared/events", "shared/calendar.py", "shared/codec.py", "shared/money.py", "shared/target_lists.py"),
+    "shared/terms.py",
+)
 """What a projection may use of `shared`, with `shared/time.py`: values and their bytes."""
 IMPURE = {
     *("asyncio", "concurrent", "io", "logging", "multiprocessing", "os", "pathlib", "random", "secrets"),
