@@ -8,6 +8,9 @@ from typing import Any
 
 import click
 
+_WITHOUT_LOGS = ("cli.commands.", "cli.audit.replay:")
+"""Setting up logs takes longer than the rest of a start. These have nothing to log, or do it themselves."""
+
 
 class LazyGroup(click.Group):
     """Lists its commands by section, and imports a command only when it is called.
@@ -26,7 +29,7 @@ class LazyGroup(click.Group):
         if cmd_name not in self.sources:
             return None
         module, _, name = self.sources[cmd_name].partition(":")
-        if not module.startswith("cli.commands."):  # those only ask services, and have nothing to log
+        if not self.sources[cmd_name].startswith(_WITHOUT_LOGS):
             from shared import logs
 
             logs.configure()

@@ -10,23 +10,24 @@ import shutil
 import sys
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
+from io import FileIO
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryFile
-from typing import IO, TYPE_CHECKING
+from typing import IO, TYPE_CHECKING, get_args
 
 import click
 from msgspec import Raw, Struct
 
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
-from services.sla.audit.partition_replay import new_history, replay_partitions
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
-from shared.codec import Undecodable, decode_line, decode_probe_event, encode, encode_entry
-from shared.events import ProbeEvent
+from shared.codec import Undecodable, decode_line, decode_probe_event, encode, encode_entry, line_as_entry
+from shared.events import DecodedEntry, ProbeEvent
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
 
@@ -34,6 +35,8 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from shared.kafka import Record
 
 _PROBE_TYPE = re.compile(rb'"(TargetDeclared|ProbeResults?)"')
+_PROBE_EVENTS = frozenset(get_args(ProbeEvent))
+_BUFFER_BYTES = 256 * 1024
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 
@@ -64,17 +67,18 @@ def replay(
         raise click.UsageError("Give either a FILE (- for standard input), --kafka or --archive.")
     if from_snapshot and not kafka:
         raise click.UsageError("Only --kafka has snapshots.")
-    out = sys.stdout.buffer
+    out: IO[bytes] = sys.stdout.buffer
+    if isinstance(out, FileIO) and (file is None or Path(file).is_file()):
+        # With PYTHONUNBUFFERED, as in our images, each event would take a system call.
+        out = open(out.fileno(), "wb", _BUFFER_BYTES, closefd=False)  # noqa: SIM115
     try:
         if file is None:
             _replay_journal(archive, from_snapshot, processes, out)
         elif file == "-":
             _replay_file(_read_lines(sys.stdin.buffer), None, out)
         else:
-            with Path(file).open("rb") as lines:
-                # Counting would read a pipe to its end.
-                count = count_lines(Path(file)) if Path(file).is_file() else None
-                _replay_file(_read_lines(lines), count, out)
+            with Path(file).open("rb", _BUFFER_BYTES) as lines:
+                _replay_file(_read_lines(lines), Path(file), out)
         out.flush()
     except BrokenPipeError:
         raise SystemExit(1) from None
@@ -82,6 +86,9 @@ def replay(
         out.flush()
         click.echo(f"error: {file}: {error}" if file else f"error: {error}", err=True)
         raise SystemExit(2) from None
+    finally:
+        with suppress(OSError):  # another error is on its way
+            out.flush()
 
 
 def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
@@ -91,9 +98,11 @@ def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
         raise InvalidLine(str(error)) from None
 
 
-def _replay_file(lines: Iterable[bytes], count: int | None, out: IO[bytes]) -> None:
+def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes]) -> None:
     projection = SlaProjection(History())
-    with ReplayProgress(count, hidden=out.isatty()) as progress:
+    with ReplayProgress(hidden=out.isatty()) as progress:
+        if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
+            progress.expect(count_lines(file))
         out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines)))
     progress.print_summary({0: projection.history.digest})
 
@@ -121,26 +130,38 @@ def journal_entries(lines: Iterable[bytes]) -> Iterator[bytes]:
     Probe results go through the uptime projection, and the changes of state that it emits are journalled at
     the same instant. Raises InvalidLine if a line is not a valid entry, or is older than the one before.
     """
+    return (entry for entry, _ in _entries(lines))
+
+
+def _entries(lines: Iterable[bytes]) -> Iterator[tuple[bytes, DecodedEntry | None]]:
+    """Yields each journal entry, and what it decodes to where that is known already."""
     targets: dict[str, TargetState] = {}
-    last_recorded_at = None
+    last_recorded_at, after_probe_event = 0, False
     for number, text in enumerate(lines, 1):
+        # Probe results come in runs, and for them the shortcut is a detour.
+        found = None if after_probe_event else line_as_entry(text)
+        if found and found[1].recorded_at >= last_recorded_at and type(found[1].event) not in _PROBE_EVENTS:
+            last_recorded_at = found[1].recorded_at
+            yield found
+            continue
         if not text.strip():
             continue
         try:
             line = decode_line(text)
         except Undecodable as error:
             raise InvalidLine(f"line {number}: {error}; a line looks like {_EXAMPLE}") from None
-        if last_recorded_at is not None and line.recorded_at < last_recorded_at:
+        if line.recorded_at < last_recorded_at:
             raise InvalidLine(
                 f"line {number}: recorded_at goes back; sort the file by when events were recorded"
             )
         last_recorded_at = line.recorded_at
         probe_event = _probe_event(line.event)
+        after_probe_event = probe_event is not None
         if probe_event is None:
-            yield encode_entry(line.recorded_at, line.event, line.source)
+            yield encode_entry(line.recorded_at, line.event, line.source), None
         else:
             for change in apply_probe_event(targets, probe_event, line.recorded_at):
-                yield encode_entry(line.recorded_at, encode(change))
+                yield encode_entry(line.recorded_at, encode(change)), None
 
 
 class FileJournal(Struct, frozen=True):
@@ -156,14 +177,14 @@ class FileJournal(Struct, frozen=True):
         """Yields the entries from offset `start` on. Raises InvalidLine."""
         from shared.kafka import Record
 
-        with self.file.open("rb") as lines:
+        with self.file.open("rb", _BUFFER_BYTES) as lines:
             for offset, entry in islice(enumerate(journal_entries(_read_lines(lines))), start, None):
                 yield Record(partition, offset, 0, None, entry, {})
 
 
 def _probe_event(event: Raw) -> ProbeEvent | None:
     if _PROBE_TYPE.search(event) is None:
-        return None  # most lines of a long history: decoding them would only fail
+        return None  # decoding it would only fail
     try:
         return decode_probe_event(event)
     except Undecodable:
@@ -171,9 +192,13 @@ def _probe_event(event: Raw) -> ProbeEvent | None:
 
 
 def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | None, out: IO[bytes]) -> None:
-    from cli.audit.open_journal import open_journal  # a file is replayed without a Kafka client
+    # A file is replayed without a Kafka client, other processes and logs.
+    from cli.audit.open_journal import open_journal
     from services.sla.audit.journal import KafkaJournal
+    from services.sla.audit.partition_replay import new_history, replay_partitions
+    from shared import logs
 
+    logs.configure()
     journal = open_journal(archive)
     remaining, begin = journal.partition_sizes(), new_history
     if from_snapshot and isinstance(journal, KafkaJournal):

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import os
+import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from types import TracebackType
+from typing import TYPE_CHECKING
 
 import click
-from rich.console import Console
-from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
+
+if TYPE_CHECKING:
+    from rich.progress import Progress
 
 _UPDATE_EVERY = 500
 
@@ -20,30 +24,35 @@ class ReplayProgress:
     def __init__(self, total: int | None = None, *, hidden: bool = False) -> None:
         self.events = 0
         self._began = time.monotonic()
-        console = Console(stderr=True)
-        columns = (BarColumn(), TextColumn("{task.description}"), TimeRemainingColumn())
-        hidden = hidden or not console.is_terminal
-        self._bar = Progress(*columns, console=console, transient=True, disable=hidden)
-        self._task = self._bar.add_task("reading", total=total)
+        self._bar = None if hidden else _create_bar(total)
+
+    @property
+    def is_shown(self) -> bool:
+        """Whether there is a bar."""
+        return self._bar is not None
 
     def __enter__(self) -> ReplayProgress:
-        self._bar.start()
+        if self._bar is not None:
+            self._bar.start()
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self._bar.stop()
+        if self._bar is not None:
+            self._bar.stop()
 
     def expect(self, total: int) -> None:
         """Sets how many events there are."""
-        self._bar.update(self._task, total=total)
+        if self._bar is not None:
+            self._bar.update(self._bar.task_ids[0], total=total)
 
     def advance(self, events: int) -> None:
         """Counts events that have been replayed."""
         self.events += events
-        rate = f"{self.events:,} events, {self.events / self._seconds():,.0f} a second"
-        self._bar.update(self._task, completed=self.events, description=rate)
+        if self._bar is not None:
+            rate = f"{self.events:,} events, {self.events / self._seconds():,.0f} a second"
+            self._bar.update(self._bar.task_ids[0], completed=self.events, description=rate)
 
     def count(self, lines: Iterable[bytes]) -> Iterator[bytes]:
         """Yields `lines`, and counts them as they are used."""
@@ -66,3 +75,19 @@ class ReplayProgress:
 
     def _seconds(self) -> float:
         return max(time.monotonic() - self._began, 0.001)
+
+
+def _create_bar(total: int | None) -> Progress | None:
+    """Returns a bar if standard error is a terminal, or the environment tells `rich` to treat it as one."""
+    if not sys.stderr.isatty() and not os.environ.keys() & {"FORCE_COLOR", "TTY_COMPATIBLE"}:
+        return None  # without importing `rich`, which takes longer than a short replay
+    from rich.console import Console
+    from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
+
+    console = Console(stderr=True)
+    if not console.is_terminal:
+        return None
+    columns = (BarColumn(), TextColumn("{task.description}"), TimeRemainingColumn())
+    bar = Progress(*columns, console=console, transient=True)
+    bar.add_task("reading", total=total)
+    return bar

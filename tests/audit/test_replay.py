@@ -146,6 +146,16 @@ def test_to_replay_a_file_no_kafka_client_is_imported() -> None:
     assert (result.returncode, result.stderr) == (0, b"")
 
 
+def test_a_replay_into_a_pipe_starts_without_logs_and_progress_bar() -> None:
+    code = (
+        "import sys; from cli.main import app; app(['replay', sys.argv[1]], standalone_mode=False);"
+        "assert not {'rich', 'structlog', 'multiprocessing'} & set(sys.modules)"
+    )
+    command = [sys.executable, "-u", "-c", code, str(GOLDEN / "states.history.jsonl")]
+    result = subprocess.run(command, capture_output=True, check=False, timeout=60, env={})
+    assert (result.returncode, result.stdout) == (0, (GOLDEN / "states.events.jsonl").read_bytes())
+
+
 @pytest.mark.parametrize(
     "event",
     [
