@@ -6,7 +6,7 @@ what was published before, an event says so.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from datetime import date, timedelta
 from fractions import Fraction
 from functools import lru_cache
@@ -83,8 +83,9 @@ def reclassify_ticket(
 ) -> list[QuotaEvent]:
     """Returns what changes with the kind of a ticket: all work on it counts now, or none does."""
     events: list[QuotaEvent] = []
-    for starts_on in _open_years_of(subscription, ticket.work.values(), terms.zone):
-        if changes := _recount(subscription, starts_on, name, ticket, terms.zone):
+    years = _minutes_by_year(subscription, ticket, terms.zone)
+    for starts_on in sorted(years.keys() & subscription.quota_years.keys()):
+        if changes := _set_minutes(subscription, starts_on, name, years[starts_on]):
             events += changes + _warnings(subscription, starts_on, terms)
     return events
 
@@ -98,27 +99,55 @@ def record_work(
     terms: TermsVersions,
 ) -> list[QuotaEvent]:
     """Returns what changes when a work entry becomes `after`; `before` is None for a new entry."""
-    subscription.worked_tickets.setdefault(_year_of(subscription, after, terms.zone), {})[name] = None
-    events: list[QuotaEvent] = []
+    starts_on, minutes = _count(subscription, after, terms.zone)
+    subscription.worked_tickets.setdefault(starts_on, {})[name] = None
     if ticket.kind != "account":
-        return events
-    for starts_on in _open_years_of(subscription, [before or after, after], terms.zone):
-        period, year = _period(subscription, starts_on), subscription.quota_years[starts_on]
-        minutes = year.minutes_by_ticket.get(name, 0) + _minutes(after, period, terms.zone)
-        if before is not None:
-            minutes -= _minutes(before, period, terms.zone)
-        if changes := _set_minutes(subscription, starts_on, name, minutes):
-            events += changes + _warnings(subscription, starts_on, terms)
-    return events
+        return []
+    if before is None:
+        return _add_minutes(subscription, starts_on, name, minutes, terms)
+    added = {starts_on: minutes}
+    starts_on, minutes = _count(subscription, before, terms.zone)
+    added[starts_on] = added.get(starts_on, 0) - minutes
+    return [
+        event
+        for year in sorted(added)
+        for event in _add_minutes(subscription, year, name, added[year], terms)
+    ]
+
+
+def _count(subscription: SubscriptionHistory, entry: WorkEntry, zone: str) -> tuple[date, int]:
+    """The first day of the year in which the work was done, and its minutes: 0 after the service window."""
+    day = calendar.local_date(entry.at, zone)
+    starts_on = calendar.term_of(day, subscription.starts_on, _MONTHS)[0]
+    return starts_on, 0 if _has_ended(subscription, day) else entry.minutes
+
+
+def _add_minutes(
+    subscription: SubscriptionHistory, starts_on: date, name: str, minutes: int, terms: TermsVersions
+) -> list[QuotaEvent]:
+    """Counts `minutes` more as used by the ticket, if the year is open."""
+    year = subscription.quota_years.get(starts_on)
+    if year is None or not minutes:
+        return []
+    changes = _set_minutes(subscription, starts_on, name, year.minutes_by_ticket.get(name, 0) + minutes)
+    return changes + _warnings(subscription, starts_on, terms)
 
 
 def _recount(
     subscription: SubscriptionHistory, starts_on: date, name: str, ticket: TicketHistory, zone: str
 ) -> list[QuotaEvent]:
     """Counts all work on a ticket again."""
-    period = _period(subscription, starts_on)
-    minutes = sum(_minutes(entry, period, zone) for entry in ticket.work.values())
-    return _set_minutes(subscription, starts_on, name, minutes if ticket.kind == "account" else 0)
+    minutes = _minutes_by_year(subscription, ticket, zone).get(starts_on, 0)
+    return _set_minutes(subscription, starts_on, name, minutes)
+
+
+def _minutes_by_year(subscription: SubscriptionHistory, ticket: TicketHistory, zone: str) -> dict[date, int]:
+    """The minutes that the ticket uses of each year in which work on it was done."""
+    years: dict[date, int] = {}
+    for entry in ticket.work.values():
+        starts_on, minutes = _count(subscription, entry, zone)
+        years[starts_on] = years.get(starts_on, 0) + (minutes if ticket.kind == "account" else 0)
+    return years
 
 
 def _set_minutes(
@@ -178,28 +207,6 @@ def _quota(
     version = terms.on(starts_on)
     hours = int(yearly_price // Fraction(version.terms.quota.chf_per_hour))
     return min(hours, _MAX_HOURS) * 60, version.version
-
-
-def _period(subscription: SubscriptionHistory, starts_on: date) -> tuple[date, date]:
-    """The year's first day in the service window, and the first day after it."""
-    end = _end(subscription, starts_on)
-    return starts_on, end if subscription.ends_on is None else min(end, subscription.ends_on)
-
-
-def _year_of(subscription: SubscriptionHistory, entry: WorkEntry, zone: str) -> date:
-    """The first day of the subscription year in which the work was done."""
-    return calendar.term_of(calendar.local_date(entry.at, zone), subscription.starts_on, _MONTHS)[0]
-
-
-def _open_years_of(subscription: SubscriptionHistory, entries: Iterable[WorkEntry], zone: str) -> list[date]:
-    """The first days of the open quota years in which any of the work was done."""
-    years = {_year_of(subscription, entry, zone) for entry in entries}
-    return sorted(years & subscription.quota_years.keys())
-
-
-def _minutes(entry: WorkEntry, period: tuple[date, date], zone: str) -> int:
-    """The entry's minutes if the work was done in the period, else 0."""
-    return entry.minutes if period[0] <= calendar.local_date(entry.at, zone) < period[1] else 0
 
 
 def _next_year(subscription: SubscriptionHistory) -> date:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from services.sla.projections import deadlines, quota
 from services.sla.projections.deadlines import ResponseTerms, TicketHistory, WorkEntry
@@ -14,49 +15,44 @@ from shared.events import POSITION_PENDING, EmittedEvent
 
 
 class Tickets:
-    """Applies ticket events to the tickets of one journal partition."""
+    """Applies ticket events to the tickets of one journal partition.
 
-    def __init__(self, history: History) -> None:
+    `schedule` is called with a ticket's id and history whenever its `timer_at` may have changed.
+    """
+
+    def __init__(
+        self, history: History, schedule: Callable[[str, TicketHistory], None] = lambda *_: None
+    ) -> None:
         self._history = history
+        self._schedule = schedule
         self._hours: dict[int, SupportHours] = {}
         """By the number of the terms that they are from."""
+        self._response_terms: dict[tuple[int, events.Deployment], ResponseTerms] = {}
+        self.handlers: dict[type[Any], Callable[[Any], Sequence[EmittedEvent]]] = {
+            events.TicketOpened: self._open,
+            events.SeverityChanged: self._change_severity,
+            events.FirstResponseSent: self._record_response,
+            events.TicketWithdrawn: self._withdraw,
+            events.TicketClassified: self._classify,
+            events.WorkLogged: self._record_work,
+            events.WorkCorrected: self._record_work,
+            events.TicketClosed: self._close_or_reopen,
+            events.TicketReopened: self._close_or_reopen,
+        }
+        """What `apply` does for each type of event."""
 
     def apply(self, event: events.TicketEvent) -> Sequence[EmittedEvent]:
         """Applies `event` and returns the events that it causes. Raises InvalidEvent."""
-        if isinstance(event, events.TicketOpened):
-            return [self._open(event)]
-        ticket = self._history.tickets.get(event.ticket)
-        if ticket is None:
-            raise InvalidEvent(f"ticket {event.ticket} was never opened")
-        if ticket.account != event.account:
-            raise InvalidEvent(f"ticket {event.ticket} does not belong to account {event.account}")
-        emitted: Sequence[EmittedEvent] = ()
-        match event:
-            case events.SeverityChanged():
-                emitted = deadlines.change_severity(
-                    event.ticket, ticket, self._terms(ticket), event.severity, event.at
-                )
-            case events.FirstResponseSent():
-                emitted = deadlines.record_response(event.ticket, ticket, self._terms(ticket), event.at)
-            case events.TicketWithdrawn():
-                deadlines.withdraw(ticket)
-            case events.TicketClassified():
-                emitted = self._classify(ticket, event)
-            case events.WorkLogged() | events.WorkCorrected():
-                emitted = self._record_work(ticket, event)
-            case _:
-                return ()  # closing a ticket is no response, and reopening it starts no new wait
-        self._history.tickets[event.ticket] = ticket
-        return emitted
+        return self.handlers[type(event)](event)
 
     def on_due(self, name: str) -> EmittedEvent:
         """Returns what happens when the ticket's timer is due."""
         ticket = self._history.tickets[name]
         emitted = deadlines.on_due(name, ticket, self._terms(ticket))
-        self._history.tickets[name] = ticket
+        self._save_deadline(name, ticket)
         return emitted
 
-    def _open(self, event: events.TicketOpened) -> EmittedEvent:
+    def _open(self, event: events.TicketOpened) -> Sequence[EmittedEvent]:
         history = self._history
         if event.ticket in history.tickets:
             raise InvalidEvent(f"ticket {event.ticket} was opened before")
@@ -66,7 +62,7 @@ class Tickets:
             history.tickets[event.ticket] = TicketHistory(
                 event.account, "", False, event.kind, event.severity, event.received_at
             )
-            return events.TicketUncovered(event.account, event.ticket, POSITION_PENDING)
+            return [events.TicketUncovered(event.account, event.ticket, POSITION_PENDING)]
         ticket = TicketHistory(
             event.account,
             subscription.subscription,
@@ -78,18 +74,44 @@ class Tickets:
             history.terms.on(day).number,
         )
         response_due = deadlines.set_first_deadline(event.ticket, ticket, self._terms(ticket))
-        history.tickets[event.ticket] = ticket
-        return response_due
+        self._save_deadline(event.ticket, ticket)
+        return [response_due]
 
-    def _classify(self, ticket: TicketHistory, event: events.TicketClassified) -> Sequence[EmittedEvent]:
+    def _change_severity(self, event: events.SeverityChanged) -> Sequence[EmittedEvent]:
+        ticket = self._ticket(event)
+        emitted = deadlines.change_severity(
+            event.ticket, ticket, self._terms(ticket), event.severity, event.at
+        )
+        self._save_deadline(event.ticket, ticket)
+        return emitted
+
+    def _record_response(self, event: events.FirstResponseSent) -> Sequence[EmittedEvent]:
+        ticket = self._ticket(event)
+        emitted = deadlines.record_response(event.ticket, ticket, self._terms(ticket), event.at)
+        self._save_deadline(event.ticket, ticket)
+        return emitted
+
+    def _withdraw(self, event: events.TicketWithdrawn) -> Sequence[EmittedEvent]:
+        ticket = self._ticket(event)
+        deadlines.withdraw(ticket)
+        self._save_deadline(event.ticket, ticket)
+        return ()
+
+    def _close_or_reopen(self, event: events.TicketClosed | events.TicketReopened) -> Sequence[EmittedEvent]:
+        """Closing a ticket is no response, and reopening it starts no new wait."""
+        self._ticket(event)
+        return ()
+
+    def _classify(self, event: events.TicketClassified) -> Sequence[EmittedEvent]:
+        ticket = self._ticket(event)
         ticket.kind = event.kind
+        self._history.tickets[event.ticket] = ticket
         if not ticket.covered or not ticket.work:
             return ()
         return quota.reclassify_ticket(self._subscription(ticket), event.ticket, ticket, self._history.terms)
 
-    def _record_work(
-        self, ticket: TicketHistory, event: events.WorkLogged | events.WorkCorrected
-    ) -> Sequence[EmittedEvent]:
+    def _record_work(self, event: events.WorkLogged | events.WorkCorrected) -> Sequence[EmittedEvent]:
+        ticket = self._ticket(event)
         before = ticket.work.get(event.entry)
         if before is None and isinstance(event, events.WorkCorrected):
             raise InvalidEvent(f"ticket {event.ticket} has no entry {event.entry}")
@@ -100,19 +122,37 @@ class Tickets:
         if event.minutes < 0:
             raise InvalidEvent("minutes cannot be negative")
         ticket.work[event.entry] = after = WorkEntry(event.minutes, event.at)
+        self._history.tickets[event.ticket] = ticket
         if not ticket.covered:
             return ()
         subscription = self._subscription(ticket)
         return quota.record_work(subscription, event.ticket, ticket, before, after, self._history.terms)
+
+    def _ticket(self, event: events.TicketEvent) -> TicketHistory:
+        """Returns a copy of the event's ticket. Raises InvalidEvent."""
+        try:
+            ticket = self._history.tickets[event.ticket]
+        except KeyError:
+            raise InvalidEvent(f"ticket {event.ticket} was never opened") from None
+        if ticket.account != event.account:
+            raise InvalidEvent(f"ticket {event.ticket} does not belong to account {event.account}")
+        return ticket
+
+    def _save_deadline(self, name: str, ticket: TicketHistory) -> None:
+        self._history.tickets[name] = ticket
+        self._schedule(name, ticket)
 
     def _subscription(self, ticket: TicketHistory) -> SubscriptionHistory:
         return self._history.subscriptions[ticket.subscription]
 
     def _terms(self, ticket: TicketHistory) -> ResponseTerms:
         """What applies to the ticket: the terms under which it was recorded, for ever."""
-        version = self._history.terms.numbered(ticket.terms)
-        hours = self._hours.get(ticket.terms)
-        if hours is None:
-            hours = SupportHours(self._history.terms.zone, version.terms.support)
-            self._hours[ticket.terms] = hours
-        return ResponseTerms(version.version, version.terms.support, hours, ticket.deployment)
+        found = self._response_terms.get((ticket.terms, ticket.deployment))
+        if found is None:
+            version = self._history.terms.numbered(ticket.terms)
+            support = version.terms.support
+            if ticket.terms not in self._hours:
+                self._hours[ticket.terms] = SupportHours(self._history.terms.zone, support)
+            found = ResponseTerms(version.version, support, self._hours[ticket.terms], ticket.deployment)
+            self._response_terms[ticket.terms, ticket.deployment] = found
+        return found
