@@ -15,6 +15,7 @@ from datetime import date
 from multiprocessing import get_context
 from typing import Any
 
+from bench.row import Row
 from services.sla.projections.history import EMPTY_DIGEST, History, extend_digest
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.support_hours import SupportHours
@@ -27,6 +28,7 @@ from shared.time import HOUR, Instant, parse_instant
 
 _MONDAY = parse_instant("2026-11-23T07:00:00.000Z")
 _ACCOUNTS = 1_000
+_MIN_PER_SECOND, _MAX_DEADLINE_US = 100_000, 50
 _SEVERITIES: tuple[Severity, ...] = ("serious", "moderate", "limited")
 
 
@@ -45,6 +47,27 @@ def measure(tickets: int, event_count: int) -> dict[str, Any]:
         "reading_per_second": _read_only(event_count),
         "deadline_us": deadline_us(),
     }
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """The rows for a line of `measure`. The goal for events is that of one process."""
+    if line["part"] != "support":
+        return []
+    one, two, deadline = line["events_per_second"], line["two_processes_per_second"], line["deadline_us"]
+    return [
+        Row(
+            f"Events applied with {line['open_tickets']:,} open tickets",
+            f">= {_MIN_PER_SECOND:,}/s",
+            f"{one:,}/s in one process, {two:,}/s in two",
+            one >= _MIN_PER_SECOND,
+        ),
+        Row(
+            "The deadline of one ticket",
+            f"< {_MAX_DEADLINE_US} us",
+            f"{deadline} us",
+            deadline < _MAX_DEADLINE_US,
+        ),
+    ]
 
 
 def deadline_us(tickets: int = 20_000) -> float:

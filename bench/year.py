@@ -2,11 +2,16 @@
 
 1,000 targets, 800 subscriptions, and each year 2,000 outages and 20,000 tickets. The history is the same each
 time. `python -m bench.year YEARS FILE` writes it as a replay file.
+
+`python -m bench.year replay` compares the processor time of the whole command `garant replay` on that file
+with its floor: a plain loop that reads each line, decodes it with `msgspec.json.decode`, and extends a
+SHA-256 digest with it. The replay must end with the known digest.
 """
 
 from __future__ import annotations
 
 import heapq
+import os
 import random
 import subprocess
 import sys
@@ -16,12 +21,15 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from datetime import date, timedelta
 from functools import lru_cache, partial
+from hashlib import sha256
 from itertools import groupby
 from pathlib import Path
+from statistics import median
 from typing import Any, NamedTuple
 
 import msgspec
 
+from bench.row import Row
 from bench.workload import GARANT
 from services.sla.projections.deadlines import ResponseTerms
 from services.sla.projections.history import History
@@ -41,6 +49,9 @@ WITH_ONE_TARGET = 700
 """The other subscriptions have three targets each, and some of them also depend on a shared one."""
 TARGET_PARTITIONS, JOURNAL_PARTITIONS = 12, 6
 FIRST_YEAR = 2026
+DIGEST = "f78cf2bdbb112c0828b489918ecae484d59474e490d0ae27d3696c948e463c18"
+"""Of the first year and every event that it causes."""
+_MAX_REPLAY_S, _MAX_TIMES_FLOOR, _MAX_GROWTH = 60, 5, 1.25
 _ZONE = BUILT_IN.zone
 _CONFIRMED_AFTER = 2 * MINUTE
 _CLOSE_AFTER = BUILT_IN.uptime.close_after_hours * HOUR
@@ -287,19 +298,45 @@ def measure(years: int) -> Iterator[dict[str, Any]]:
         }
 
 
-def measure_replay() -> dict[str, Any]:
-    """How long `garant replay` takes for a year, on all cores."""
+def measure_replay(rounds: int = 3) -> dict[str, Any]:
+    """What `garant replay` takes for a year, and the floor: the medians of so many `rounds`, in turn."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "year.jsonl"
         with file.open("wb") as lines:
             lines.writelines(replay_lines(Vendor().history(1)))
         with file.open("rb") as lines:
             events_in_year = sum(1 for _ in lines)
-        began = time.monotonic()
-        subprocess.run(
-            [GARANT, "replay", file], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True
-        )
-        return {"part": "replay", "events": events_in_year, "wall_s": round(time.monotonic() - began, 1)}
+        times = [(_floor_s(file), *_replay_s(file)) for _ in range(rounds)]
+    floor_s, cpu_s, wall_s = map(median, zip(*times, strict=True))
+    return {
+        "part": "replay",
+        "events": events_in_year,
+        "wall_s": round(wall_s, 1),
+        "cpu_s": round(cpu_s, 2),
+        "floor_s": round(floor_s, 2),
+        "times_floor": round(cpu_s / floor_s, 2),
+    }
+
+
+def _floor_s(file: Path) -> float:
+    """The processor time of only reading, decoding and hashing each line."""
+    began, digest = time.process_time(), b""
+    with file.open("rb") as lines:
+        for line in lines:
+            msgspec.json.decode(line)
+            digest = sha256(digest + line).digest()
+    return time.process_time() - began
+
+
+def _replay_s(file: Path) -> tuple[float, float]:
+    """The processor time of the whole command, with any process that it starts, and its time by the clock."""
+    before, began = os.times(), time.monotonic()
+    done = subprocess.run(
+        [GARANT, "replay", file], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=True
+    )
+    wall_s, after = time.monotonic() - began, os.times()
+    assert f"digest {DIGEST}" in done.stderr, f"the year has another digest: {done.stderr}"
+    return after.children_user + after.children_system - before.children_user - before.children_system, wall_s
 
 
 def measure_growth(years: int) -> dict[str, Any]:
@@ -307,8 +344,36 @@ def measure_growth(years: int) -> dict[str, Any]:
     return {"part": "replay growth", "us_per_event": [each["us_per_event"] for each in measure(years)]}
 
 
+def rows(line: dict[str, Any]) -> list[Row]:
+    """The rows for a line of `measure_replay` or `measure_growth`."""
+    if line["part"] == "replay":
+        what, wall_s, times = (
+            f"Replay of a year, {line['events']:,} events",
+            line["wall_s"],
+            line["times_floor"],
+        )
+        return [
+            Row(what, f"<= {_MAX_REPLAY_S} s", f"{wall_s} s", wall_s <= _MAX_REPLAY_S),
+            Row(
+                "That replay's processor time, beside only decoding and hashing its lines",
+                f"<= {_MAX_TIMES_FLOOR}x",
+                f"{times:.1f}x ({line['cpu_s']} s and {line['floor_s']} s)",
+                times <= _MAX_TIMES_FLOOR,
+            ),
+        ]
+    if line["part"] == "replay growth":
+        first, last = line["us_per_event"][0], line["us_per_event"][-1]
+        what = f"Time of an event in year {len(line['us_per_event'])}, compared with the first year"
+        reached = f"{last / first:.2f} ({last} us and {first} us)"
+        return [Row(what, f"about 1 (<= {_MAX_GROWTH})", reached, last / first <= _MAX_GROWTH)]
+    return []
+
+
 def main() -> None:
-    """Prints a line for each year, or writes the replay file."""
+    """Prints a line for each year or for the replay, or writes the replay file."""
+    if sys.argv[1:] == ["replay"]:
+        print(msgspec.json.encode(measure_replay()).decode())
+        return
     years = int(sys.argv[1]) if len(sys.argv) > 1 else 1
     if len(sys.argv) > 2:
         with Path(sys.argv[2]).open("wb") as file:
