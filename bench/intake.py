@@ -93,8 +93,9 @@ def rows(line: dict[str, Any]) -> list[Row]:
     """Returns the rows of the benchmarks' table for a line of this module."""
     if line["part"] != "intake":
         return []
-    what, rate = f"Emails ingested from a real mailbox ({line['database']})", line["per_second"]
-    return [Row(what, ">= 50/s", f"{rate:,}/s", rate >= 50)]
+    server, rate = "GreenMail" if line["mailbox"] == "GreenMailServer" else "Dovecot", line["per_second"]
+    reached = f"{rate:,}/s, with {line['cpu_ms_per_email']} ms of processor time each"
+    return [Row(f"Emails ingested from {server} into {line['database']}", ">= 50/s", reached, rate >= 50)]
 
 
 if __name__ == "__main__":

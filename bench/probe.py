@@ -161,7 +161,8 @@ def rows(line: dict[str, Any]) -> list[Row]:
     """Returns the rows of the benchmarks' table for a line of this module."""
     if line["part"] != "agent":
         return []
-    asked, rate = line["asked_per_second"], line["per_second"]
+    asked = line["asked_per_second"]
+    rate = min(asked, line["per_second"])  # a run of 15.5 s may hold 16 slots
     if asked > 1_000:
         reached = f"{rate:,}/s, with {line['cpu_share'] * 100:.0f} % of a core"
         return [
