@@ -43,7 +43,8 @@ def _arguments() -> argparse.ArgumentParser:
     add("--subscriptions", type=int, default=20_000, help="of the same parts")
     add("--years", type=int, default=4, help="duration of the history of the replay part")
     add("--seconds", type=float, default=15.5, help="duration of each run of the agent")
-    add("--changes", type=int, default=300, help="outages ended in the status part")
+    add("--changes", type=int, default=1_000_000, help="of the status page, over which its memory is watched")
+    add("--updates", type=int, default=300, help="of the running status page that are timed")
     add("--wait", type=float, default=20, help="seconds to wait for a quiet machine before and after a part")
     add(
         "--from",

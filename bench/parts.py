@@ -97,10 +97,10 @@ def _tickets(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
 
 def _status(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield alone(status.measure, 500, 10, 1_000)
-    yield alone(status.memory, 1_000_000, 500, 20)
+    yield alone(status.memory, chosen.changes, 500, 20)
     yield from status_render.measure()
     yield status_web.measure()
-    yield status_latency.measure(settings, 500, chosen.changes, 0.5)
+    yield status_latency.measure(settings, 500, chosen.updates, 0.5)
 
 
 def _throughput_rows(line: Line) -> list[Row]:
@@ -111,39 +111,20 @@ def _throughput_rows(line: Line) -> list[Row]:
     return [Row(f"Probe results, {size}, beside a bare consumer", ">= 67 %", reached, line["ratio"] >= 0.67)]
 
 
-def _replay_rows(line: Line) -> list[Row]:
-    if line["part"] != "replay":
-        return []
-    what = f"Replay of a year, {line['events']:,} events"
-    return [Row(what, "<= 60 s", f"{line['wall_s']} s", line["wall_s"] <= 60)]
-
-
-def _support_rows(line: Line) -> list[Row]:
-    if line["part"] != "support":
-        return []
-    one, two, deadline = line["events_per_second"], line["two_processes_per_second"], line["deadline_us"]
-    what, both = (
-        f"Events applied with {line['open_tickets']:,} open tickets",
-        f"{one:,}/s; {two:,}/s in two processes",
-    )
-    return [
-        Row(what, ">= 100,000/s", both, one >= 100_000),
-        Row("The deadline of one ticket", "< 50 µs", f"{deadline} µs", deadline < 50),
-    ]
-
-
 PARTS = {
     "throughput": Part(_throughput, (_throughput_rows,), ("results", "rounds")),
     "latency": Part(_latency, (latency.rows,), ("outages",)),
     "restart": Part(_restart, (restart.rows,), ("targets", "subscriptions")),
     "memory": Part(_memory, (memory.rows,), ("targets", "subscriptions")),
-    "replay": Part(_replay, (_replay_rows,), ("years",)),
+    "replay": Part(_replay, (year.rows,), ("years",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),
     "disk": Part(_disk, (disk.rows,)),
-    "support": Part(_support, (_support_rows,), ("tickets",)),
+    "support": Part(_support, (support.rows,), ("tickets",)),
     "intake": Part(_intake, (intake.rows,), ("emails",)),
     "tickets": Part(_tickets, (tickets.rows,)),
     "status": Part(
-        _status, (status.rows, status_render.rows, status_web.rows, status_latency.rows), ("changes",)
+        _status,
+        (status.rows, status_render.rows, status_web.rows, status_latency.rows),
+        ("changes", "updates"),
     ),
 }

@@ -16,7 +16,13 @@ from bench.results import rows_of
 PAGE = report.PAGE.read_text()
 LINES = {
     "disk": {"part": "disk", "bytes_per_result": 15.01},
-    "intake": {"part": "intake", "mailbox": "", "database": "sqlite", "per_second": 321, "cpu_ms_per_email": 1},
+    "intake": {
+        "part": "intake",
+        "mailbox": "",
+        "database": "sqlite",
+        "per_second": 321,
+        "cpu_ms_per_email": 1,
+    },
 }
 
 
