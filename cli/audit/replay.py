@@ -79,7 +79,6 @@ def replay(
         else:
             with Path(file).open("rb", _BUFFER_BYTES) as lines:
                 _replay_file(_read_lines(lines), Path(file), out)
-        out.flush()
     except BrokenPipeError:
         raise SystemExit(1) from None
     except (InvalidLine, JournalCorrupted, OSError) as error:
@@ -104,6 +103,7 @@ def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes]) -> N
         if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
             progress.expect(count_lines(file))
         out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines)))
+    out.flush()
     progress.print_summary({0: projection.history.digest})
 
 
@@ -217,6 +217,7 @@ def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | N
                 ordered.write(partition, replayed.events)
                 digests[partition] = replayed.digest
                 progress.advance(replayed.entries)
+    out.flush()
     progress.print_summary(digests)
 
 

@@ -152,8 +152,8 @@ def test_a_replay_into_a_pipe_starts_without_logs_and_progress_bar() -> None:
         "assert not {'rich', 'structlog', 'multiprocessing'} & set(sys.modules)"
     )
     command = [sys.executable, "-u", "-c", code, str(GOLDEN / "states.history.jsonl")]
-    result = subprocess.run(command, capture_output=True, check=False, timeout=60, env={})
-    assert (result.returncode, result.stdout) == (0, (GOLDEN / "states.events.jsonl").read_bytes())
+    printed = subprocess.check_output(command, stderr=subprocess.STDOUT, timeout=60, env={})
+    assert printed.startswith((GOLDEN / "states.events.jsonl").read_bytes() + b"partition 0: digest ")
 
 
 @pytest.mark.parametrize(
