@@ -18,7 +18,7 @@ from msgspec import Raw, Struct
 from msgspec.structs import replace
 
 from services.sla.projections.quorum import QuorumPolicy, quorum_policy
-from services.sla.projections.uptime_projection import Numbers, TargetState
+from services.sla.projections.target_state import Numbers, TargetState
 
 STATE_VERSION: Final = 2
 
