@@ -4,7 +4,6 @@ programs inside (Factur-X)."""
 from __future__ import annotations
 
 from functools import cache, partial
-from importlib.resources import as_file, files
 from typing import Any
 
 import segno
@@ -12,6 +11,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from msgspec import json, structs
 from stdnum import iban
 
+from services.billing.factur_x_metadata import declare_factur_x
 from services.billing.invoice_document import InvoiceDocument, invoice_locale, money
 from services.billing.parties import SWISS
 from services.billing.qr_bill import (
@@ -22,6 +22,7 @@ from services.billing.qr_bill import (
     format_reference,
     qr_code_text,
 )
+from services.billing.typesetting import TypesettingFailed, typeset_invoice
 from services.billing.vat import VatAmount, sum_vat
 from shared.errors import InvalidRequest
 from shared.locale import Locale
@@ -39,36 +40,13 @@ _environment = Environment(
 def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
     """The document as a PDF in its language. A sample says that it is one. Raises InvalidRequest where it has
     a character that the font lacks."""
-    import facturx  # half a second that a service need not wait for when it starts
-    import typst
-
     locale = invoice_locale(document.language)
     page = json.encode({**_page(document, locale), "sample": locale.text("sample") if is_sample else ""})
     try:
-        with as_file(files("services.billing")) as folder:
-            pdf: bytes = typst.compile(
-                folder / "templates" / "invoice.typ",
-                root=folder,
-                font_paths=[folder / "fonts"],
-                ignore_system_fonts=True,
-                sys_inputs={"page": page.decode()},
-                pdf_standards="a-3b",
-            )
-    except typst.TypstError as error:
+        pdf = typeset_invoice({"page": page.decode(), "factur-x": render_factur_x(document).decode()})
+    except TypesettingFailed as error:
         raise InvalidRequest(f"{document.number} cannot be a PDF: {error}") from None
-    title = _title(document, locale)
-    metadata = {"author": document.seller.address.name, "title": title, "subject": title, "keywords": ""}
-    pdf = facturx.generate_from_binary(
-        pdf,
-        render_factur_x(document),
-        flavor="factur-x",
-        level="en16931",
-        check_xsd=False,
-        pdf_metadata=metadata,
-        lang=locale.tag,
-        afrelationship="alternative",
-    )
-    return pdf
+    return declare_factur_x(pdf)
 
 
 def render_factur_x(document: InvoiceDocument) -> bytes:

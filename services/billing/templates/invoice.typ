@@ -4,7 +4,7 @@
 #let grey = luma(100)
 #let margin = 20mm
 
-#set document(title: page-data.title, author: page-data.seller.address.first())
+#set document(title: page-data.title, description: page-data.title, author: page-data.seller.address.first())
 #set text(font: "Liberation Sans", size: 9.5pt, lang: page-data.language, region: "CH")
 #set par(leading: 0.55em, spacing: 0.9em)
 #set page(
@@ -19,6 +19,11 @@
   background: if page-data.sample != "" {
     rotate(-35deg, text(110pt, luma(235), weight: "bold", page-data.sample))
   },
+)
+
+#pdf.attach(
+  "/factur-x.xml", bytes(sys.inputs.factur-x),
+  relationship: "alternative", mime-type: "text/xml", description: "Factur-X XML file",
 )
 
 #let stacked(lines) = lines.map(line => [#line]).join(linebreak())

@@ -1,0 +1,89 @@
+"""Says in a PDF's XMP metadata that its attachment is a Factur-X invoice, for which Typst has no setting.
+
+It reads only what Typst writes: metadata that is not compressed, and one table of cross-references. The
+libraries that read every PDF do not fit in billing's memory beside Typst.
+"""
+
+from __future__ import annotations
+
+import re
+
+_NAMESPACE = "urn:factur-x:pdfa:CrossIndustryDocument:invoice:1p0#"
+_PROPERTIES = {
+    "DocumentFileName": ("factur-x.xml", "Name of the attached XML file"),
+    "DocumentType": ("INVOICE", "Kind of document"),
+    "Version": ("1.0", "Version of the XML schema"),
+    "ConformanceLevel": ("EN 16931", "Profile of the XML"),
+}
+"""The value of each, and its description."""
+
+_VALUES = "".join(f"<fx:{name}>{value}</fx:{name}>" for name, (value, _) in _PROPERTIES.items())
+_DESCRIPTION = f'<rdf:Description rdf:about="" xmlns:fx="{_NAMESPACE}">{_VALUES}</rdf:Description>'
+_DEFINITIONS = "".join(
+    f'<rdf:li rdf:parseType="Resource"><pdfaProperty:name>{name}</pdfaProperty:name>'
+    "<pdfaProperty:valueType>Text</pdfaProperty:valueType>"
+    "<pdfaProperty:category>external</pdfaProperty:category>"
+    f"<pdfaProperty:description>{description}</pdfaProperty:description></rdf:li>"
+    for name, (_, description) in _PROPERTIES.items()
+)
+_SCHEMA = (
+    '<rdf:li rdf:parseType="Resource"><pdfaSchema:schema>Factur-X PDFA Extension Schema</pdfaSchema:schema>'
+    f"<pdfaSchema:namespaceURI>{_NAMESPACE}</pdfaSchema:namespaceURI>"
+    "<pdfaSchema:prefix>fx</pdfaSchema:prefix>"
+    f"<pdfaSchema:property><rdf:Seq>{_DEFINITIONS}</rdf:Seq></pdfaSchema:property></rdf:li>"
+)
+"""PDF/A allows only properties that it knows, or that the file defines like this."""
+
+_END = re.compile(rb"trailer\s*<<.*>>\s*startxref\s+(?P<table>\d+)\s+%%EOF\s*", re.DOTALL)
+_ENTRY = re.compile(rb"(\d{10}) 00000 n")
+_CATALOG = re.compile(rb"\d+ 0 obj\s*<</Type/Catalog")
+_METADATA = re.compile(
+    rb"\d+ 0 obj\s*<</Length (?P<length>\d+)(?P<rest>/Type/Metadata/Subtype/XML>>\s*stream\n)"
+)
+_UNKNOWN = "Typst wrote a PDF of an unknown structure; install the version in uv.lock"
+
+
+def declare_factur_x(pdf: bytes) -> bytes:
+    """Typst's `pdf` with the metadata of Factur-X added to its own; viewers open it with the attachment in
+    sight. Raises ValueError where the file is not built as expected, as may be with another Typst."""
+    head = _find_object(pdf, _METADATA)
+    end = head.end() + int(head["length"])
+    xmp = _insert(pdf[head.end() : end], _DESCRIPTION, before=b"</rdf:RDF>")
+    xmp = _insert(xmp, _SCHEMA, before=b"</rdf:Bag></pdfaExtension:schemas>")
+    pdf = _replace(pdf, head.start("length"), end, b"%d%b%b" % (len(xmp), head["rest"], xmp))
+    place = _find_object(pdf, _CATALOG).end()
+    return _replace(pdf, place, place, b"/PageMode/UseAttachments")
+
+
+def _insert(xmp: bytes, text: str, before: bytes) -> bytes:
+    front, found, rest = xmp.rpartition(before)
+    if not found:
+        raise ValueError(_UNKNOWN)
+    return front + text.encode() + found + rest
+
+
+def _find_object(pdf: bytes, beginning: re.Pattern[bytes]) -> re.Match[bytes]:
+    """Looks only where the table says that objects begin: a customer's name could imitate one."""
+    end = _read_end(pdf)
+    for offset in _ENTRY.findall(pdf, int(end["table"]), end.start()):
+        if found := beginning.match(pdf, int(offset)):
+            return found
+    raise ValueError(_UNKNOWN)
+
+
+def _replace(pdf: bytes, start: int, stop: int, new: bytes) -> bytes:
+    """Replaces a part of an object, and corrects the offsets of what follows."""
+    end, longer = _read_end(pdf), len(new) - (stop - start)
+    table = int(end["table"])
+
+    def move(entry: re.Match[bytes]) -> bytes:
+        return entry[0] if int(entry[1]) < stop else b"%010d 00000 n" % (int(entry[1]) + longer)
+
+    entries = _ENTRY.sub(move, pdf[table : end.start("table")])
+    return b"%b%b%b%b%d\n%%%%EOF" % (pdf[:start], new, pdf[stop:table], entries, table + longer)
+
+
+def _read_end(pdf: bytes) -> re.Match[bytes]:
+    if end := _END.fullmatch(pdf, pdf.rfind(b"\ntrailer") + 1):
+        return end
+    raise ValueError(_UNKNOWN)
