@@ -7,7 +7,7 @@ outages are both computed from this.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Hashable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from datetime import date
 from enum import IntEnum
 from itertools import pairwise
@@ -15,7 +15,7 @@ from typing import Any, cast
 
 from msgspec import Struct
 
-from services.sla.projections.maintenance import ExcludedSpans, excluded_time
+from services.sla.projections.maintenance import ExcludedSpans, announced_time, excluded_time
 from services.sla.projections.spans import join_equal
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.terms import TermsVersion, TermsVersions
@@ -61,8 +61,8 @@ _AVAILABILITY_OF = {
 class SubscriptionView(Struct, frozen=True):
     """A subscription with the timelines and terms that its uptime and credits are computed from.
 
-    `cache` is shared by the views of one moment: thousands of subscriptions can depend on the same target,
-    and its availability is then computed once.
+    Views of the same timelines and terms can share `cache`: thousands of subscriptions can depend on the same
+    target, and all that does not depend on their prices is then computed once.
     """
 
     subscription: SubscriptionHistory
@@ -85,15 +85,18 @@ class SubscriptionView(Struct, frozen=True):
         ends_on = self.subscription.ends_on
         return NEVER if ends_on is None else calendar.day_start(ends_on, self.zone)
 
+    @property
+    def coverage(self) -> Hashable:
+        """A key that is equal for subscriptions with the same service window and the same targets."""
+        subscription, targets = self.subscription, self.subscription.targets
+        return (subscription.starts_on, subscription.ends_on, *targets.days, *targets.values)
+
     def cache_key(self, start: int, end: int) -> Hashable:
         """Returns a key that is equal for subscriptions with the same availability in [start, end)."""
-        has_maintenance = any(
-            self.targets[name].maintenance for name in all_targets(self.subscription) if name in self.targets
-        )
-        # The terms of the first month depend on the day on which the subscription starts.
-        starts_on = self.subscription.starts_on if has_maintenance else None
-        window = max(start, self.window_start), min(end, self.window_end)
-        return (*window, starts_on, *target_periods(self, *window))
+        start, end = max(start, self.window_start), min(end, self.window_end)
+        # The terms of the first month, which may exclude maintenance, depend on the subscription's first day.
+        terms = self.terms_of(calendar.month_of(calendar.local_date(start, self.zone)))
+        return (start, end, terms.number, *target_periods(self, start, end))
 
     def first_day(self, month: date) -> date:
         """The first local date of the month that lies in the service window."""
@@ -159,15 +162,29 @@ def target_periods(view: SubscriptionView, start: int, end: int) -> list[tuple[i
     return periods
 
 
-def _combine_targets(view: SubscriptionView, start: int, end: int, names: tuple[str, ...]) -> list[Span]:
+def availability_outside_maintenance(
+    view: SubscriptionView, start: int, end: int, names: tuple[str, ...]
+) -> list[Span]:
+    """Returns the availability of these targets together, as if all maintenance was excluded.
+
+    Unlike a subscription's own, it does not depend on the service window.
+    """
+    return _combine_targets(view, start, end, names, lambda timeline: announced_time(timeline, start, end))
+
+
+def _combine_targets(
+    view: SubscriptionView,
+    start: int,
+    end: int,
+    names: tuple[str, ...],
+    excluded_of: Callable[[Timeline], ExcludedSpans] | None = None,
+) -> list[Span]:
     if not names:
         return [(start, end, Availability.NO_TARGET)]
+    excluded_of = excluded_of or (lambda each: excluded_time(each, start, end, view.zone, view.terms_of))
     timelines = [view.targets.get(name, _NO_TIMELINE) for name in names]
     states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]
-    excluded = [
-        excluded_time(timeline, start, end, view.zone, view.terms_of) if timeline.maintenance else []
-        for timeline in timelines
-    ]
+    excluded = [excluded_of(timeline) if timeline.maintenance else [] for timeline in timelines]
     if len(names) == 1 and not excluded[0]:
         return [(begins, ends, _AVAILABILITY_OF[state]) for begins, ends, state in states[0]]
     edges = {start, end}

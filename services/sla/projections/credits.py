@@ -7,28 +7,15 @@ differs from what was published before, a new revision is published with the dif
 from __future__ import annotations
 
 from datetime import date
-from typing import Any, Literal, cast
+from functools import lru_cache
+from typing import Any, Literal
 
-from msgspec.structs import asdict
+from msgspec.structs import astuple
 
-from services.sla.projections.availability import (
-    Availability,
-    Span,
-    SubscriptionView,
-    availability_between,
-    known_since,
-    known_until,
-    month_bounds,
-)
+from services.sla.projections.availability import SubscriptionView, month_bounds
 from services.sla.projections.credit_amounts import CreditAmount, DownSpan
-from services.sla.projections.outages import (
-    down_spans_to_credit,
-    find_outages,
-    is_long,
-    outage_credit,
-    outage_period,
-    terms_of_outage,
-)
+from services.sla.projections.findings import findings_since
+from services.sla.projections.outages import outage_credit, outage_period, terms_of_outage
 from services.sla.projections.sorted_dict import by_key, insert_sorted, items_since
 from services.sla.projections.subscriptions import (
     ClosedMonth,
@@ -37,8 +24,7 @@ from services.sla.projections.subscriptions import (
     SubscriptionHistory,
 )
 from services.sla.projections.timeline import NEVER
-from services.sla.projections.uptime import closed_until, month_figures, next_close, uptime_credit
-from shared import calendar
+from services.sla.projections.uptime import next_close, shortfall_credit
 from shared.events import POSITION_PENDING, Credit, CreditAdjusted, CreditGranted, MonthClosed
 from shared.money import Amount
 
@@ -72,58 +58,38 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
     """
     subscription = view.subscription
     now = subscription.evaluated_at = max(subscription.evaluated_at, now)
-    first_month, start = _first_month_affected(view, max(since, view.window_start))
-    closed_end = closed_until(view)
-    end = max(known_until(view), now, closed_end or now) + 1
-    spans = availability_between(view, start, end)
-    long_outages = _long_outages(view, spans, now >= view.window_end, closed_end)
+    first_month, start, findings = findings_since(view, since, now)
 
     months: list[MonthClosed] = []
     credits: list[Credit] = []
     for month, closed in items_since(subscription.months, first_month, by_key):
-        terms = view.terms_of(month).version
-        figures = month_figures(view, month, spans, terms)
+        figures, shortfall = findings.of_month(view, month)
         if figures != closed.figures:
             closed.revision, closed.figures = closed.revision + 1, figures
-            ids = subscription.account, subscription.subscription, month_name(month)
-            months.append(MonthClosed(*ids, closed.revision, **asdict(figures), journal=POSITION_PENDING))
-        amount = uptime_credit(view, month, figures, spans, long_outages) or _no_credit(terms)
-        credits += _revise_credit(subscription, "uptime", month, month_name(month), amount)
+            fields = subscription.account, subscription.subscription, month_name(month), closed.revision
+            months.append(MonthClosed(*fields, *astuple(figures), journal=POSITION_PENDING))
+        if shortfall or month in subscription.uptime_credits:
+            amount = shortfall_credit(view, month, shortfall) if shortfall else _no_credit(figures.terms)
+            credits += _revise_credit(subscription, "uptime", month, month_name(month), amount)
+    return [*months, *_update_outage_credits(view, start, findings.long_outages), *credits]
 
+
+def _update_outage_credits(
+    view: SubscriptionView, start: int, long_outages: list[list[DownSpan]]
+) -> list[Credit]:
+    """Updates the credits of the outages from `start` on (ms)."""
+    subscription, credits = view.subscription, list[Credit]()
+    if not long_outages and not subscription.outage_credits:
+        return credits
     outages = {down_spans[0][0]: outage_credit(view, down_spans) for down_spans in long_outages}
     granted = items_since(subscription.outage_credits, start, by_key)
     for outage_start in sorted({*outages, *(known for known, _ in granted)}):
         amount = outages.get(outage_start) or _no_credit(terms_of_outage(view, outage_start).version)
         credits += _revise_credit(subscription, "outage", outage_start, outage_period(outage_start), amount)
-    return [*months, *sorted(credits, key=lambda credit: (credit.cause, credit.period))]
+    return credits
 
 
-def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int]:
-    """The month of `since`, or an earlier one if an outage may have begun there, and its first instant."""
-    month = calendar.month_of(calendar.local_date(since, view.zone))
-    first = max(view.window_start, known_since(view))
-    while True:
-        start = month_bounds(view, month)[0]
-        if start <= first:
-            return month, start
-        before = availability_between(view, start - 1, start)
-        if not before or before[0][2] in (Availability.UP, Availability.UNMEASURED):
-            return month, start
-        month = calendar.add_months(month, -1)
-
-
-def _long_outages(
-    view: SubscriptionView, spans: list[Span], window_is_over: bool, closed_end: int | None
-) -> list[list[DownSpan]]:
-    """The down spans of each outage that earns a credit of its own."""
-    key = id(spans), window_is_over, closed_end  # `spans` stays in the cache, so its id is not used again
-    if (cached := view.cache.get(key)) is not None:
-        return cast("list[list[DownSpan]]", cached)
-    outages = down_spans_to_credit(find_outages(spans, window_is_over), closed_end)
-    view.cache[key] = long_outages = [down_spans for down_spans in outages if is_long(view, down_spans)]
-    return long_outages
-
-
+@lru_cache(maxsize=1_024)
 def month_name(month: date) -> str:
     """How a month is written: "2026-11"."""
     return f"{month.year:04d}-{month.month:02d}"

@@ -15,6 +15,13 @@ from shared.time import HOUR
 ExcludedSpans = list[tuple[int, int]]
 
 
+def announced_time(timeline: Timeline, start: int, end: int) -> ExcludedSpans:
+    """Returns all that any terms could exclude of a target's time within [start, end) (ms)."""
+    announced = items_since(timeline.maintenance, start, maintenance_ends)
+    spans = ((max(each.starts_at, start), min(each.ends_at, end)) for _, each in announced)
+    return merge_overlaps(span for span in spans if span[0] < span[1])
+
+
 def excluded_time(
     timeline: Timeline, start: int, end: int, zone: str, terms_of: Callable[[date], TermsVersion]
 ) -> ExcludedSpans:

@@ -9,14 +9,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from datetime import date
+from operator import attrgetter
 from typing import Any, get_args
 
 from msgspec.structs import replace
 
 from services.sla.projections import credits, quota, subscriptions, terms, timeline
 from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.cohorts import Cohort, Cohorts
 from services.sla.projections.history import History, InvalidEvent, extend_digest
 from services.sla.projections.quiet_targets import QuietTargets, unaffected_until
+from services.sla.projections.short_outages import changes_nothing
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.tickets import Tickets
 from services.sla.projections.timeline import NEVER, Timeline
@@ -39,6 +42,9 @@ _DEADLINE_EVENTS = (
 )
 """The events after which a ticket's next timer may be another one."""
 
+_MAX_SHARED = 4_096
+"""So many results are kept for other subscriptions. Where each has a server of its own, none is of use."""
+
 Handler = Callable[[Any], Sequence[EmittedEvent]]
 """Applies an event of one type and returns the events that it causes. Raises InvalidEvent."""
 
@@ -49,12 +55,13 @@ class SlaProjection:
     def __init__(self, history: History) -> None:
         self.history = history
         self._tickets = Tickets(history)
-        self._dependents: dict[str, tuple[str, ...] | set[str]] = {}
-        """By target, the subscriptions that depend on it at any time."""
+        self._cohorts = Cohorts()
+        self._shared: dict[Any, Any] = {}
+        """The cache of all views. It must be emptied whenever a timeline or the terms change."""
         self._quiet = QuietTargets(history.targets)
         self._timers = Timers()
         for subscription in history.subscriptions.values():
-            self._index_targets(subscription)
+            self._cohorts.place(subscription)
             self._set_timer(subscription, UPTIME, subscription.uptime_due)
             self._set_timer(subscription, QUOTA, subscription.quota_due)
         for name in history.tickets:
@@ -82,24 +89,28 @@ class SlaProjection:
         timer = self._timers.first
         return None if timer is None else timer.at
 
-    def apply(self, offset: int, data: bytes) -> list[tuple[EmittedEvent, bytes]]:
+    def apply(
+        self, offset: int, data: bytes, decoded: DecodedEntry | None = None
+    ) -> list[tuple[EmittedEvent, bytes]]:
         """Applies the record `data` at `offset`. Returns the events that it causes, each with its bytes.
 
-        A record that was applied before causes nothing, and neither does an entry whose source was. Raises
-        JournalCorrupted for a record that is not a journal entry.
+        `decoded` is what `data` decodes to, where the caller has that. A record that was applied before
+        causes nothing, and neither does an entry whose source was. Raises JournalCorrupted for a record that
+        is not a journal entry.
         """
         history = self.history
         if offset <= history.position:
             return []
-        entry = decode_entry_with_event(data) or self._decode_invalid(data, offset)
+        entry = decoded or decode_entry_with_event(data) or self._decode_invalid(data, offset)
         history.position = offset
         if entry.recorded_at > history.recorded_at:
             history.recorded_at = entry.recorded_at
         history.digest = extend_digest(history.digest, data)
-        emitted = self._run_due_timers()
+        emitted = self._run_due_timers() if self._timers.any_due(history.recorded_at) else []
         if entry.source is None or self._is_new(entry.source):
             emitted += self._apply_event(entry)
-            emitted += self._run_due_timers()
+            if self._timers.any_due(history.recorded_at):
+                emitted += self._run_due_timers()
         return self._encode_events(offset, emitted) if emitted else []
 
     def _decode_invalid(self, data: bytes, offset: int) -> JournalEntry:
@@ -151,23 +162,24 @@ class SlaProjection:
 
     def _observe_targets(self, names: Sequence[str], through: int) -> Sequence[EmittedEvent]:
         """Extends the observation of all these targets, and only then updates what depends on any of them."""
-        now, changed_since = self.history.recorded_at, dict[str, int]()
+        self._shared = {}  # the timelines of quiet targets change, too
+        now, changed_since = self.history.recorded_at, dict[Cohort, int]()
         for name in self._quiet.observe(names, through, now):
             target = self._timeline(name)
-            dependents = [self.history.subscriptions[each] for each in self._dependents.get(name, ())]
             unaffected = {
-                each.subscription: unaffected_until(self._view(each), name, now) for each in dependents
+                cohort: unaffected_until(self._view(cohort.example), name, now)
+                for cohort in self._cohorts.depending_on(name)
             }
             since = timeline.extend_observation(target, through)
-            self.history.targets[name] = target
+            self._store_timeline(name, target)
             until = min(unaffected.values(), default=NEVER)
             if until > now >= through:
                 self._quiet.add(name, until)
             elif since < NEVER:
-                for dependent, until in unaffected.items():
+                for cohort, until in unaffected.items():
                     if until <= now:
-                        changed_since[dependent] = min(since, changed_since.get(dependent, NEVER))
-        return self._update_dependents(changed_since)
+                        changed_since[cohort] = min(since, changed_since.get(cohort, NEVER))
+        return self._update_cohorts(changed_since) if changed_since else ()
 
     def _downtime_corrected(self, event: events.DowntimeCorrected) -> Sequence[EmittedEvent]:
         _check_order("a correction", event.starts_at, event.ends_at)
@@ -194,21 +206,29 @@ class SlaProjection:
 
     def _timeline_changed(self, name: str, target: Timeline, since: int) -> Sequence[EmittedEvent]:
         """Stores a timeline that changed from `since` on (ms), and updates what depends on it."""
-        self.history.targets[name] = target
-        dependents = self._dependents.get(name, ())
+        self._store_timeline(name, target)
+        cohorts = self._cohorts.depending_on(name)
         self._quiet.remove((name,))
-        for dependent in dependents:
-            self._quiet.remove(all_targets(self.history.subscriptions[dependent]))
-        return self._update_dependents(dict.fromkeys(dependents, since)) if since < NEVER else ()
+        for cohort in cohorts:
+            self._quiet.remove(cohort.targets)
+        return self._update_cohorts(dict.fromkeys(cohorts, since)) if since < NEVER else ()
 
-    def _update_dependents(self, changed_since: dict[str, int]) -> Sequence[EmittedEvent]:
-        """Updates the credits of subscriptions, each from when its availability may have changed (ms)."""
-        emitted: list[EmittedEvent] = []
-        cache: dict[Any, Any] = {}
-        for subscription in self._in_order(changed_since):
-            since = changed_since[subscription.subscription]
-            if since < self._view(subscription).window_end:
-                emitted += self._update_credits(subscription, since, cache)
+    def _store_timeline(self, name: str, target: Timeline) -> None:
+        self.history.targets[name] = target
+        self._shared = {}
+
+    def _update_cohorts(self, changed_since: dict[Cohort, int]) -> Sequence[EmittedEvent]:
+        """Updates the credits of cohorts, each from when its availability may have changed (ms)."""
+        affected: dict[str, int] = {}
+        for cohort, since in changed_since.items():
+            view = self._view(cohort.example)
+            if since < view.window_end and not changes_nothing(view, since):
+                affected |= dict.fromkeys(cohort.members, since)
+        history, emitted = self.history, list[EmittedEvent]()
+        for subscription in _in_order(history.subscriptions[name] for name in affected):
+            since = affected[subscription.subscription]
+            emitted += credits.update_credits(self._view(subscription), since, history.recorded_at)
+            self._cohorts.place(subscription)
         return emitted
 
     # Subscriptions, terms and tickets
@@ -219,7 +239,6 @@ class SlaProjection:
         _check_price(event.price)
         subscription = subscriptions.start_subscription(event)
         self.history.subscriptions[event.subscription] = subscription
-        self._index_targets(subscription)
         return self._update_subscription(subscription, subscription.starts_on)
 
     def _subscription_changed(self, event: events.SubscriptionChanged) -> Sequence[EmittedEvent]:
@@ -227,7 +246,6 @@ class SlaProjection:
         if isinstance(event.price, Amount):
             _check_price(event.price)
         subscriptions.change_subscription(subscription, event)
-        self._index_targets(subscription)
         return self._update_subscription(subscription, event.effective_on)
 
     def _subscription_cancelled(self, event: events.SubscriptionCancelled) -> Sequence[EmittedEvent]:
@@ -252,8 +270,9 @@ class SlaProjection:
             terms.publish_terms(history.terms, event, history.recorded_at)
         except terms.TermsRejected as error:
             raise InvalidEvent(str(error)) from None
+        self._shared = {}
         emitted: list[EmittedEvent] = [*self._notify_accounts(event)] if event.major else []
-        for subscription in self._in_order(history.subscriptions):
+        for subscription in _in_order(history.subscriptions.values()):
             emitted += self._update_subscription(subscription, event.effective_on)
         return emitted
 
@@ -286,21 +305,15 @@ class SlaProjection:
 
     def _update_subscription(self, subscription: SubscriptionHistory, since: date) -> list[EmittedEvent]:
         """Computes credits and quota again after subscription or terms changed from the date `since` on."""
-        history = self.history
+        history, view = self.history, self._view(subscription)
         self._quiet.remove(all_targets(subscription))
         emitted: list[EmittedEvent] = [
-            *self._update_credits(subscription, calendar.day_start(since, history.terms.zone), {}),
+            *credits.update_credits(view, calendar.day_start(since, view.zone), history.recorded_at),
             *quota.update_quota(subscription, history.tickets, history.terms, since, history.recorded_at),
         ]
-        self._schedule_uptime(subscription)
+        self._schedule_uptime(view)
         self._schedule_quota(subscription)
         return emitted
-
-    def _update_credits(
-        self, subscription: SubscriptionHistory, since: int, cache: dict[Any, Any]
-    ) -> Sequence[EmittedEvent]:
-        view = SubscriptionView(subscription, self.history.targets, self.history.terms, cache)
-        return credits.update_credits(view, since, self.history.recorded_at)
 
     def _run_due_timers(self) -> list[EmittedEvent]:
         """Returns the events of all timers that are due by now."""
@@ -317,13 +330,16 @@ class SlaProjection:
                 emitted += quota.on_due(subscription, history.tickets, history.terms, timer.at)
                 self._schedule_quota(subscription)
             else:
-                emitted += credits.on_due(self._view(subscription), timer.at)
-                self._schedule_uptime(subscription)
+                view = self._view(subscription)
+                emitted += credits.on_due(view, timer.at)
+                self._schedule_uptime(view)
         return emitted
 
-    def _schedule_uptime(self, subscription: SubscriptionHistory) -> None:
-        subscription.uptime_due = credits.next_due(self._view(subscription))
+    def _schedule_uptime(self, view: SubscriptionView) -> None:
+        subscription = view.subscription
+        subscription.uptime_due = credits.next_due(view)
         self._set_timer(subscription, UPTIME, subscription.uptime_due)
+        self._cohorts.place(subscription)
 
     def _schedule_quota(self, subscription: SubscriptionHistory) -> None:
         subscription.quota_due = quota.next_due(subscription, self.history.terms.zone)
@@ -343,23 +359,14 @@ class SlaProjection:
             self._timers.set(Timer(ticket.timer_at, ticket.account, ticket.subscription, DEADLINE, name))
 
     def _view(self, subscription: SubscriptionHistory) -> SubscriptionView:
-        return SubscriptionView(subscription, self.history.targets, self.history.terms)
+        if len(self._shared) > _MAX_SHARED:
+            self._shared = {}
+        return SubscriptionView(subscription, self.history.targets, self.history.terms, self._shared)
 
-    def _in_order(self, names: Iterable[str]) -> list[SubscriptionHistory]:
-        """The subscriptions by account, then by their own id: one entry causes events in this order."""
-        found = [self.history.subscriptions[name] for name in names]
-        return sorted(found, key=lambda subscription: (subscription.account, subscription.subscription))
 
-    def _index_targets(self, subscription: SubscriptionHistory) -> None:
-        name = subscription.subscription
-        for target in all_targets(subscription):
-            dependents = self._dependents.get(target)
-            if dependents is None:
-                self._dependents[target] = (name,)  # nearly always the only one: a set is four times as large
-            elif isinstance(dependents, set):
-                dependents.add(name)
-            elif name not in dependents:
-                self._dependents[target] = {*dependents, name}
+def _in_order(found: Iterable[SubscriptionHistory]) -> list[SubscriptionHistory]:
+    """The subscriptions by account, then by their own id: one entry causes events in this order."""
+    return sorted(found, key=attrgetter("account", "subscription"))
 
 
 def _check_order(what: str, starts_at: int, ends_at: int) -> None:

@@ -55,6 +55,10 @@ class TermsVersions(Struct):
                 return version
         return _BUILT_IN
 
+    def since(self, day: date) -> list[TermsVersion]:
+        """The versions in force on the local date `day` or later."""
+        return [self.on(day), *(version for version in self.versions if version.effective_on > day)]
+
     def numbered(self, number: int) -> TermsVersion:
         """The version with this number."""
         return self.accepted[number - 1] if number else _BUILT_IN

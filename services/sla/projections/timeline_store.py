@@ -8,14 +8,24 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from typing import Any, Final
 
 import msgspec
+from msgspec import Struct
 
 from services.sla.projections.timeline import Timeline
 
 MAX_PACKED: Final = 8
 """A timeline with more changes is stored decoded: to decode a long one for each event would be slow."""
+
+
+class _Observation(Struct, gc=False):
+    """Up to when (ms) some targets were observed."""
+
+    through: int
+    targets: Sequence[str] = ()
+    """Set only while exactly these targets share it: then it can be extended for all of them at once."""
 
 
 class TimelineStore(Mapping[str, Timeline]):
@@ -28,11 +38,8 @@ class TimelineStore(Mapping[str, Timeline]):
             sys.intern(name): timeline if isinstance(timeline, bytes) else msgspec.convert(timeline, Timeline)
             for name, timeline in zip(names, timelines, strict=True)
         }
-        instants: dict[int, int] = {}  # most targets were observed up to the same one
-        self._through: dict[str, int] = {
-            name: instants.setdefault(instant, instant)
-            for name, instant in zip(self._timelines, through, strict=True)
-        }
+        observation = cache(_Observation)  # most targets were observed up to the same instant
+        self._observed = dict(zip(self._timelines, map(observation, through), strict=True))
         """`Timeline.through`, which changes every hour. That in a stored timeline is out of date."""
 
     @property
@@ -42,16 +49,27 @@ class TimelineStore(Mapping[str, Timeline]):
         The names stand apart from the timelines: once read, they are interned and their memory is given back,
         which leaves no gaps between the timelines.
         """
-        return list(self._timelines), list(self._through.values()), list(self._timelines.values())
+        through = [each.through for each in self._observed.values()]
+        return list(self._timelines), through, list(self._timelines.values())
 
     def extend_observation(self, targets: Sequence[str], through: int) -> bool:
         """Sets up to when these targets were observed, and returns True.
 
         Returns False and changes nothing if one of them was observed for longer before.
         """
-        if targets and max(map(self._through.__getitem__, targets)) > through:
+        if not targets:
+            return True
+        shared = self._observed[targets[0]]
+        if shared.through <= through and (shared.targets is targets or shared.targets == targets):
+            shared.through = int(through)
+            return True
+        before = list(map(self._observed.__getitem__, targets))
+        if max(each.through for each in before) > through:
             return False
-        self._through.update(dict.fromkeys(targets, int(through)))
+        for each in before:
+            each.targets = ()
+        shared = _Observation(int(through), tuple(targets))
+        self._observed.update(dict.fromkeys(targets, shared))
         return True
 
     def __setitem__(self, target: str, timeline: Timeline) -> None:
@@ -59,13 +77,18 @@ class TimelineStore(Mapping[str, Timeline]):
         short = len(timeline.changed_at) <= MAX_PACKED
         plain = short and not timeline.corrections and not timeline.maintenance
         self._timelines[name] = _encoder.encode(timeline) if plain else timeline
-        self._through[name] = timeline.through
+        if (before := self._observed.get(name)) is not None:
+            before.targets = ()
+        self._observed[name] = _Observation(timeline.through)
 
     def __getitem__(self, target: str) -> Timeline:
         stored = self._timelines[target]
         timeline = stored if isinstance(stored, Timeline) else _decoder.decode(stored)
-        timeline.through = self._through[target]
+        timeline.through = self._observed[target].through
         return timeline
+
+    def __contains__(self, target: object) -> bool:
+        return target in self._timelines
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._timelines)

@@ -49,6 +49,10 @@ class Timers:
         """When the timer of the subscription or ticket `name` is due (ms)."""
         return self._current[kind].get(name)
 
+    def any_due(self, now: int) -> bool:
+        """Whether a timer may be due by `now` (ms): it may also be one that was replaced or cancelled."""
+        return bool(self._heap) and self._heap[0].at <= now
+
     @property
     def first(self) -> Timer | None:
         """The timer that is due first."""

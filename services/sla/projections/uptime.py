@@ -7,6 +7,8 @@ from datetime import date
 from fractions import Fraction
 from typing import Any
 
+from msgspec import Struct
+
 from services.sla.projections.availability import (
     UNMEASURED_STATES,
     Availability,
@@ -61,6 +63,14 @@ def format_percent(up_ms: int, measured_ms: int) -> str:
     return f"{thousandths // 1_000}.{thousandths % 1_000:03d}"
 
 
+class Shortfall(Struct, frozen=True):
+    """The downtime for which a month below the promise earns a credit, whatever the price."""
+
+    counted: list[DownSpan]
+    calculation: dict[str, Any]
+    """The first lines of the credit's calculation."""
+
+
 def uptime_credit(
     view: SubscriptionView,
     month: date,
@@ -68,7 +78,19 @@ def uptime_credit(
     spans: list[Span],
     long_outages: list[list[DownSpan]],
 ) -> CreditAmount | None:
-    """The credit for a closed month below the promise; None where the promise was kept.
+    """The credit for a closed month below the promise; None where the promise was kept."""
+    shortfall = month_shortfall(view, month, figures, spans, long_outages)
+    return shortfall and shortfall_credit(view, month, shortfall)
+
+
+def month_shortfall(
+    view: SubscriptionView,
+    month: date,
+    figures: MonthFigures,
+    spans: list[Span],
+    long_outages: list[list[DownSpan]],
+) -> Shortfall | None:
+    """What a closed month earns a credit for; None where the promise was kept.
 
     Downtime of a long outage does not count: it earns a credit of its own.
     """
@@ -90,14 +112,21 @@ def uptime_credit(
         "uptime_percent": figures.uptime_percent,
         "target_percent": str(version.terms.uptime.target_percent),
     }
+    return Shortfall(counted, calculation)
+
+
+def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) -> CreditAmount:
+    """The credit for a month's shortfall, at the subscription's prices."""
+    version, calculation = view.terms_of(month), shortfall.calculation
+    rule, counted_ms = version.terms.uptime.credit, calculation["counted_ms"]
     if isinstance(rule, Exact):
-        exact, lines = by_millisecond(view, counted)
+        exact, lines = by_millisecond(view, shortfall.counted)
         return credit_amount(exact, version.version, {**calculation, "days": lines})
     if isinstance(rule, Tiers):
-        exact, tier = _by_tier(view, month, rule, measured_ms, total_ms(counted))
+        exact, tier = _by_tier(view, month, rule, calculation["measured_ms"], counted_ms)
         return credit_amount(exact, version.version, {**calculation, **tier})
     day = view.first_day(month)
-    count = started_days(total_ms(counted))
+    count = started_days(counted_ms)
     exact = daily_rate(view.subscription, day) * count
     return credit_amount(exact, version.version, {**calculation, "days": [rate_line(view, day)] * count})
 
@@ -131,6 +160,13 @@ def next_close(view: SubscriptionView) -> tuple[int, date] | None:
 
     A month in which the subscription has no service window, or no target, is never closed.
     """
+    key = "next close", view.coverage, *view.subscription.months
+    if (found := view.cache.get(key)) is None:
+        view.cache[key] = found = _find_next_close(view)
+    return found
+
+
+def _find_next_close(view: SubscriptionView) -> tuple[int, date] | None:
     earliest: tuple[int, date] | None = None
     following = calendar.month_of(view.subscription.starts_on)
     while True:

@@ -1,0 +1,57 @@
+"""A short outage in an open month changes no month and no credit, so none is computed again for it."""
+
+from __future__ import annotations
+
+from services.sla.projections.availability import (
+    Availability,
+    SubscriptionView,
+    availability_outside_maintenance,
+    known_until,
+)
+from services.sla.projections.uptime import closed_until
+from shared import calendar
+from shared.time import DAY, HOUR
+
+_CALM = (Availability.UP, Availability.UNMEASURED)
+"""An instant in one of these states has ended every outage before it, whatever is reported later."""
+_DOWN = (Availability.DOWN, Availability.EXCLUDED_DOWN)
+
+
+def changes_nothing(view: SubscriptionView, since: int) -> bool:
+    """Whether months and credits surely stay the same after the targets changed from `since` on (ms).
+
+    They do if there was a calm instant shortly before, nothing after it was concluded, and all downtime after
+    it is too short for a credit. The answer holds for the subscription's whole cohort.
+    """
+    end = known_until(view) + 1
+    since = min(since, end)
+    start = max(since - DAY, _concluded_until(view))
+    if start >= since or _targets_changed_lately(view, since, end):
+        return False
+    first_day, down_ms = calendar.local_date(start, view.zone), 0
+    names = view.subscription.targets.on(first_day)
+    for begins, ends, state in reversed(availability_outside_maintenance(view, start, end, names)):
+        if state in _DOWN:
+            down_ms += ends - begins
+        elif state in _CALM and begins < since:
+            hours = min(each.terms.outage.longer_than_hours for each in view.terms.since(first_day))
+            return down_ms <= hours * HOUR
+    return False
+
+
+def _concluded_until(view: SubscriptionView) -> int:
+    """The first instant (ms) after all closed months, and after the start of every credited outage."""
+    return max(closed_until(view) or 0, next(reversed(view.subscription.outage_credits), 0) + 1)
+
+
+def _targets_changed_lately(view: SubscriptionView, since: int, end: int) -> bool:
+    """Whether the subscription got other targets before `end`, in the month before that of `since` or later.
+
+    A change of targets can end an outage. An observation that is ahead of the journal's time does not grant
+    that credit, but the next report about a target does: to skip that report would change a history's bytes.
+    """
+    changes = view.subscription.targets.days[1:]
+    if not changes:
+        return False
+    first = calendar.add_months(calendar.month_of(calendar.local_date(since, view.zone)), -1)
+    return any(day >= first and calendar.day_start(day, view.zone) < end for day in changes)
