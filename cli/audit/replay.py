@@ -119,8 +119,8 @@ def replay_lines(lines: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def _replay_lines(projection: SlaProjection, lines: Iterable[bytes]) -> Iterator[bytes]:
-    for offset, entry in enumerate(journal_entries(lines)):
-        for _, data in projection.apply(offset, entry):
+    for offset, (entry, decoded) in enumerate(_entries(lines)):
+        for _, data in projection.apply(offset, entry, decoded):
             yield data
 
 

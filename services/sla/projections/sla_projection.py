@@ -10,13 +10,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from datetime import date
 from operator import attrgetter
-from typing import Any, get_args
+from typing import Any
 
 from msgspec.structs import replace
 
 from services.sla.projections import credits, quota, subscriptions, terms, timeline
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.cohorts import Cohort, Cohorts
+from services.sla.projections.deadlines import TicketHistory
 from services.sla.projections.history import History, InvalidEvent, extend_digest
 from services.sla.projections.quiet_targets import QuietTargets, unaffected_until
 from services.sla.projections.short_outages import changes_nothing
@@ -34,14 +35,6 @@ class JournalCorrupted(RuntimeError):
     """A journal record that is not a journal entry: to go on without it would lose history."""
 
 
-_DEADLINE_EVENTS = (
-    events.TicketOpened,
-    events.SeverityChanged,
-    events.FirstResponseSent,
-    events.TicketWithdrawn,
-)
-"""The events after which a ticket's next timer may be another one."""
-
 _MAX_SHARED = 4_096
 """So many results are kept for other subscriptions. Where each has a server of its own, none is of use."""
 
@@ -54,7 +47,7 @@ class SlaProjection:
 
     def __init__(self, history: History) -> None:
         self.history = history
-        self._tickets = Tickets(history)
+        self._tickets = Tickets(history, self._schedule_deadline)
         self._cohorts = Cohorts()
         self._shared: dict[Any, Any] = {}
         """The cache of all views. It must be emptied whenever a timeline or the terms change."""
@@ -64,8 +57,8 @@ class SlaProjection:
             self._cohorts.place(subscription)
             self._set_timer(subscription, UPTIME, subscription.uptime_due)
             self._set_timer(subscription, QUOTA, subscription.quota_due)
-        for name in history.tickets:
-            self._schedule_deadline(name)
+        for name, ticket in history.tickets.items():
+            self._schedule_deadline(name, ticket)
         self._handlers: dict[type[Any], Handler] = {
             events.TargetStateChanged: self._state_changed,
             events.TargetsObserved: lambda event: self._observe_targets(event.targets, event.through),
@@ -81,7 +74,7 @@ class SlaProjection:
             events.ProbeResults: self._wrong_topic,
             events.ProbeResult: self._wrong_topic,
             events.ClockAdvanced: lambda _: (),
-        } | dict.fromkeys(get_args(events.TicketEvent), self._ticket_event)
+        } | self._tickets.handlers
 
     @property
     def next_due(self) -> int | None:
@@ -292,12 +285,6 @@ class SlaProjection:
             for account in new
         ]
 
-    def _ticket_event(self, event: events.TicketEvent) -> Sequence[EmittedEvent]:
-        emitted = self._tickets.apply(event)
-        if type(event) in _DEADLINE_EVENTS:
-            self._schedule_deadline(event.ticket)
-        return emitted
-
     def _wrong_topic(self, event: events.ProbeEvent) -> Sequence[EmittedEvent]:
         raise InvalidEvent(f"{type(event).__name__} belongs on probe.results, not in the journal")
 
@@ -323,7 +310,6 @@ class SlaProjection:
             self._timers.pop()
             if timer.kind == DEADLINE:
                 emitted.append(self._tickets.on_due(timer.ticket))
-                self._schedule_deadline(timer.ticket)
                 continue
             subscription = history.subscriptions[timer.subscription]
             if timer.kind == QUOTA:
@@ -351,8 +337,7 @@ class SlaProjection:
         else:
             self._timers.set(Timer(at, subscription.account, subscription.subscription, kind))
 
-    def _schedule_deadline(self, name: str) -> None:
-        ticket = self.history.tickets[name]
+    def _schedule_deadline(self, name: str, ticket: TicketHistory) -> None:
         if ticket.timer_at is None:
             self._timers.cancel(DEADLINE, name)
         elif ticket.timer_at != self._timers.due_at(DEADLINE, name):
