@@ -160,13 +160,14 @@ def _set_minutes(
         return []
     year.minutes_by_ticket[name] = minutes
     year.used_minutes += minutes - before
-    ids = _ids(subscription, starts_on)
-    return [QuotaUsed(*ids, name, year.used_minutes, year.quota_minutes, POSITION_PENDING)]
+    account, used, quota = subscription.account, year.used_minutes, year.quota_minutes
+    return [QuotaUsed(account, subscription.subscription, starts_on, name, used, quota, POSITION_PENDING)]
 
 
 def _warnings(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> list[QuotaEvent]:
     """Warns once when a threshold is reached. Falling below it again withdraws the warning and re-arms it."""
-    year, events = subscription.quota_years[starts_on], list[QuotaEvent]()
+    events: list[QuotaEvent] = []
+    year = subscription.quota_years[starts_on]
     used, quota = year.used_minutes, year.quota_minutes
     percents = _thresholds(terms.on(starts_on).terms.quota.warn_percent)
     if year.warned_percents:

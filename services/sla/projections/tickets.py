@@ -1,4 +1,7 @@
-"""Ticket events: each one changes a ticket's first-response deadline, or the quota that its work uses."""
+"""Ticket events: each one changes a ticket's first-response deadline, or the quota that its work uses.
+
+A ticket gets its instants as plain integers, which are stored faster than an `Instant`.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +72,7 @@ class Tickets:
             True,
             event.kind,
             event.severity,
-            event.received_at,
+            int(event.received_at),
             subscription.deployments.on(day),
             history.terms.on(day).number,
         )
@@ -87,7 +90,7 @@ class Tickets:
 
     def _record_response(self, event: events.FirstResponseSent) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
-        emitted = deadlines.record_response(event.ticket, ticket, self._terms(ticket), event.at)
+        emitted = deadlines.record_response(event.ticket, ticket, self._terms(ticket), int(event.at))
         self._save_deadline(event.ticket, ticket)
         return emitted
 
@@ -121,7 +124,7 @@ class Tickets:
             )
         if event.minutes < 0:
             raise InvalidEvent("minutes cannot be negative")
-        ticket.work[event.entry] = after = WorkEntry(event.minutes, event.at)
+        ticket.work[event.entry] = after = WorkEntry(event.minutes, int(event.at))
         self._history.tickets[event.ticket] = ticket
         if not ticket.covered:
             return ()
