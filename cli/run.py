@@ -14,6 +14,7 @@ from pathlib import Path
 import click
 
 from shared import logs
+from shared.optional_imports import hide_package
 from shared.settings import HomeSettings, KafkaSettings
 from shared.tracing import spans
 
@@ -62,7 +63,8 @@ def _add_service(service: str, what: str) -> None:
     @app.command(service, help=what)
     @_port_option
     def run(port: int | None) -> None:
-        serve = import_module(f"services.{service}.app").serve
+        with hide_package("pygments"):  # Alembic's templates would load it, to colour their errors
+            serve = import_module(f"services.{service}.app").serve
         settings_class = getattr(import_module(f"services.{service}.settings"), f"{service.title()}Settings")
         settings = settings_class() if port is None else settings_class(port=port)
         _identify(service, getattr(settings, "instance", ""), traced=service != "console")

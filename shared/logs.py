@@ -8,9 +8,11 @@ import os
 import sys
 from typing import Any
 
-import structlog
-
 from shared.errors import OperatorError
+from shared.optional_imports import hide_package
+
+with hide_package("rich"):  # for a kind of traceback that we never print
+    import structlog
 
 LEVEL = "GARANT_LOG_LEVEL"
 DEFAULT = "info"
