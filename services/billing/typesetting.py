@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from pathlib import Path
@@ -13,6 +14,8 @@ if TYPE_CHECKING:
 _FOLDER = Path(__file__).parent
 _CACHE_AGE = 10
 """For so many compilations Typst keeps what it has computed."""
+_LONG_PDF_BYTES = 100_000
+"""A few pages, whose layout takes megabytes."""
 
 # One document at a time, however many are asked for: each needs megabytes, and a compiler is not for two
 # threads. Always on the same thread, because malloc keeps freed memory for the thread that used it.
@@ -40,6 +43,8 @@ def _typeset(inputs: dict[str, str]) -> bytes:
     finally:
         _empty_cache(blank)
     assert isinstance(pdf, bytes)  # noqa: S101
+    if len(pdf) > _LONG_PDF_BYTES and (trim := getattr(ctypes.CDLL(None), "malloc_trim", None)):
+        trim(0)  # glibc would not give them back by itself
     return pdf
 
 
@@ -55,6 +60,7 @@ def _compilers() -> tuple[typst.Compiler, typst.Compiler]:
 
 def _empty_cache(blank: typst.Compiler) -> None:
     """Typst's cache would hold the last ten documents, laid out: with long ones, more than billing may use.
-    Its Python package has no call that empties it, so blank pages push them out."""
+    Its Python package has no call that empties it, so blank pages push them out. They need a compiler that is
+    kept: each new one for bytes uses up one of the 65,535 file ids that Typst has for a process."""
     for _ in range(_CACHE_AGE + 1):
         blank.compile(b"", format="svg")
