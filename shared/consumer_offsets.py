@@ -13,7 +13,7 @@ from typing import Any
 from aiokafka import ConsumerRebalanceListener, TopicPartition
 from sqlalchemy import BigInteger, Column, Connection, Engine, MetaData, String, Table, select
 
-from shared.database import read_transaction, upsert, write_transaction
+from shared.database import read_transaction, upsert_all, write_transaction
 from shared.kafka import Batch, BatchHandler, check_next_offsets, commit_offsets, subscribe_batches
 from shared.service_runner import KafkaConnection
 from shared.topic_reader import next_offsets_of
@@ -44,8 +44,8 @@ def read_offsets(connection: Connection, table: Table) -> dict[str, int]:
 
 def advance_offsets(connection: Connection, table: Table, offsets: Mapping[str, int]) -> None:
     """Stores the offsets of the last records that were read; never a lower one than before."""
-    for partition, offset in sorted(offsets.items()):
-        upsert(connection, table, {"partition": partition, "offset": offset}, only_if=table.c.offset < offset)
+    rows = [{"partition": partition, "offset": offset} for partition, offset in sorted(offsets.items())]
+    upsert_all(connection, table, rows, rising="offset")
 
 
 def consume_topics(

@@ -15,7 +15,7 @@ import fcntl
 import os
 import sqlite3
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from hashlib import sha256
 from pathlib import Path
@@ -58,6 +58,7 @@ PUBLISHING_CREDITS, TRANSFERRING_CREDITS = 6, 7
 """The purposes of locks on a whole database, see `try_lock`."""
 _LOCKS = 0x6761_7261
 """The namespace of our locks in PostgreSQL."""
+_LOCK_KEYS = text("SELECT pg_advisory_xact_lock(key) FROM unnest(CAST(:keys AS bigint[])) AS key")
 _READ_ONLY = "garant_read"
 _BUSY_S = 30
 """How long SQLite waits for another transaction."""
@@ -317,9 +318,15 @@ def read_transaction(engine: Engine) -> Iterator[Connection]:
 def lock_name(connection: Connection, name: str) -> None:
     """Waits until no other transaction holds the lock `name` (such as the id of a subscription), and holds it
     until this transaction ends."""
-    if connection.dialect.name == "postgresql":
-        key = int.from_bytes(sha256(name.encode()).digest()[:8], "big", signed=True)
-        connection.execute(select(func.pg_advisory_xact_lock(key)))
+    lock_names(connection, [name])
+
+
+def lock_names(connection: Connection, names: Iterable[str]) -> None:
+    """`lock_name` for each of `names`, in one statement. They are taken in sorted order, so that two
+    transactions that each want several do not wait for one another."""
+    if connection.dialect.name == "postgresql" and (ordered := sorted(set(names))):
+        keys = [int.from_bytes(sha256(one.encode()).digest()[:8], "big", signed=True) for one in ordered]
+        connection.execute(_LOCK_KEYS, {"keys": keys})
 
 
 def try_lock(connection: Connection, purpose: int) -> bool:
@@ -376,6 +383,27 @@ def upsert(
     return connection.execute(statement.returning(*table.primary_key.columns)).one_or_none() is not None
 
 
+def insert_all(connection: Connection, table: Table, rows: Sequence[Mapping[str, Any]]) -> None:
+    """Inserts `rows` in their order, without waiting for the server after each. All have the same columns."""
+    if rows:
+        connection.execute(table.insert(), rows)
+
+
+def upsert_all(
+    connection: Connection, table: Table, rows: Sequence[Mapping[str, Any]], rising: str | None = None
+) -> None:
+    """`upsert` for each of `rows` in their order, without waiting for the server after each. All have the
+    same columns. With `rising`, a row is updated only where the value of that column grows."""
+    if not rows:
+        return
+    key = [column.name for column in table.primary_key.columns]
+    statement = _insert(connection, table)
+    new = statement.excluded
+    changes = {name: new[name] for name in rows[0] if name not in key}
+    only_if = None if rising is None else table.c[rising] < new[rising]
+    connection.execute(statement.on_conflict_do_update(index_elements=key, set_=changes, where=only_if), rows)
+
+
 def _insert(connection: Connection, table: Table) -> postgresql.Insert | sqlite.Insert:
     if connection.dialect.name == "postgresql":
         return postgresql.insert(table)
@@ -385,11 +413,17 @@ def _insert(connection: Connection, table: Table) -> postgresql.Insert | sqlite.
 def next_number(connection: Connection, counter: str) -> int:
     """Returns the next number of `counter`, beginning with 1. Numbers have no gaps and follow the order of
     commits, since other transactions wait for this one, and a rollback gives the number back."""
+    return next_numbers(connection, counter, 1)[0]
+
+
+def next_numbers(connection: Connection, counter: str, count: int) -> range:
+    """Returns the next `count` numbers of `counter`, see `next_number`."""
     statement = text(
-        "INSERT INTO counters (name, last) VALUES (:name, 1)"
-        " ON CONFLICT (name) DO UPDATE SET last = counters.last + 1 RETURNING last"
+        "INSERT INTO counters (name, last) VALUES (:name, :count)"
+        " ON CONFLICT (name) DO UPDATE SET last = counters.last + excluded.last RETURNING last"
     )
-    return int(connection.execute(statement, {"name": counter}).scalar_one())
+    last = int(connection.execute(statement, {"name": counter, "count": count}).scalar_one())
+    return range(last - count + 1, last + 1)
 
 
 def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:

@@ -9,22 +9,25 @@ time.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
+from itertools import groupby
+from typing import TypeVar
 
 import structlog
 from aiokafka.errors import KafkaError, OutOfOrderSequenceNumber
 from msgspec import Struct
 from prometheus_client import Counter
-from sqlalchemy import Connection, Engine, Table, func, insert, select, update
+from sqlalchemy import Connection, Engine, Table, func, select, update
 
 from shared.cloudevents import Origin, event_headers
 from shared.codec import decode_event, encode
-from shared.database import PUBLISHING, Clock, WriteWatch, next_number
+from shared.database import PUBLISHING, Clock, WriteWatch, insert_all, next_numbers
 from shared.events import BillingEvent, Event
 from shared.failpoints import failpoint
-from shared.kafka import send_record
 from shared.kafka_permissions import PERMISSION_ERRORS, explain_error
 from shared.leader_election import leadership
+from shared.ordered_producer import OutgoingRecord, append_records, count_partitions, partition_of
 from shared.service_runner import KafkaConnection
 from shared.topics import Topic, key_of
 from shared.tracing import spans
@@ -32,7 +35,9 @@ from shared.tracing.context import Trace, add_trace_header, new_trace
 
 log = structlog.get_logger()
 
-_MAX_EVENTS = 100
+T = TypeVar("T")
+
+_MAX_EVENTS = 500
 """How many events are read from the database at once."""
 _LOOK_EVERY_S = 1.0
 
@@ -90,11 +95,28 @@ class EventOutbox(Struct, frozen=True):
     ) -> None:
         """Stores an event, which is then published unless it is already, with its idempotency key and the
         table's other `columns`."""
-        sequence = next_number(connection, self.topic.name)
-        row = {"sequence": sequence, "recorded_at": clock(), "event": encode(event).decode()}
-        connection.execute(insert(self.events).values(**row, idempotency_key=idempotency_key, **columns))
+        self.add_all(
+            connection, [(event, {"idempotency_key": idempotency_key, **columns})], clock, is_published
+        )
+
+    def add_all(
+        self,
+        connection: Connection,
+        events: Sequence[tuple[Event | BillingEvent, Mapping[str, object]]],
+        clock: Clock,
+        is_published: bool = False,
+    ) -> None:
+        """Like `add` for events in their order, each with its other columns, in three statements."""
+        if not events:
+            return
+        numbers, now = next_numbers(connection, self.topic.name, len(events)), clock()
+        rows = [
+            {"sequence": number, "recorded_at": now, "event": encode(event).decode(), **columns}
+            for number, (event, columns) in zip(numbers, events, strict=True)
+        ]
+        insert_all(connection, self.events, rows)
         if not is_published:
-            connection.execute(insert(self.outbox_table).values(sequence=sequence))
+            insert_all(connection, self.outbox_table, [{"sequence": number} for number in numbers])
 
     def count_unsent(self, connection: Connection) -> tuple[int, int | None]:
         """How many events are not published yet, and when the oldest of them was recorded (ms)."""
@@ -153,10 +175,7 @@ async def publish_outbox(
             events = await leader.run(outbox.read_unsent)
             if events:
                 failpoint("outbox.read")
-            for event in events:  # one after another: readers take an event out of order for a repeat
-                await _publish(connection, outbox.topic, event, beat)
-                failpoint("outbox.published")
-                _record_published(outbox.topic, event)
+                await _publish(connection, outbox.topic, events, beat)
             beat()
             if events:
                 await leader.run(outbox.mark_sent, [event.sequence for event in events], clock)
@@ -167,21 +186,46 @@ async def publish_outbox(
 
 
 async def _publish(
-    connection: KafkaConnection, topic: Topic, event: PendingEvent, beat: Callable[[], None]
+    connection: KafkaConnection, topic: Topic, events: Sequence[PendingEvent], beat: Callable[[], None]
 ) -> None:
-    """Returns once the broker has acknowledged the event; tries again for as long as that takes."""
-    name = connection.kafka.topic(topic)
+    """Returns once the broker has acknowledged the events.
+
+    Only neighbours that go to the same partition are sent together. So Kafka never has an event without all
+    those before it, which a database that is restored from Kafka relies on.
+    """
+    broker, name = connection.broker, connection.kafka.topic(topic)
+    retry = partial(_retry, connection, beat)
+    partitions = await retry(events[0], partial(count_partitions, broker, name))
+    for partition, group in groupby(events, lambda event: partition_of(event.key or b"", partitions)):
+        neighbours = list(group)
+        records = [_to_record(event) for event in neighbours]
+        await retry(neighbours[0], partial(append_records, broker, name, partition, records))
+        failpoint("outbox.published")
+        for event in neighbours:
+            _record_published(topic, event)
+
+
+def _to_record(event: PendingEvent) -> OutgoingRecord:
+    """With the headers that `shared.kafka.send_record` gives a record, in the same order."""
+    first = {"content-type": "", "correlation_id": event.headers["ce_id"]}
+    return OutgoingRecord(event.value, first | event.headers, event.key)
+
+
+async def _retry(
+    connection: KafkaConnection,
+    beat: Callable[[], None],
+    first: PendingEvent,
+    ask: Callable[[], Awaitable[T]],
+) -> T:
+    """Returns the broker's answer to `ask`; tries again for as long as that takes."""
     while True:
         beat()
         try:
-            await (
-                await send_record(connection.broker, name, event.value, key=event.key, headers=event.headers)
-            )
-            return
+            return await ask()
         except (*PERMISSION_ERRORS, OutOfOrderSequenceNumber) as error:
             raise explain_error(connection.kafka, error) from error  # this producer accepts no more records
         except KafkaError as error:
-            log.warning("outbox.waiting", sequence=event.sequence, error=str(error))
+            log.warning("outbox.waiting", sequence=first.sequence, error=str(error))
             await asyncio.sleep(1)
 
 

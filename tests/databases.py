@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing, contextmanager
 from functools import cache
 from pathlib import Path
 
-from sqlalchemy import Engine, create_engine, make_url, text
+from sqlalchemy import Engine, create_engine, event, make_url, text
 
 from shared.database import DatabaseConfig, migrate, open_engine
 from shared.time import Instant, parse_instant
@@ -75,6 +75,21 @@ def migrated_database(kind: str, directory: Path, config: DatabaseConfig) -> Ite
             yield engine
         finally:
             engine.dispose()
+
+
+@contextmanager
+def recorded_statements(engine: Engine) -> Iterator[list[str]]:
+    """The statements that `engine` runs inside the block; one that is sent with many rows counts once."""
+    statements: list[str] = []
+
+    def record(_connection: object, _cursor: object, statement: str, *_: object) -> None:
+        statements.append(statement)
+
+    event.listen(engine, "before_cursor_execute", record)
+    try:
+        yield statements
+    finally:
+        event.remove(engine, "before_cursor_execute", record)
 
 
 @contextmanager

@@ -11,7 +11,7 @@ from sqlalchemy import Connection, Engine, Row, or_, select
 from services.billing.tables import closed_months, positions, values_of
 from shared.calendar import month_of
 from shared.codec import Undecodable, decode_emitted_event
-from shared.database import upsert, write_transaction
+from shared.database import upsert_all, write_transaction
 from shared.events import MonthClosed
 
 
@@ -32,15 +32,18 @@ def store_closed_months(
 ) -> None:
     """Stores the latest figures of each month. Its credits are booked once billing has read
     `credits_partition` up to `credits_offset`."""
+    rows = [
+        values_of(event, closed_months)
+        | {
+            "month": date.fromisoformat(f"{event.month}-01"),
+            "measured_ms": event.window_ms - event.excluded_ms - event.unmeasured_ms,
+            "credits_partition": credits_partition,
+            "credits_offset": credits_offset,
+        }
+        for event in closed
+    ]
     with write_transaction(engine) as connection:
-        for event in closed:
-            row = values_of(event, closed_months) | {
-                "month": date.fromisoformat(f"{event.month}-01"),
-                "measured_ms": event.window_ms - event.excluded_ms - event.unmeasured_ms,
-                "credits_partition": credits_partition,
-                "credits_offset": credits_offset,
-            }
-            upsert(connection, closed_months, row, only_if=closed_months.c.revision < event.revision)
+        upsert_all(connection, closed_months, rows, rising="revision")
 
 
 def find_booked_months(connection: Connection, months: Collection[date]) -> set[tuple[str, date]]:

@@ -1,9 +1,10 @@
 """Consumes the SLA service's credits, quota warnings and closed months and, where another system issues the
 invoices, what that system publishes about subscriptions.
 
-A credit is booked together with its offset. Other records are stored first, then the topic's offset: after a
-crash between the two they come again and are recognised as repeats. An exception ends the process, because a
-record that is skipped is money that is lost. Only bytes that are no event of their topic go to dead.letters.
+Credits are booked together with their offsets. Other records are stored first, then the topic's offset: after
+a crash between the two they come again and are recognised as repeats. An exception ends the process, because
+a record that is skipped is money that is lost. Only bytes that are no event of their topic go to
+dead.letters.
 """
 
 from __future__ import annotations
@@ -12,7 +13,6 @@ import asyncio
 import logging
 from collections import defaultdict
 from collections.abc import Callable
-from functools import partial
 from typing import Any, TypeVar
 
 import structlog
@@ -23,7 +23,7 @@ from sqlalchemy import Engine
 
 from services.billing import metrics
 from services.billing.closed_months import decode_closed_month, store_closed_months
-from services.billing.credit_ledger import book_credit
+from services.billing.credit_ledger import MAX_IN_QUERY, ReceivedCredit, book_credits
 from services.billing.credit_limits import CreditLimits
 from services.billing.published_subscriptions import store_published
 from services.billing.quota_warnings import decode_warning, store_warning
@@ -32,7 +32,7 @@ from shared.cloudevents import Origin
 from shared.codec import Undecodable, decode_credit
 from shared.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.database import Clock, write_transaction
-from shared.events import Credit
+from shared.events import MonthClosed
 from shared.failpoints import failpoint
 from shared.kafka import Batch, send_to_dead_letters
 from shared.read_topic import to_record
@@ -46,7 +46,7 @@ log = structlog.get_logger()
 TOPICS = (CREDITS, QUOTA, MONTHS)
 CREDITS_ONLY_TOPICS = (*TOPICS, SUBSCRIPTION_EVENTS)
 """What is consumed where another system issues the invoices."""
-_MAX_RECORDS = 200
+_MAX_RECORDS = 1_000
 _LOG_LEVELS = {"held": logging.ERROR, "quarantined": logging.WARNING}
 """The log level for results that need somebody's attention; the others are INFO."""
 
@@ -81,23 +81,18 @@ class _Consumer:
         failpoint("billing.batch.read")
         topics = {self._kafka.topic(topic): topic for topic in CREDITS_ONLY_TOPICS}
         offsets: dict[str, int] = {}
-        months: dict[int, list[Any]] = defaultdict(list)
-        subscription_records: list[Any] = []
+        by_topic: dict[Topic, list[Any]] = defaultdict(list)
         for record in batch:
             topic = topics[record.topic]
-            if topic == CREDITS:
-                await self.handle_credit(record)
-            elif topic == QUOTA:
-                await self.handle_quota_event(record)
-            elif topic == SUBSCRIPTION_EVENTS:
-                subscription_records.append(record)
-            else:
-                months[record.partition].append(record)
+            by_topic[topic].append(record)
             offsets[partition_name(topic.name, record.partition)] = record.offset
-        if subscription_records:
-            await self.handle_subscription_events(subscription_records)
-        for partition, records in months.items():
-            await self.handle_months(consumer, partition, records)
+        for start in range(0, len(by_topic[CREDITS]), MAX_IN_QUERY):
+            await self.handle_credits(by_topic[CREDITS][start : start + MAX_IN_QUERY])
+        for record in by_topic[QUOTA]:
+            await self.handle_quota_event(record)
+        if by_topic[SUBSCRIPTION_EVENTS]:
+            await self.handle_subscription_events(by_topic[SUBSCRIPTION_EVENTS])
+        await self.handle_months(consumer, by_topic[MONTHS])
         await asyncio.to_thread(self._store_offsets, offsets)
         failpoint("billing.offsets.stored")
 
@@ -105,51 +100,34 @@ class _Consumer:
         with write_transaction(self._engine) as connection:
             advance_offsets(connection, positions, offsets)
 
-    async def handle_credit(self, record: Any) -> None:
-        """Books a credit in the ledger."""
-        origin = str(Origin(CREDITS.name, record.partition, record.offset))
-        offsets = {partition_name(CREDITS.name, record.partition): record.offset}
-
-        def book(credit: Credit) -> str:
-            return book_credit(self._engine, credit, record.value, origin, self._clock, self._limits, offsets)
-
-        await self._handle(record, CREDITS, "credit", decode_credit, book, metrics.CREDITS)
+    async def handle_credits(self, records: list[Any]) -> None:
+        """Books credits in the ledger, in one transaction."""
+        readable = [
+            (record, ReceivedCredit(credit, record.value, _origin(record, CREDITS)))
+            for record in records
+            if (credit := await self._decode(record, CREDITS, decode_credit, metrics.CREDITS)) is not None
+        ]
+        if not readable:
+            return
+        offsets = {partition_name(CREDITS.name, record.partition): record.offset for record in records}
+        received = [one for _, one in readable]
+        results = await asyncio.to_thread(
+            book_credits, self._engine, received, self._clock, self._limits, offsets
+        )
+        for (record, one), result in zip(readable, results, strict=True):
+            _report(record, CREDITS, "credit", one.credit, result, metrics.CREDITS)
 
     async def handle_quota_event(self, record: Any) -> None:
         """Stores a warning about a quota, or its end; other events of quotas change nothing here."""
-        store = partial(store_warning, self._engine, clock=self._clock)
-        await self._handle(record, QUOTA, "warning", decode_warning, store, metrics.WARNINGS)
+        warning = await self._decode(record, QUOTA, decode_warning, metrics.WARNINGS)
+        if warning is not None:
+            result = await asyncio.to_thread(store_warning, self._engine, warning, self._clock)
+            _report(record, QUOTA, "warning", warning, result, metrics.WARNINGS)
 
     async def handle_subscription_events(self, records: list[Any]) -> None:
         """Stores what another system has published about subscriptions."""
         published = map(to_record, records)
         await asyncio.to_thread(store_published, self._engine, published, self._clock, self._kafka)
-
-    async def _handle(
-        self,
-        record: Any,
-        topic: Topic,
-        name: str,
-        decode: Callable[[bytes], T | None],
-        store: Callable[[T], str],
-        counter: Counter,
-    ) -> None:
-        """Decodes the event in `record`, stores it, and counts, logs and traces what `store` returns."""
-        event = await self._decode(record, topic, decode, counter)
-        if event is None:
-            return
-        cause = cause_of(record, topic.name)
-        with spans.logging_trace(cause.consumer_span("billing")):
-            result = await asyncio.to_thread(store, event)
-            failpoint("billing.record.stored")
-            counter.labels(result).inc()
-            log.log(
-                _LOG_LEVELS.get(result, logging.INFO),
-                f"billing.{name}.{result}",
-                origin=str(Origin(topic.name, record.partition, record.offset)),
-                **spans.event_attributes(event),
-            )
-        spans.record_consumed("billing", cause, record.timestamp, event, result=result)
 
     async def _decode(
         self, record: Any, topic: Topic, decode: Callable[[bytes], T], counter: Counter | None = None
@@ -163,27 +141,49 @@ class _Consumer:
                 counter.labels("dead").inc()
             return None
 
-    async def handle_months(self, consumer: Any, partition: int, records: list[Any]) -> None:
-        """Stores which months the `records` close, all of one partition.
+    async def handle_months(self, consumer: Any, records: list[Any]) -> None:
+        """Stores which months the `records` close.
 
         The SLA service publishes the credits of a month before the month. So they lie before the present end
         of the same partition of sla.credits, and once billing has read that far, the invoice after the month
         can be issued.
         """
-        events = [await self._decode(record, MONTHS, decode_closed_month) for record in records]
-        closed = [event for event in events if event is not None]
-        if closed:
-            end = await _read_end(consumer, TopicPartition(self._kafka.topic(CREDITS), partition))
-            credits_partition = partition_name(CREDITS.name, partition)
-            await asyncio.to_thread(store_closed_months, self._engine, closed, credits_partition, end - 1)
-            log.info("billing.months.closed", partition=partition, months=len(closed))
+        by_partition: dict[TopicPartition, list[MonthClosed]] = defaultdict(list)
+        credits = self._kafka.topic(CREDITS)
+        for record in records:
+            if (event := await self._decode(record, MONTHS, decode_closed_month)) is not None:
+                by_partition[TopicPartition(credits, record.partition)].append(event)
+        ends = await _read_ends(consumer, list(by_partition)) if by_partition else {}
+        for one, closed in by_partition.items():
+            name = partition_name(CREDITS.name, one.partition)
+            await asyncio.to_thread(store_closed_months, self._engine, closed, name, ends[one] - 1)
+            log.info("billing.months.closed", partition=one.partition, months=len(closed))
 
 
-async def _read_end(consumer: Any, partition: TopicPartition) -> int:
-    """The offset that the next record of `partition` will get. Asks until the broker answers."""
+def _origin(record: Any, topic: Topic) -> str:
+    return str(Origin(topic.name, record.partition, record.offset))
+
+
+def _report(record: Any, topic: Topic, name: str, event: object, result: str, counter: Counter) -> None:
+    """Counts, logs and traces what became of the event in `record`, once that is stored."""
+    failpoint("billing.record.stored")
+    cause = cause_of(record, topic.name)
+    counter.labels(result).inc()
+    with spans.logging_trace(cause.consumer_span("billing")):
+        log.log(
+            _LOG_LEVELS.get(result, logging.INFO),
+            f"billing.{name}.{result}",
+            origin=_origin(record, topic),
+            **spans.event_attributes(event),
+        )
+    spans.record_consumed("billing", cause, record.timestamp, event, result=result)
+
+
+async def _read_ends(consumer: Any, partitions: list[TopicPartition]) -> dict[TopicPartition, int]:
+    """The offset that the next record of each partition will get. Asks until the broker answers."""
     while True:
         try:
-            return int((await consumer.end_offsets([partition]))[partition])
+            return dict(await consumer.end_offsets(partitions))
         except KafkaError as error:
             log.warning("billing.months.waiting", error=str(error))
             await asyncio.sleep(1)

@@ -6,7 +6,8 @@ needs no more than these events: sla.credits also has credits that a daily limit
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from sqlalchemy import Connection, insert, select
@@ -27,30 +28,45 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
     A restored database books revisions again that were approved before; those publish nothing. The caller
     holds the lock of the subscription.
     """
-    if balance.held or balance.incomplete:
+    publish_all_approved(connection, [balance], clock)
+
+
+def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
+    """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
+    deductible = [one for one in balances if not one.held and not one.incomplete]
+    if not deductible:
         return
-    earlier, revision = _read_approved(connection, balance), max(balance.revisions)
-    amount = Amount(balance.granted - sum(one.amount for one in earlier))
-    if amount and all(one.revision < revision for one in earlier):
-        event = CreditApproved(
-            account=balance.account,
-            subscription=balance.subscription,
-            credit=balance.credit,
-            revision=revision,
-            amount=amount,
-            total=balance.granted,
-            currency=balance.currency,
-            cause=balance.cause,  # type: ignore[arg-type]
-            period=balance.period,
-        )
-        CREDIT_OUTBOX.add(connection, event, clock, None, subscription=balance.subscription)
+    approved, events = _read_approved(connection, {one.subscription for one in deductible}), []
+    for balance in deductible:
+        earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
+        amount = Amount(balance.granted - sum(one.amount for one in earlier))
+        if amount and all(one.revision < revision for one in earlier):
+            event = CreditApproved(
+                account=balance.account,
+                subscription=balance.subscription,
+                credit=balance.credit,
+                revision=revision,
+                amount=amount,
+                total=balance.granted,
+                currency=balance.currency,
+                cause=balance.cause,  # type: ignore[arg-type]
+                period=balance.period,
+            )
+            earlier.append(event)
+            events.append((event, {"subscription": event.subscription}))
+    CREDIT_OUTBOX.add_all(connection, events, clock)
 
 
-def _read_approved(connection: Connection, balance: CreditBalance) -> list[CreditApproved]:
+def _read_approved(
+    connection: Connection, subscriptions: Collection[str]
+) -> defaultdict[tuple[str, str], list[CreditApproved]]:
+    """What was approved so far, by subscription and credit."""
     c = credit_events.c
-    query = select(c.event).where(c.subscription == balance.subscription).order_by(c.sequence)
-    events = [decode_billing_event(text.encode()) for text in connection.execute(query).scalars()]
-    return [one for one in events if isinstance(one, CreditApproved) and one.credit == balance.credit]
+    approved = defaultdict[tuple[str, str], list[CreditApproved]](list)
+    for text in connection.scalars(select(c.event).where(c.subscription.in_(subscriptions))).all():
+        if isinstance(event := decode_billing_event(text.encode()), CreditApproved):
+            approved[event.subscription, event.credit].append(event)
+    return approved
 
 
 def record_use(

@@ -8,38 +8,25 @@ is still recognised.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
 from datetime import date
+from itertools import groupby
 from typing import Any, Literal
 
-from sqlalchemy import (
-    ColumnElement,
-    Connection,
-    Engine,
-    Row,
-    and_,
-    bindparam,
-    func,
-    insert,
-    or_,
-    select,
-    text,
-)
+from msgspec import Struct
+from sqlalchemy import ColumnElement, Connection, Engine, and_, bindparam, func, select, text
 
-from services.billing.credit_balances import LedgerEntry, compute_balances
-from services.billing.credit_events import publish_approved
-from services.billing.credit_limits import (
-    CreditLimits,
-    GrantedToday,
-    LimitCheck,
-    check_limits,
-)
+from services.billing.credit_balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credit_events import publish_all_approved, publish_approved
+from services.billing.credit_limits import CreditLimits, GrantedToday, LimitCheck, check_limits
 from services.billing.quarantine import quarantine_credit
+from services.billing.restore_tables import unbooked_events
 from services.billing.restored_events import book_restored_events
-from services.billing.tables import ledger_entries, limit_checks, positions, releases, values_of
+from services.billing.tables import ledger_entries, limit_checks, positions, releases
 from shared.calendar import local_date
 from shared.consumer_offsets import advance_offsets
-from shared.database import Clock, lock_name, write_transaction
+from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 from shared.events import Credit
 from shared.failpoints import failpoint
 from shared.money import Amount
@@ -58,6 +45,23 @@ MAX_IN_QUERY = 500
 """How many subscriptions one query may name."""
 _LOCK_IDLE_MS = 30_000
 """How long a transaction that blocks all other bookings may do nothing."""
+_OTHER_CONTENT = "the same record or revision is booked with other content"
+
+_Key = tuple[int | str, ...]
+_POSITION = [ledger_entries.c[f"journal_{name}"] for name in ("partition", "offset", "index")]
+_REVISION = [ledger_entries.c[name] for name in ("subscription", "cause", "period", "revision")]
+_OF_CREDIT = (
+    "account",
+    "subscription",
+    "credit",
+    "amount",
+    "currency",
+    "cause",
+    "period",
+    "revision",
+    "total",
+)
+"""The fields of a credit that its ledger entry has, too."""
 
 _released_through = (
     select(func.coalesce(func.max(releases.c.through_entry), 0))
@@ -94,6 +98,19 @@ def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntr
     return entries
 
 
+class ReceivedCredit(Struct, frozen=True):
+    """A credit to book. `record` are the bytes that it was decoded from, and `origin` is where they are on
+    Kafka."""
+
+    credit: Credit
+    record: bytes
+    origin: str
+
+    @property
+    def content(self) -> str:
+        return self.record.decode("utf-8", "replace")  # a field that we do not know may hold any bytes
+
+
 def book_credit(
     engine: Engine,
     credit: Credit,
@@ -103,31 +120,89 @@ def book_credit(
     limits: CreditLimits,
     offsets: Mapping[str, int] | None = None,
 ) -> BookingResult:
-    """Books `credit`. `record` are the bytes that it was decoded from, and `origin` is where they are on
-    Kafka. A consumer's `offsets` are stored with the entry: by them a restore knows that a database has
-    credits which Kafka lacks."""
-    content = record.decode("utf-8", "replace")  # a field that we do not know may hold any bytes
+    """Books one credit, see `book_credits` and `ReceivedCredit`."""
+    return book_credits(engine, [ReceivedCredit(credit, record, origin)], clock, limits, offsets)[0]
+
+
+def book_credits(
+    engine: Engine,
+    received: Sequence[ReceivedCredit],
+    clock: Clock,
+    limits: CreditLimits,
+    offsets: Mapping[str, int] | None = None,
+) -> list[BookingResult]:
+    """Books up to MAX_IN_QUERY credits in one transaction, and returns what became of each: the same as if
+    they were booked one after another. The number of statements does not grow with theirs, except for those
+    that are quarantined or have restored events.
+
+    A consumer's `offsets` are stored with the entries: by them a restore knows that a database has credits
+    which Kafka lacks.
+    """
+    results: list[BookingResult] = []
     with write_transaction(engine) as connection:
-        lock_name(connection, credit.subscription)
-        earlier = _read_earlier(connection, credit)
-        if any(row.record == content for row in earlier):
-            return "repeat"
-        if earlier:
-            reason: str | None = "the same record or revision is booked with other content"
-        else:
-            reason = _find_contradiction(connection, credit)
-        if reason:
-            quarantine_credit(connection, credit, content, reason, origin, clock())
-            return "quarantined"
-        now = clock()
-        day = local_date(now, limits.zone)
-        check = _check_limits(connection, credit, day, limits)
-        _store_credit(connection, credit, content, now, day, check)
-        is_approved = book_restored_events(connection, credit.subscription, credit.credit)
-        publish_credit(connection, credit.subscription, credit.credit, clock)
+        lock_names(connection, (one.credit.subscription for one in received))
+        lock_bookings(connection)
+        now, c = clock(), unbooked_events.c
+        ids = {one.credit.credit for one in received}
+        restored = set(connection.scalars(select(c.credit).where(c.credit.in_(ids))))
+        for is_restored, group in groupby(received, lambda one: one.credit.credit in restored):
+            if is_restored:
+                results += [_book_restored(connection, one, now, limits) for one in group]
+            else:
+                outcomes, balances = _book(connection, list(group), now, limits)
+                publish_all_approved(connection, balances, lambda: now)
+                results += outcomes
         advance_offsets(connection, positions, offsets or {})
         failpoint("billing.credit.booking")
-        return "held" if check.hold_reason and credit.amount > 0 and not is_approved else "booked"
+    return results
+
+
+def _book_restored(
+    connection: Connection, received: ReceivedCredit, now: Instant, limits: CreditLimits
+) -> BookingResult:
+    """Books a credit with the restored events that wait for it, which may release or settle it."""
+    (result,), balances = _book(connection, [received], now, limits)
+    if not balances:
+        return result
+    is_approved = book_restored_events(connection, received.credit.subscription, received.credit.credit)
+    publish_credit(connection, received.credit.subscription, received.credit.credit, lambda: now)
+    return "booked" if is_approved else result
+
+
+def _book(
+    connection: Connection, received: Sequence[ReceivedCredit], now: Instant, limits: CreditLimits
+) -> tuple[list[BookingResult], list[CreditBalance]]:
+    """Reads what bears on the credits, decides on each in turn, and stores the new entries. Returns what
+    became of each credit, and the balance after each new entry."""
+    credits, day = [one.credit for one in received], local_date(now, limits.zone)
+    records, entries = _read_records(connection, credits), _read_entries_by_credit(connection, credits)
+    to_accounts, to_all = _read_granted(connection, credits, day)
+    results: list[BookingResult] = []
+    balances: list[CreditBalance] = []
+    new: list[tuple[ReceivedCredit, LimitCheck]] = []
+    for one in received:
+        credit, content, keys = one.credit, one.content, _unique_keys(one.credit)
+        earlier = [records[key] for key in keys if key in records]
+        of_credit = entries[credit.subscription, credit.credit]
+        if content in earlier:
+            results.append("repeat")
+        elif reason := _OTHER_CONTENT if earlier else _find_contradiction(credit, of_credit):
+            quarantine_credit(connection, credit, content, reason, one.origin, now)
+            results.append("quarantined")
+        else:
+            currency, account = credit.currency, (credit.currency, credit.account)
+            granted = GrantedToday(to_accounts.get(account, Amount(0)), to_all[currency])
+            held_amount = Amount(sum(entry.amount for entry in of_credit if entry.held))
+            check = check_limits(credit.amount, held_amount, granted, limits)
+            is_held = check.hold_reason is not None
+            to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
+            records.update(dict.fromkeys(keys, content))
+            of_credit.append(LedgerEntry(sequence=0, held=is_held, **_entry_values(credit, now)))
+            balances += compute_balances(of_credit)
+            new.append((one, check))
+            results.append("held" if is_held and credit.amount > 0 else "booked")
+    _store_credits(connection, new, now, day)
+    return results, balances
 
 
 def publish_credit(connection: Connection, subscription: str, credit: str, clock: Clock) -> None:
@@ -137,65 +212,81 @@ def publish_credit(connection: Connection, subscription: str, credit: str, clock
     publish_approved(connection, balance, clock)
 
 
-def _read_earlier(connection: Connection, credit: Credit) -> list[Row[tuple[str]]]:
-    """The records that were booked for the same journal position, or the same revision of the same credit."""
-    c = ledger_entries.c
-    same_position = and_(
-        c.journal_partition == credit.journal.partition,
-        c.journal_offset == credit.journal.offset,
-        c.journal_index == credit.journal.index,
-    )
-    same_revision = and_(
-        c.subscription == credit.subscription,
-        c.cause == credit.cause,
-        c.period == credit.period,
-        c.revision == credit.revision,
-    )
-    return list(connection.execute(select(c.record).where(or_(same_position, same_revision))))
+def _position(credit: Credit) -> _Key:
+    return credit.journal.partition, credit.journal.offset, credit.journal.index
 
 
-def _find_contradiction(connection: Connection, credit: Credit) -> str | None:
-    """Why a new credit cannot be booked; None where it can."""
+def _unique_keys(credit: Credit) -> tuple[_Key, _Key]:
+    return _position(credit), (credit.subscription, credit.cause, credit.period, credit.revision)
+
+
+def _select_by_key(
+    connection: Connection,
+    value: ColumnElement[Any],
+    key: Sequence[ColumnElement[Any]],
+    wanted: Sequence[_Key],
+) -> dict[_Key, Any]:
+    """The `value` of the ledger entries with the `wanted` keys, and perhaps of others: each column of the key
+    is compared by itself, because SQLite uses no index for a list of whole keys."""
+    columns = zip(key, zip(*wanted, strict=True), strict=True)
+    query = select(value, *key).where(*(column.in_(set(values)) for column, values in columns))
+    return {tuple(row[1:]): row[0] for row in connection.execute(query).all()}
+
+
+def _read_records(connection: Connection, credits: Sequence[Credit]) -> dict[_Key, str]:
+    """The records that were booked under the `_unique_keys` of the credits, by those keys."""
+    at, revisions = zip(*map(_unique_keys, credits), strict=True)
+    record = ledger_entries.c.record
+    by_position = _select_by_key(connection, record, _POSITION, at)
+    return by_position | _select_by_key(connection, record, _REVISION, revisions)
+
+
+def _read_entries_by_credit(
+    connection: Connection, credits: Sequence[Credit]
+) -> defaultdict[tuple[str, str], list[LedgerEntry]]:
+    """The ledger entries of the credits, by subscription and credit."""
+    query = _ENTRIES.where(ledger_entries.c.credit.in_({one.credit for one in credits}))
+    entries = defaultdict[tuple[str, str], list[LedgerEntry]](list)
+    for row in connection.execute(query, {"ids": list({one.subscription for one in credits})}).all():
+        entries[row.subscription, row.credit].append(LedgerEntry(**row._mapping))
+    return entries
+
+
+def _read_granted(
+    connection: Connection, credits: Sequence[Credit], day: date
+) -> tuple[dict[tuple[str, str], Amount], dict[str, Amount]]:
+    """What was granted on `day` (see `GrantedToday`): by currency and account, and by currency to all."""
+    c = limit_checks.c
+    to_accounts: dict[tuple[str, str], Amount] = {}
+    to_all: dict[str, Amount] = {}
+    for currency in {one.currency for one in credits}:
+        today = c.day == day, c.currency == currency
+        accounts = {one.account for one in credits if one.currency == currency}
+        latest = select(func.max(c.entry)).where(*today, c.account.in_(accounts)).group_by(c.account)
+        for row in connection.execute(select(c.account, c.granted_to_account).where(c.entry.in_(latest))):
+            to_accounts[currency, row.account] = row.granted_to_account
+        total = select(c.granted_to_all).where(*today).order_by(c.entry.desc()).limit(1)
+        to_all[currency] = connection.execute(total).scalar() or Amount(0)
+    return to_accounts, to_all
+
+
+def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str | None:
+    """Why a new revision cannot be booked after these `entries` of its credit; None where it can."""
     if credit.credit != f"{credit.subscription}/{credit.cause}/{credit.period}":
         return "its id does not name its subscription, cause and period"
     if credit.revision < 1 or (credit.revision == 1 and credit.amount != credit.total):
         return "its revision, amount and total contradict each other"
-    c = ledger_entries.c
-    booked = connection.execute(
-        select(c.account, c.currency)
-        .where(c.subscription == credit.subscription, c.credit == credit.credit, c.kind == "credit")
-        .limit(1)
-    ).one_or_none()
+    booked = next((one for one in entries if one.kind == "credit"), None)
     if booked is not None and (booked.account, booked.currency) != (credit.account, credit.currency):
         return "an earlier revision names another account or currency"
     return None
-
-
-def _check_limits(connection: Connection, credit: Credit, day: date, limits: CreditLimits) -> LimitCheck:
-    """Checks the daily limits for a credit that is booked on the local date `day`. No other credit can be
-    booked until this transaction ends."""
-    lock_bookings(connection)
-    entry, check = ledger_entries.c, limit_checks.c
-    held = select(func.coalesce(func.sum(entry.amount), 0)).join_from(
-        ledger_entries, limit_checks, CHECK_OF_ENTRY
-    )
-    of_credit = held.where(entry.subscription == credit.subscription, entry.credit == credit.credit, IS_HELD)
-    today = and_(check.day == day, check.currency == credit.currency)
-    latest = check.entry.desc()
-    account = select(check.granted_to_account).where(today, check.account == credit.account)
-    every_account = select(check.granted_to_all).where(today)
-    granted = GrantedToday(
-        connection.execute(account.order_by(latest).limit(1)).scalar() or Amount(0),
-        connection.execute(every_account.order_by(latest).limit(1)).scalar() or Amount(0),
-    )
-    return check_limits(credit.amount, connection.execute(of_credit).scalar_one(), granted, limits)
 
 
 def lock_bookings(connection: Connection) -> None:
     """Makes all other bookings wait until this transaction ends, so that what is granted in a day is counted
     correctly.
 
-    To rule out deadlocks, a transaction takes this lock after that of a subscription, never before. A process
+    To rule out deadlocks, a transaction takes this lock after those of subscriptions, never before. A process
     that stops in the middle of a booking loses its connection, and so the lock.
     """
     if connection.dialect.name == "postgresql":
@@ -203,31 +294,34 @@ def lock_bookings(connection: Connection) -> None:
     lock_name(connection, "\0credits of the day")  # no subscription's id holds this character
 
 
-def _store_credit(
-    connection: Connection, credit: Credit, content: str, now: Instant, day: date, check: LimitCheck
+def _entry_values(credit: Credit, now: Instant) -> dict[str, Any]:
+    return {name: getattr(credit, name) for name in _OF_CREDIT} | {"kind": "credit", "booked_at": now}
+
+
+def _store_credits(
+    connection: Connection, new: Sequence[tuple[ReceivedCredit, LimitCheck]], now: Instant, day: date
 ) -> None:
-    entry = connection.execute(
-        insert(ledger_entries)
-        .values(
-            **values_of(credit, ledger_entries),
-            journal_partition=credit.journal.partition,
-            journal_offset=credit.journal.offset,
-            journal_index=credit.journal.index,
-            kind="credit",
-            record=content,
-            booked_at=now,
-        )
-        .returning(ledger_entries.c.sequence)
-    ).scalar_one()
-    connection.execute(
-        insert(limit_checks).values(
-            entry=entry,
-            day=day,
-            currency=credit.currency,
-            account=credit.account,
-            hold_reason=check.hold_reason,
-            credit_limit=check.limit,
-            granted_to_account=check.granted.account,
-            granted_to_all=check.granted.all_accounts,
-        )
-    )
+    """Stores entries in their order, on which the running totals in their limit checks depend."""
+    if not new:
+        return
+    at, names = [_position(one.credit) for one, _ in new], [column.name for column in _POSITION]
+    entries = [
+        _entry_values(one.credit, now) | dict(zip(names, position, strict=True), record=one.content)
+        for (one, _), position in zip(new, at, strict=True)
+    ]
+    insert_all(connection, ledger_entries, entries)
+    sequences = _select_by_key(connection, ledger_entries.c.sequence, _POSITION, at)
+    checks = [
+        {
+            "entry": sequences[position],
+            "day": day,
+            "currency": one.credit.currency,
+            "account": one.credit.account,
+            "hold_reason": check.hold_reason,
+            "credit_limit": check.limit,
+            "granted_to_account": check.granted.account,
+            "granted_to_all": check.granted.all_accounts,
+        }
+        for (one, check), position in zip(new, at, strict=True)
+    ]
+    insert_all(connection, limit_checks, checks)

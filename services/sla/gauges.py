@@ -20,7 +20,7 @@ from shared.settings import KafkaSettings
 from shared.time import DAY
 
 _TARGETS_EVERY_S = 10.0
-"""The targets are counted no more often than this: it takes 25 ms for 100,000."""
+"""The targets are counted no more often than this: it walks all of them."""
 _DIGEST_BYTES = 6
 """A float holds so many bytes of a number exactly."""
 

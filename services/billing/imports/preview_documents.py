@@ -33,7 +33,7 @@ from services.billing.subscriptions import find_held_subscriptions, read_subscri
 from services.billing.tables import invoices, subscriptions
 from shared.calendar import local_date
 from shared.customer_import.report import InvoiceState, PlannedInvoice
-from shared.database import Clock, lock_name
+from shared.database import Clock, lock_names
 from shared.money import format_amount
 
 
@@ -53,8 +53,7 @@ def preview_import(
 
 def _lock_first(connection: Connection, rows: Sequence[ImportRow]) -> None:
     """Takes the locks in the order of the invoice run: subscriptions, then invoices."""
-    for id in sorted(row.subscription for row in rows):
-        lock_name(connection, id)
+    lock_names(connection, (row.subscription for row in rows))
     lock_invoices(connection)
 
 

@@ -22,7 +22,7 @@ from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import read_subscription, read_subscriptions
 from services.billing.tables import import_holds, invoice_starts, subscriptions
 from shared.author import current_author
-from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database import Clock, lock_names, read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.money import Amount
 
@@ -114,8 +114,7 @@ def decide_waiting_terms(
 
 
 def _decide(connection: Connection, ids: list[str], decision: Decision, clock: Clock) -> list[WaitingTerms]:
-    for id in ids:
-        lock_name(connection, id)
+    lock_names(connection, ids)
     waiting = _read_waiting(connection, ids)  # somebody else may have decided meanwhile
     if not waiting:
         return []
