@@ -105,8 +105,7 @@ def service_broker(
     settings: KafkaSettings, service: str, kind: type[KafkaBroker] | None = None
 ) -> KafkaBroker:
     """The FastStream broker of a service. Its producer is idempotent, waits until all replicas have a record,
-    and compresses with gzip, which every client can read. That takes 20 µs for a single record, and 3 µs for
-    each of a thousand probe results, which need a tenth of the disk."""
+    and compresses with gzip, which every client can read."""
     from faststream.kafka import KafkaBroker
 
     return (kind or KafkaBroker)(
@@ -138,6 +137,8 @@ def subscribe_batches(
     topics: Sequence[str],
     handle: BatchHandler,
     on_refusal: Callable[[Exception], object],
+    *,
+    reader_type: type[TopicReader] = TopicReader,
     **options: Any,
 ) -> Any:
     """Makes `broker` call `handle(records, consumer)` with batches of raw records; returns the subscriber.
@@ -145,7 +146,8 @@ def subscribe_batches(
     `handle` commits the offsets itself, after it has stored the results. It must not raise, since the
     framework would drop the exception. A batch may be empty: see `next_offsets_of`. Nothing is read of a
     partition before the caller has moved the consumer there. `on_refusal` gets the error once the broker no
-    longer allows us to read, or records are gone or unreadable; no batch follows.
+    longer allows us to read, or records are gone or unreadable; no batch follows. `reader_type` makes the
+    batches.
     """
     from faststream import AckPolicy
     from faststream.kafka.message import KafkaAckableMessage
@@ -188,7 +190,7 @@ def subscribe_batches(
         silence, the same batch is given to it again."""
         nonlocal reader
         if reader is None or reader.consumer is not consumer:
-            reader = TopicReader(consumer)
+            reader = reader_type(consumer)
             fetched.clear()
         if fetched:
             log.error("kafka.batch.not-handled", next="tries again")

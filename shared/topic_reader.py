@@ -11,7 +11,7 @@ read is known from the reader's positions, and not from the last record.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import Any, TypeAlias
 
@@ -98,7 +98,7 @@ class TopicReader:
         next_offsets: dict[TopicPartition, int] = {}
         # One partition at a time, so that an error in one cannot take the records of another with it.
         for partition in await self._fetched_partitions():
-            room = None if max_records is None else max_records - len(records)
+            room = self._room(records, max_records)
             if room == 0 or self._error is not None:
                 break
             before = self._position(partition)
@@ -119,6 +119,10 @@ class TopicReader:
             for record in await self.fetch():
                 if record.offset < end:
                     yield record
+
+    def _room(self, read: Sequence[Any], max_records: int | None) -> int | None:
+        """How many more records a batch takes that has `read` so far; None for any number."""
+        return None if max_records is None else max_records - len(read)
 
     async def _fetched_partitions(self) -> list[TopicPartition]:
         """The partitions for which the broker has answered with records or with an error."""

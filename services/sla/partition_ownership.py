@@ -91,13 +91,14 @@ class Worker(Protocol[P]):
     """What runs a projection on the partitions of a topic."""
 
     async def apply(self, waiting: deque[Any]) -> bool:
-        """Applies some of the waiting records, and publishes their events. Returns whether more wait."""
+        """Applies some of the waiting records, and publishes their events or begins to. Returns whether more
+        wait."""
 
     async def restore(self, number: int, store: StateStore) -> P:
         """Returns the state of a partition as it was saved last."""
 
     async def save(self, partition: P, store: StateStore) -> None:
-        """Saves the state of a partition."""
+        """Saves the state of a partition, once the events that it has caused are acknowledged."""
 
     async def work_between_batches(self) -> None:
         """Does what no record brings about."""
@@ -151,8 +152,8 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self._instance = instance
         self._pass_holes = pass_holes
         self._may_save = True
-        """False from the start of a batch until its events are published: if that fails or is cancelled, the
-        state must not be saved or kept any more."""
+        """False from the start of a batch until the worker has applied it: if that fails or is cancelled,
+        the state must not be saved or kept any more."""
         self._suspended = False
         self._closed = False
         self._membership = Membership("", 0)
@@ -211,7 +212,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self._asked_at = asked_at
 
     def note_applied(self, records: Sequence[Any]) -> None:
-        """Notes that `records` are applied and the events that they caused are acknowledged."""
+        """Notes that `records` are applied."""
         self.last_applied_at |= {record.partition: record.timestamp / 1_000 for record in records}
 
     async def run_in_thread(self, work: Callable[[], T]) -> T:

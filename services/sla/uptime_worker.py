@@ -6,8 +6,10 @@ a crash the records since the last save are applied again, which publishes the s
 
 from __future__ import annotations
 
+import asyncio
+from bisect import bisect_right
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
@@ -15,33 +17,31 @@ import structlog
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
-from services.sla import metrics, tracing
-from services.sla.partition_ownership import PartitionOwnership
+from services.sla import metrics
+from services.sla.partition_ownership import MembershipLost, PartitionOwnership
+from services.sla.projections.probe_records import apply_probe_records
 from services.sla.projections.state_codec import STATE_VERSION, decode_states, encode_states
-from services.sla.projections.uptime_projection import TargetState, UptimeEvent, apply_probe_event
+from services.sla.projections.uptime_projection import TargetState, UptimeEvent
 from services.sla.state_store import StateStore
-from shared.cloudevents import Origin
-from shared.codec import Undecodable, decode_probe_event, encode
-from shared.events import ProbeEvent, ProbeResult, ProbeResults, TargetStateChanged
+from services.sla.uptime_publisher import SOURCE as SOURCE
+from services.sla.uptime_publisher import UptimePublisher
+from shared.events import ProbeEvent, ProbeResults, TargetStateChanged
 from shared.failpoints import failpoint
 from shared.kafka import send_to_dead_letters
-from shared.ordered_producer import OutgoingRecord, append_to_partitions, partition_of
+from shared.ordered_producer import partition_of
+from shared.record_runs import MAX_BYTES as MAX_BYTES
+from shared.record_runs import RecordRun, RunReader
 from shared.settings import KafkaSettings
 from shared.topic_reader import KafkaRecord
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
-from shared.tracing.context import cause_of
 
 log = structlog.get_logger()
 
-SOURCE = "/garant/sla/uptime"
 _AGENTS = b"/garant/probe/"
 """The source of our own agents' records. They know the partitions, and send too many results to check."""
-MAX_RECORDS = 250
-"""Records of a batch. With more, the garbage collector starts to walk each batch; with fewer, the framework's
-cost of a batch shows: see docs/reference/benchmarks.md."""
-MAX_BYTES = 1024 * 1024
-"""Events are published, and heartbeats and health checks answered, after so many bytes of records: an agent's
-records hold up to a thousand results."""
+MAX_RECORDS = 2_000
+"""A batch takes no further records once it has so many, or MAX_BYTES; heartbeats and health checks are
+answered in between. With fewer, the framework's cost of a batch shows."""
 
 
 class UptimePartition(Struct):
@@ -89,88 +89,69 @@ class UptimeWorker:
             instance,
             UptimePartition.pass_holes,
             max_records=max_records,
+            reader_type=RunReader,
             title="uptime projection",
         )
         self.partitions = self.ownership.partitions
+        self._publisher = UptimePublisher(
+            broker, settings.topic(UPTIME_CHANGES), self.ownership.check_membership
+        )
 
     async def apply(self, waiting: deque[Any]) -> bool:
-        """Applies some of the waiting records and publishes their events. Returns whether more wait."""
+        """Applies some of the waiting records or runs of records, and begins to publish their events. Returns
+        whether more wait."""
         failpoint("sla.uptime.read")
-        caused: list[tuple[Any, ProbeEvent, Sequence[UptimeEvent]]] = []
-        applied, size, results = [], 0, 0
+        self._publisher.raise_failure()
+        applied, size = [], 0
         while waiting and size < MAX_BYTES:
-            record = waiting.popleft()
-            applied.append(record)
-            data = record.value or b""
-            size += len(data)
-            partition = self.partitions.get(record.partition)
-            if partition is None or record.offset <= partition.position:
-                continue
-            partition.position = record.offset
-            try:
-                event = decode_probe_event(data)
-            except Undecodable as error:
-                await self._report(record, str(error))
-                continue
-            if problem := self._find_stray_results(record, event, partition):
-                await self._report(record, problem)
-            results += len(event.results) if isinstance(event, ProbeResults) else 1
-            if events := apply_probe_event(partition.states, event, record.timestamp):
-                partition.note_changes(events)
-                caused.append((record, event, events))
-        metrics.RESULTS.inc(results)
+            run = _take_run(waiting)
+            applied.append(run)
+            size += run.size
+            if (partition := self.partitions.get(run.partition)) is not None:
+                await self._apply_run(run, partition)
         failpoint("sla.uptime.applied")
-        if caused:
-            await self._publish(caused)
         self.ownership.note_applied(applied)
+        await asyncio.sleep(0)  # while fetched records wait, nothing else would let other tasks run
         return bool(waiting)
+
+    async def _apply_run(self, run: RecordRun, partition: UptimePartition) -> None:
+        if run.offsets[-1] <= partition.position:
+            return
+        if known := bisect_right(run.offsets, partition.position):
+            run = run.part(slice(known, None))
+        partition.position = run.offsets[-1]
+        applied = apply_probe_records(partition.states, run.values, run.timestamps)
+        metrics.RESULTS.inc(applied.results)
+        problems = [*applied.refused]
+        for index, event, targets in applied.undeclared:
+            if problem := self._find_stray_results(run, index, event, targets):
+                problems.append((index, problem))
+        for index, problem in sorted(problems):
+            await self._report(run.record(index), problem)
+        for index, event, events in applied.caused:
+            partition.note_changes(events)
+            await self._publisher.publish(run.record(index), event, events)
 
     async def _report(self, record: KafkaRecord, reason: str) -> None:
         await send_to_dead_letters(self._broker, self._settings, record, PROBE_RESULTS.name, reason, "sla")
         metrics.DEAD_LETTERS.labels(PROBE_RESULTS.name).inc()
 
-    def _find_stray_results(self, record: KafkaRecord, event: ProbeEvent, partition: UptimePartition) -> str:
-        """Says so if results cannot count because their producer has chosen another partition than the
-        target's. Each target is reported once, or every slot would be."""
+    def _find_stray_results(self, run: RecordRun, index: int, event: ProbeEvent, targets: set[str]) -> str:
+        """Says so if results of `targets`, which are not declared, cannot count because their producer has
+        chosen another partition than the target's. Each target is reported once, or every slot would be."""
         if isinstance(event, ProbeResults):
-            if (dict(record.headers).get("ce_source") or b"").startswith(_AGENTS):
+            source = dict(run.record(index).headers).get("ce_source") or b""
+            if source.startswith(_AGENTS):
                 return ""
-            targets = {result.target for result in event.results if result.target not in partition.states}
-        elif isinstance(event, ProbeResult) and event.target not in partition.states:
-            targets = {event.target}
-        else:
-            return ""
         count = self._settings.partitions(PROBE_RESULTS)
-        stray = {
-            one for one in targets - self._stray if partition_of(one.encode(), count) != record.partition
-        }
+        stray = {one for one in targets - self._stray if partition_of(one.encode(), count) != run.partition}
         self._stray |= stray
         if not stray:
             return ""
         return (
-            f"results of {min(stray)} do not count in partition {record.partition}, where it is not "
+            f"results of {min(stray)} do not count in partition {run.partition}, where it is not "
             "declared; publish them where its TargetDeclared is (librdkafka: partitioner=murmur2_random)"
         )
-
-    async def _publish(self, caused: list[tuple[Any, ProbeEvent, Sequence[UptimeEvent]]]) -> None:
-        outgoing: dict[int, list[OutgoingRecord]] = {}
-        published: list[tracing.PublishedSpan] = []
-        for record, probe_event, events in caused:
-            cause = cause_of(record, PROBE_RESULTS.name)
-            cause = tracing.record_probe_results(record, probe_event, cause)
-            for step, event in enumerate(events):
-                origin = Origin(PROBE_RESULTS.name, record.partition, record.offset, step)
-                outgoing.setdefault(record.partition, []).append(
-                    tracing.outgoing_event(
-                        event, encode(event), SOURCE, cause, origin, record.timestamp, published
-                    )
-                )
-                metrics.CHANGES.labels(type(event).__name__).inc()
-        await self.ownership.check_membership()
-        # Both topics have the same number of partitions and share the targets alike, so the order stays.
-        await append_to_partitions(self._broker, self._settings.topic(UPTIME_CHANGES), outgoing)
-        failpoint("sla.uptime.published")
-        tracing.record_published(published)
 
     async def restore(self, number: int, store: StateStore) -> UptimePartition:
         """Returns a partition as it was saved last, or an empty one if nothing usable is saved.
@@ -189,13 +170,30 @@ class UptimeWorker:
 
     async def save(self, partition: UptimePartition, store: StateStore) -> None:
         """Saves the states of a partition, which must not change meanwhile."""
+        await self._publisher.flush()
         data = encode_states(partition.states, partition.changed_at)
         pieces = await store.write_compressed(self._broker, data)
         failpoint("sla.uptime.pieces-saved")
         await store.write_manifest(self._broker, pieces, partition.position)
 
     async def work_between_batches(self) -> None:
-        """There is nothing that no record brings about."""
+        """Raises what has kept events from being published."""
+        self._publisher.raise_failure()
 
     async def suspend(self) -> None:
-        """Nothing else is written for the partitions."""
+        """Returns once all events are acknowledged."""
+        try:
+            await self._publisher.flush()
+        except MembershipLost:  # all partitions are given up, and restored if they come back
+            self._publisher.forget_failure()
+            raise
+
+
+def _take_run(waiting: deque[Any]) -> RecordRun:
+    """Takes the next run; a part of it if it would keep the event loop for too long."""
+    first = waiting.popleft()
+    run = first if isinstance(first, RecordRun) else RecordRun.of(first)
+    while run.size > 2 * MAX_BYTES and (half := len(run.values) // 2):
+        waiting.appendleft(run.part(slice(half, None)))
+        run = run.part(slice(half))
+    return run

@@ -8,6 +8,7 @@ import struct
 import pytest
 from aiokafka import TopicPartition
 from aiokafka.consumer import fetcher
+from aiokafka.record.memory_records import MemoryRecords
 from aiokafka.record.util import calc_crc32c
 from confluent_kafka import TopicPartition as Place
 from confluent_kafka.admin import AdminClient
@@ -15,9 +16,16 @@ from kafka import TopicPartition as BlockingPartition
 
 from shared.kafka import open_reader, partition_offsets, read_partition, read_topic, service_broker
 from shared.ordered_producer import _producer
+from shared.record_runs import RunReader
 from shared.settings import KafkaSettings
 from shared.topic_admin import ensure_topics
-from shared.topic_reader import RecordsMissing, RecordsUnreadable, follow_partitions
+from shared.topic_reader import (
+    READER_OPTIONS,
+    RecordsMissing,
+    RecordsUnreadable,
+    follow_partitions,
+    open_consumer,
+)
 from shared.topics import TICKET_EVENTS
 from tests.librdkafka import CODECS, Raw, open_producer, produce, send, wait_for_markers
 from tests.waiting import WITHIN_S
@@ -141,6 +149,12 @@ async def test_a_header_name_that_is_not_utf_8_stops_nobody(topics, monkeypatch)
         batch._build = in_latin_1
         await (await producer.send_batch(batch, topics.topic(TICKET_EVENTS), partition=0))
     produce(topics, TICKET_EVENTS, records("after", 1), "zstd", "commit")
+    async with open_consumer(topics, **READER_OPTIONS) as consumer:
+        reader = RunReader(consumer)
+        reader.assign({place(topics): 0})
+        in_runs = [run.find(offset) for run in await read_to_end(reader, []) for offset in run.offsets]
+    assert [record.headers for record in in_runs] == [(), (("gr\ufffdn", b"1"),), ()]
+    monkeypatch.setattr(fetcher, "MemoryRecords", MemoryRecords)  # the next reader must find out by itself
     before, odd, after = read_topic(topics, TICKET_EVENTS)
     assert (odd.value, odd.headers) == (b"odd", {"gr\ufffdn": "1"})
     assert values([before, after]) == values(records("before", 1) + records("after", 1))
