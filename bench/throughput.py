@@ -20,10 +20,11 @@ from typing import Any, TypeAlias, TypeVar
 import structlog
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 
+from bench.row import Row
 from bench.workload import CHECKS, INTERVAL, LOCATIONS, fleet, record
-from services.sla.projections.uptime_projection import TargetState, apply_probe_event
-from services.sla.uptime_worker import MAX_RECORDS, UptimeWorker
-from shared.codec import decode_probe_event
+from services.sla.projections.probe_records import apply_probe_records
+from services.sla.projections.uptime_projection import TargetState
+from services.sla.uptime_worker import UptimeWorker
 from shared.kafka import service_broker
 from shared.settings import KafkaSettings
 from shared.topic_admin import ensure_topics
@@ -37,6 +38,8 @@ RECORD_SIZES = (250, 1)
 """Results of a record, at most."""
 IDLE_EVERY_S = 0.05
 """How often the service calls `run_between_batches`."""
+_BARE_RECORDS = 250
+"""Records of a bare consumer's batch. With more, the garbage collector slows it down."""
 
 
 class Round(KafkaSettings):
@@ -84,6 +87,20 @@ def measure(settings: KafkaSettings, targets: int, results: int, rounds: int) ->
             "ratio": round(_median(found["worker"], "per_second") / _median(found["bare"], "per_second"), 2),
             "cpu_us_per_result": _median(found["worker"], "cpu_us_per_result"),
         }
+
+
+def rows(line: Line) -> list[Row]:
+    """The row of a line that compares the worker with a bare consumer."""
+    if line["part"] != "throughput":
+        return []
+    what = f"Probe results applied and saved, {in_records(line['record_size'])}, beside a bare consumer"
+    speeds = f"{line['worker']['median']:,}/s beside {line['bare']['median']:,}/s"
+    return [Row(what, ">= 67 %", f"{line['ratio']:.0%} ({speeds})", line["ratio"] >= 0.67)]
+
+
+def in_records(size: int) -> str:
+    """Says how many results a record has."""
+    return "a record each" if size == 1 else f"{size} in a record"
 
 
 def _round(settings: KafkaSettings, name: str) -> Round:
@@ -157,9 +174,8 @@ async def _bare(settings: KafkaSettings, results: int) -> Line:
         states: dict[str, TargetState] = {}
         count, began, cpu = 0, time.perf_counter(), time.process_time()
         while count < total:
-            for batch in (await consumer.getmany(timeout_ms=1_000, max_records=MAX_RECORDS)).values():
-                for each in batch:
-                    apply_probe_event(states, decode_probe_event(each.value), each.timestamp)
+            for batch in (await consumer.getmany(timeout_ms=1_000, max_records=_BARE_RECORDS)).values():
+                apply_probe_records(states, [one.value for one in batch], [one.timestamp for one in batch])
                 count += len(batch)
         return _figures(results, began, cpu)
     finally:
