@@ -127,7 +127,7 @@ _Run: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
 def _blocking_reader(settings: KafkaSettings) -> Iterator[tuple[TopicReader, _Run]]:
     """A reader, and a function that runs its coroutines to their end."""
     runner, stack = asyncio.Runner(loop_factory=asyncio.new_event_loop), AsyncExitStack()
-    run = partial(_outside_event_loop, runner.run)
+    run = partial(_outside_event_loop, _run_to_end, runner)
     try:
         opening = follow_partitions(settings, "garant-reader", fetch_max_wait_ms=_READER_WAIT_MS)
         yield run(stack.enter_async_context(opening)), run
@@ -138,6 +138,18 @@ def _blocking_reader(settings: KafkaSettings) -> Iterator[tuple[TopicReader, _Ru
     finally:
         run(stack.aclose())
         _outside_event_loop(runner.close)
+
+
+def _run_to_end(runner: asyncio.Runner, work: Coroutine[Any, Any, Any]) -> Any:
+    """Returns the result of `work`, which must not be that of the task: when Python 3.11 restores the handler
+    of Ctrl-C, it builds the task's `repr` twice, with every record that was fetched."""
+    results = []
+
+    async def keep_result() -> None:
+        results.append(await work)
+
+    runner.run(keep_result())
+    return results.pop()
 
 
 def _outside_event_loop(work: Callable[..., Any], *arguments: Any) -> Any:

@@ -71,6 +71,14 @@ async def test_both_clients_read_every_codec(topics):
     assert values(polled) == sent
 
 
+def test_a_blocking_read_builds_no_text_of_its_records(topics, monkeypatch):
+    produce(topics, TICKET_EVENTS, records("kept"), "lz4")
+    described = []
+    monkeypatch.setattr("reprlib.repr", lambda value: described.append(value) or "")
+    assert values(read_partition(topics, TICKET_EVENTS, 0)) == values(records("kept"))
+    assert not any(described)
+
+
 async def test_aborted_records_do_not_count_and_positions_pass_the_markers(topics):
     produce(topics, TICKET_EVENTS, records("kept"), "lz4", "commit")
     produce(topics, TICKET_EVENTS, records("taken back"), "zstd", "abort")
