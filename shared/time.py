@@ -3,7 +3,7 @@ wire."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 
 SECOND = 1_000
@@ -33,15 +33,9 @@ def plausible_instant(ms: int) -> Instant:
     return Instant(min(max(ms, 0), _LAST))
 
 
-_SIXTY = [f"{number:02d}" for number in range(60)]
-_SECOND_TEXTS = tuple(f"{minute}:{second}." for minute in _SIXTY for second in _SIXTY)
-"""The seconds of an hour, as they are written."""
-_MILLISECOND_TEXTS = tuple(f"{number:03d}Z" for number in range(SECOND))
-_SECONDS = dict(zip(_SECOND_TEXTS, range(0, HOUR, SECOND), strict=True))
-_MILLISECONDS = dict(zip(_MILLISECOND_TEXTS, range(SECOND), strict=True))
-_hours: dict[str, int] = {}
-"""The first instants of hours that were parsed before: events come close together."""
-_MAX_HOURS = 65_536
+_EPOCH, _MILLISECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(milliseconds=1)
+_BEFORE_FIRST, _AFTER_LAST = str(FIRST_YEAR), str(LAST_YEAR + 1)
+_from_iso = datetime.fromisoformat
 
 
 @lru_cache(maxsize=1_024)
@@ -51,14 +45,13 @@ def parse_instant(text: str) -> Instant:
     Raises ValueError for any other form than `YYYY-MM-DDTHH:MM:SS[.mmm]Z`, since it would be written again in
     other bytes, and for an implausible year.
     """
-    try:
-        return Instant(_hours[text[:14]] + _SECONDS[text[14:20]] + _MILLISECONDS[text[20:]])
-    except KeyError:
-        instant = _parse(text)
-        if len(_hours) >= _MAX_HOURS:
-            _hours.clear()
-        _hours[text[:14]] = instant - instant % HOUR
-        return instant
+    is_usual = len(text) == 24 and text[4:20:3] == "--T::." and text[23] == "Z" and text.isascii()
+    if is_usual and _BEFORE_FIRST < text < _AFTER_LAST:
+        try:
+            return Instant((_from_iso(text) - _EPOCH) // _MILLISECOND)
+        except ValueError:
+            pass
+    return _parse(text)  # also says what is wrong
 
 
 def _parse(text: str) -> Instant:
@@ -77,7 +70,12 @@ def _parse(text: str) -> Instant:
     return Instant(days * DAY + seconds * SECOND + moment.microsecond // 1_000)
 
 
-@lru_cache(maxsize=1_024)
+_SIXTY = [f"{number:02d}" for number in range(60)]
+_SECOND_TEXTS = tuple(f"{minute}:{second}." for minute in _SIXTY for second in _SIXTY)
+"""The seconds of an hour, as they are written."""
+_MILLISECOND_TEXTS = tuple(f"{number:03d}Z" for number in range(SECOND))
+
+
 def format_instant(ms: int) -> str:
     """Writes an instant: RFC 3339 in UTC with three decimals and `Z`."""
     return f"{_hour_text(ms // HOUR)}{_SECOND_TEXTS[ms % HOUR // SECOND]}{_MILLISECOND_TEXTS[ms % SECOND]}"
