@@ -5,12 +5,13 @@ It runs the service's own code, so the result is the same as in the service, byt
 
 from __future__ import annotations
 
+import gc
 import re
 import shutil
 import sys
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from io import FileIO
 from itertools import islice
@@ -37,6 +38,7 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
 _PROBE_TYPE = re.compile(rb'"(TargetDeclared|ProbeResults?)"')
 _PROBE_EVENTS = frozenset(get_args(ProbeEvent))
 _BUFFER_BYTES = 256 * 1024
+_OBJECTS_PER_COLLECTION = 100_000
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 
@@ -99,12 +101,23 @@ def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
 
 def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes]) -> None:
     projection = SlaProjection(History())
-    with ReplayProgress(hidden=out.isatty()) as progress:
+    with _rare_collections(), ReplayProgress(hidden=out.isatty()) as progress:
         if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
             progress.expect(count_lines(file))
         out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines)))
     out.flush()
     progress.print_summary({0: projection.history.digest})
+
+
+@contextmanager
+def _rare_collections() -> Iterator[None]:
+    """A replay's state grows and has few cycles: the garbage collector would walk it again and again."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(_OBJECTS_PER_COLLECTION)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*thresholds)
 
 
 def count_lines(file: Path) -> int:

@@ -6,6 +6,7 @@ from datetime import date
 
 import pytest
 
+from services.sla.projections.tickets import Tickets
 from shared import events
 from shared.terms import BUILT_IN, HolidayHours
 from tests.sla.story import Story, cancelled, changed, instant, published, reasons, started
@@ -302,3 +303,9 @@ def test_the_deployment_is_that_of_the_day_of_receipt() -> None:
     assert summarize(story.record(opened("2026-11-20 09:00", "down", ticket="b")))[0].startswith(
         "down due 2026-11-20 13:00"
     )
+
+
+def test_tickets_can_be_applied_to_a_history_without_timers() -> None:
+    history = subscribed().projection.history
+    (due,) = Tickets(history).apply(opened(f"{FRIDAY} 16:00"))
+    assert due.due_at == history.tickets["T-1"].due_at == instant(f"{FRIDAY} 17:00")
