@@ -9,15 +9,18 @@ from __future__ import annotations
 import heapq
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import groupby, islice
 
 import structlog
 from sqlalchemy import Engine, select
 
+from services.billing.credit_ledger import MAX_IN_QUERY
+from services.billing.subscription_state import apply_event
 from services.billing.subscriptions import record_event
-from services.billing.tables import EVENT_OUTBOX, subscription_events
+from services.billing.tables import EVENT_OUTBOX, subscription_events, subscriptions
 from shared.cloudevents import ORIGIN, Origin, parse_origin
 from shared.codec import Undecodable, decode_event
-from shared.database import Clock, read_transaction
+from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
 from shared.earlier_events import read_earlier_events
 from shared.errors import InvalidRequest, NotFound
 from shared.events import SubscriptionEvent, SubscriptionStarted
@@ -28,6 +31,7 @@ from shared.topics import SUBSCRIPTION_EVENTS
 log = structlog.get_logger()
 
 _KEY_LENGTH = 200
+_Published = tuple[Record, SubscriptionEvent]
 
 
 def store_published(
@@ -40,16 +44,12 @@ def store_published(
     """
     # Where two producers' clocks differ, a change may seem older than the start that it follows.
     early: dict[str, list[tuple[Record, SubscriptionEvent]]] = defaultdict(list)
-    for record in merge_by_time(records):
-        event = _decode(record)
-        if event is None:
-            continue
-        if not _store(engine, record, event, clock):
-            early[event.subscription].append((record, event))
-            continue
-        for other, change in early.pop(event.subscription, ()):
-            if other.partition == record.partition or not _store(engine, other, change, clock):
-                _log_rejected(other, f"{event.subscription} had not started")
+    decoded = ((one, event) for one in merge_by_time(records) if (event := _decode(one)) is not None)
+    for are_starts, group in groupby(decoded, _is_foreign_start):
+        while some := list(islice(group, MAX_IN_QUERY)):
+            is_awaited = any(event.subscription in early for _, event in some)
+            if not are_starts or is_awaited or not _store_new_starts(engine, some, clock):
+                _store_each(engine, some, early, clock)
     from_start = {} if kafka is None else _read_from_start(kafka, early)
     for subscription, waiting in early.items():
         if subscription in from_start:
@@ -57,6 +57,50 @@ def store_published(
             continue
         for record, _ in waiting:
             _log_rejected(record, f"{subscription} was never started")
+
+
+def _is_foreign_start(published: _Published) -> bool:
+    record, event = published
+    return isinstance(event, SubscriptionStarted) and _origin(record).stream != EVENT_OUTBOX.stream
+
+
+def _store_new_starts(engine: Engine, starts: list[_Published], clock: Clock) -> bool:
+    """Stores the starts of an import in one transaction, as `record_event` would store each. Returns False,
+    and stores none, where one of them is no valid start of a new subscription."""
+    accounts = {event.subscription: event.account for _, event in starts}
+    if len(accounts) < len(starts):
+        return False
+    try:
+        for _, event in starts:
+            apply_event(None, event)
+    except InvalidRequest:
+        return False
+    with write_transaction(engine) as connection:
+        lock_names(connection, accounts)
+        id = subscriptions.c.subscription
+        if connection.execute(select(id).where(id.in_(accounts)).limit(1)).first() is not None:
+            return False
+        rows = [{"subscription": one, "account": account} for one, account in accounts.items()]
+        insert_all(connection, subscriptions, rows)
+        events = [
+            (event, {"subscription": event.subscription, "idempotency_key": str(_origin(record))})
+            for record, event in starts
+        ]
+        EVENT_OUTBOX.add_all(connection, events, clock, is_published=True)
+    return True
+
+
+def _store_each(
+    engine: Engine, published: list[_Published], early: dict[str, list[_Published]], clock: Clock
+) -> None:
+    """Stores events one by one. Those of a subscription that has not started wait for it in `early`."""
+    for record, event in published:
+        if not _store(engine, record, event, clock):
+            early[event.subscription].append((record, event))
+            continue
+        for other, change in early.pop(event.subscription, ()):
+            if other.partition == record.partition or not _store(engine, other, change, clock):
+                _log_rejected(other, f"{event.subscription} had not started")
 
 
 def _read_from_start(

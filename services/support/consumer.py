@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
+from itertools import groupby
 from typing import Any
 
 import structlog
@@ -32,13 +33,13 @@ from services.support.tickets.apply_events import (
     DeadlineEvent,
     QuotaEvent,
     apply_deadline_event,
-    apply_quota_event,
-    apply_subscription_event,
+    apply_quota_events,
+    apply_subscription_events,
 )
 from shared import events
 from shared.codec import Undecodable, decode_emitted_event, decode_event
 from shared.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets
-from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database import Clock, lock_names, read_transaction, write_transaction
 from shared.failpoints import failpoint
 from shared.kafka import Batch, send_to_dead_letters
 from shared.service_runner import KafkaConnection
@@ -147,21 +148,25 @@ def handle_events(
         # Tickets before partitions, each in one order, as everywhere: two transactions must not wait for each
         # other.
         tickets = {str(ticket) for one in consumed if (ticket := getattr(one.event, "ticket", None))}
-        for ticket in sorted(tickets):
-            lock_name(connection, ticket)
-        for partition in sorted({partition_name(one.topic.name, one.partition) for one in consumed}):
-            lock_name(connection, partition)
+        lock_names(connection, tickets)
+        lock_names(connection, (partition_name(one.topic.name, one.partition) for one in consumed))
         offsets = read_offsets(connection, positions)
         notify_since = ensure_notifications_start(connection, clock)
+        new = []
         for one in consumed:
             if _is_repeat(one, offsets):
                 metrics.RECORDS.labels(one.topic.name, "repeat").inc()
-                continue
-            acknowledgement = _handle(connection, settings, one, notify_since, clock)
-            is_used = isinstance(one.event, _USED)
-            metrics.RECORDS.labels(one.topic.name, "handled" if is_used else "skipped").inc()
-            if is_used:
-                handled.append((one, acknowledgement))
+            else:
+                new.append(one)
+        for _, group in groupby(new, lambda one: one.topic.name):
+            neighbours = list(group)
+            _apply_together(connection, [one.event for one in neighbours])
+            for one in neighbours:
+                acknowledgement = _handle(connection, settings, one, notify_since, clock)
+                is_used = isinstance(one.event, _USED)
+                metrics.RECORDS.labels(one.topic.name, "handled" if is_used else "skipped").inc()
+                if is_used:
+                    handled.append((one, acknowledgement))
         failpoint("support.log.applied")
         advance_offsets(connection, positions, offsets)
         failpoint("support.log.handling")
@@ -197,6 +202,15 @@ def _is_repeat(consumed: ConsumedEvent, offsets: dict[str, int]) -> bool:
     return False
 
 
+def _apply_together(connection: Connection, of_topic: Sequence[object]) -> None:
+    """Apply the events of subscriptions and quotas, which an import brings for every customer at once."""
+    apply_subscription_events(
+        connection, [one for one in of_topic if isinstance(one, events.SubscriptionEvent)]
+    )
+    if of_quotas := [one for one in of_topic if isinstance(one, QuotaEvent)]:
+        apply_quota_events(connection, of_quotas)
+
+
 def _handle(
     connection: Connection,
     settings: SupportSettings,
@@ -204,14 +218,10 @@ def _handle(
     notify_since: Instant,
     clock: Clock,
 ) -> str | None:
-    """Do what follows from an event. Returns what became of the acknowledgement of a new ticket, if one was
-    due."""
+    """Do what follows from an event, after `_apply_together`. Returns what became of the acknowledgement of a
+    new ticket, if one was due."""
     event, acknowledgement = consumed.event, None
-    if isinstance(event, events.SubscriptionEvent):
-        apply_subscription_event(connection, event)
-    elif isinstance(event, QuotaEvent):
-        apply_quota_event(connection, event)
-    elif isinstance(event, DeadlineEvent):
+    if isinstance(event, DeadlineEvent):
         acknowledgement = apply_deadline_event(connection, settings, event, clock)
         if acknowledgement is not None:
             metrics.ACKNOWLEDGEMENTS.labels(acknowledgement).inc()

@@ -27,6 +27,7 @@ from tests.archive.test_align_database import publish as publish_outbox
 from tests.billing.helper import CREDIT, Billing, credit, started
 from tests.billing.service import run_service, wait_for
 from tests.billing.test_service import publish
+from tests.databases import recorded_statements
 from tests.librdkafka import Raw
 from tests.waiting import WITHIN_S
 
@@ -82,6 +83,29 @@ async def test_a_restored_database_gets_a_subscription_back_whose_events_are_in_
         await wait_for(service.is_ready)
         events = await service.request("GET", "/subscription-events?account=A-1")
     assert [one["event"]["price"] for one in events] == ["1200.00", "900.00", "800.00"]
+
+
+def test_the_starts_of_an_import_are_stored_together_and_a_wrong_one_spoils_no_other(
+    billing: Billing,
+) -> None:
+    def store(first: int, *events: object) -> int:
+        records = [
+            Record(0, offset, 1_000, None, encode(one), {}) for offset, one in enumerate(events, first)
+        ]
+        with recorded_statements(billing.engine) as statements:
+            store_published(billing.engine, records, billing.clock)
+        return len(statements)
+
+    starts = [started(f"S-{number}") for number in range(60)]
+    assert store(0, *starts[:2]) == store(2, *starts[2:50])
+    store(48, *starts[48:52])  # two come again
+    store(60, starts[52], started("S-52", price="1.00"), starts[53])
+    store(70, starts[54], started("S-70", price="-1.00"), starts[55])
+    assert [billing.read(read_events, f"S-{number}") for number in range(56)] == [
+        [one] for one in starts[:56]
+    ]
+    assert billing.read(read_events, "S-70") == []
+    assert billing.read(EVENT_OUTBOX.count_unsent) == (0, None)
 
 
 def test_a_clock_that_is_ahead_and_a_repeat_change_nothing(billing: Billing) -> None:

@@ -3,6 +3,8 @@ how much of each quota is used. An event that comes again changes nothing."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from itertools import groupby
 from typing import Any
 
 from sqlalchemy import Connection, Row, select, update
@@ -11,7 +13,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import quotas, subscriptions, tickets
 from services.support.tickets.acknowledgements import AcknowledgementResult, acknowledge_ticket
 from shared import events
-from shared.database import Clock, insert_missing, upsert
+from shared.database import Clock, insert_missing, upsert_all
 
 DeadlineEvent = (
     events.ResponseDue
@@ -28,21 +30,23 @@ QuotaEvent = (
 
 def apply_subscription_event(connection: Connection, event: events.SubscriptionEvent) -> None:
     """Note whose subscription it is and when it runs."""
-    match event:
-        case events.SubscriptionStarted():
-            row = {
-                "subscription": event.subscription,
-                "account": event.account,
-                "language": event.language[:10],
-                "starts_on": event.starts_on,
-            }
-            insert_missing(connection, subscriptions, [row])
-        case events.SubscriptionCancelled():
-            c = subscriptions.c
-            cancelled = (c.subscription == event.subscription) & (c.account == event.account)
-            connection.execute(update(subscriptions).where(cancelled).values(ends_on=event.ends_on))
-        case events.SubscriptionChanged():
-            pass  # a price, a deployment or targets: of no interest here
+    apply_subscription_events(connection, [event])
+
+
+def apply_subscription_events(connection: Connection, batch: Sequence[events.SubscriptionEvent]) -> None:
+    """`apply_subscription_event` for each in order, with one statement for starts that follow each other. A
+    change of a price, a deployment or targets is of no interest here."""
+    c = subscriptions.c
+    for _, group in groupby(batch, type):
+        started = []
+        for event in group:
+            if isinstance(event, events.SubscriptionStarted):
+                whose = {"subscription": event.subscription, "account": event.account}
+                started.append({**whose, "language": event.language[:10], "starts_on": event.starts_on})
+            elif isinstance(event, events.SubscriptionCancelled):
+                cancelled = (c.subscription == event.subscription) & (c.account == event.account)
+                connection.execute(update(subscriptions).where(cancelled).values(ends_on=event.ends_on))
+        insert_missing(connection, subscriptions, started)
 
 
 def apply_deadline_event(
@@ -92,21 +96,31 @@ def _ticket_values(event: DeadlineEvent, ticket: Row[Any]) -> dict[str, Any]:
 
 def apply_quota_event(connection: Connection, event: QuotaEvent) -> None:
     """Note what is left of a subscription year's quota, and of which percentages the customer was warned."""
+    apply_quota_events(connection, [event])
+
+
+def apply_quota_events(connection: Connection, batch: Sequence[QuotaEvent]) -> None:
+    """`apply_quota_event` for each in order, with two statements for all."""
     c = quotas.c
-    same_year = (c.subscription == event.subscription) & (c.year_starts_on == event.year_starts_on)
-    before = connection.execute(select(c.warned).where(same_year)).scalar_one_or_none() or ""
-    warned = {int(percent) for percent in before.split(",") if percent}
-    match event:
-        case events.QuotaRestored():
-            warned.discard(event.percent)
-        case events.QuotaWarned():
-            warned.add(event.percent)
-    row = {
-        "subscription": event.subscription,
-        "year_starts_on": event.year_starts_on,
-        "account": event.account,
-        "quota_minutes": event.quota_minutes,
-        "used_minutes": event.used_minutes,
-        "warned": ",".join(str(percent) for percent in sorted(warned)),
-    }
-    upsert(connection, quotas, row)
+    years = select(c.subscription, c.year_starts_on, c.warned)
+    stored = connection.execute(years.where(c.subscription.in_({one.subscription for one in batch})))
+    percents = {(id, year): {int(one) for one in text.split(",") if one} for id, year, text in stored}
+    rows = []
+    for event in batch:
+        warned = percents.setdefault((event.subscription, event.year_starts_on), set())
+        match event:
+            case events.QuotaRestored():
+                warned.discard(event.percent)
+            case events.QuotaWarned():
+                warned.add(event.percent)
+        rows.append(
+            {
+                "subscription": event.subscription,
+                "year_starts_on": event.year_starts_on,
+                "account": event.account,
+                "quota_minutes": event.quota_minutes,
+                "used_minutes": event.used_minutes,
+                "warned": ",".join(str(percent) for percent in sorted(warned)),
+            }
+        )
+    upsert_all(connection, quotas, rows)
