@@ -17,6 +17,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, Final
@@ -33,6 +34,7 @@ from sqlalchemy import (
     ColumnElement,
     Connection,
     Engine,
+    Executable,
     NullPool,
     Table,
     create_engine,
@@ -356,7 +358,7 @@ def insert_missing(
     if not rows:
         return []
     key = list(table.primary_key.columns)
-    statement = _insert(connection, table).on_conflict_do_nothing(
+    statement = _insert(connection.dialect.name, table).on_conflict_do_nothing(
         index_elements=unique or [column.name for column in key]
     )
     return list(connection.execute(statement.returning(key[0]), [dict(row) for row in rows]).scalars())
@@ -372,7 +374,7 @@ def upsert(
     condition is true of the row as it was. Returns whether anything was written."""
     key = [column.name for column in table.primary_key.columns]
     statement = (
-        _insert(connection, table)
+        _insert(connection.dialect.name, table)
         .values(**values)
         .on_conflict_do_update(
             index_elements=key,
@@ -394,18 +396,22 @@ def upsert_all(
 ) -> None:
     """`upsert` for each of `rows` in their order, without waiting for the server after each. All have the
     same columns. With `rising`, a row is updated only where the value of that column grows."""
-    if not rows:
-        return
+    if rows:
+        connection.execute(_build_upsert(connection.dialect.name, table, tuple(rows[0]), rising), rows)
+
+
+@cache  # building it takes longer than running it
+def _build_upsert(dialect: str, table: Table, columns: tuple[str, ...], rising: str | None) -> Executable:
     key = [column.name for column in table.primary_key.columns]
-    statement = _insert(connection, table)
+    statement = _insert(dialect, table)
     new = statement.excluded
-    changes = {name: new[name] for name in rows[0] if name not in key}
+    changes = {name: new[name] for name in columns if name not in key}
     only_if = None if rising is None else table.c[rising] < new[rising]
-    connection.execute(statement.on_conflict_do_update(index_elements=key, set_=changes, where=only_if), rows)
+    return statement.on_conflict_do_update(index_elements=key, set_=changes, where=only_if)
 
 
-def _insert(connection: Connection, table: Table) -> postgresql.Insert | sqlite.Insert:
-    if connection.dialect.name == "postgresql":
+def _insert(dialect: str, table: Table) -> postgresql.Insert | sqlite.Insert:
+    if dialect == "postgresql":
         return postgresql.insert(table)
     return sqlite.insert(table)
 

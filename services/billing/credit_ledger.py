@@ -15,7 +15,7 @@ from itertools import groupby
 from typing import Any, Literal
 
 from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Engine, and_, bindparam, func, select, text
+from sqlalchemy import ColumnElement, Connection, Engine, Select, and_, bindparam, func, select, text
 
 from services.billing.credit_balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credit_events import publish_all_approved, publish_approved
@@ -48,8 +48,7 @@ _LOCK_IDLE_MS = 30_000
 _OTHER_CONTENT = "the same record or revision is booked with other content"
 
 _Key = tuple[int | str, ...]
-_POSITION = [ledger_entries.c[f"journal_{name}"] for name in ("partition", "offset", "index")]
-_REVISION = [ledger_entries.c[name] for name in ("subscription", "cause", "period", "revision")]
+_POSITION = ("journal_partition", "journal_offset", "journal_index")
 _OF_CREDIT = (
     "account",
     "subscription",
@@ -87,6 +86,37 @@ _ENTRIES = (
     .where(ledger_entries.c.subscription.in_(bindparam("ids", expanding=True)))
     .order_by(ledger_entries.c.sequence)
 )
+# With the plain column, SQLite may look every pair of a subscription and a credit up in an index.
+_ENTRIES_OF_CREDITS = _ENTRIES.where(
+    ledger_entries.c.credit.concat("").in_(bindparam("credits", expanding=True))
+)
+_RESTORED = select(unbooked_events.c.credit).where(
+    unbooked_events.c.credit.in_(bindparam("credits", expanding=True))
+)
+
+_check = limit_checks.c
+_of_day = _check.day == bindparam("day"), _check.currency == bindparam("currency")
+_GRANTED_TO_ALL = select(_check.granted_to_all).where(*_of_day).order_by(_check.entry.desc()).limit(1)
+_GRANTED_TO_ACCOUNTS = select(_check.account, _check.granted_to_account).where(
+    _check.entry.in_(
+        select(func.max(_check.entry))
+        .where(*_of_day, _check.account.in_(bindparam("accounts", expanding=True)))
+        .group_by(_check.account)
+    )
+)
+
+
+def _select_by_key(value: str, key: Sequence[str]) -> Select[Any]:
+    """The query for `_read_by_key`. Each column of the key is compared by itself, because SQLite uses no
+    index for a list of whole keys."""
+    c = ledger_entries.c
+    conditions = [c[name].in_(bindparam(f"key_{n}", expanding=True)) for n, name in enumerate(key)]
+    return select(*(c[name] for name in (value, *key))).where(*conditions)
+
+
+_RECORDS_BY_POSITION = _select_by_key("record", _POSITION)
+_RECORDS_BY_REVISION = _select_by_key("record", ("subscription", "cause", "period", "revision"))
+_SEQUENCES_BY_POSITION = _select_by_key("sequence", _POSITION)
 
 
 def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntry]:
@@ -142,9 +172,8 @@ def book_credits(
     with write_transaction(engine) as connection:
         lock_names(connection, (one.credit.subscription for one in received))
         lock_bookings(connection)
-        now, c = clock(), unbooked_events.c
-        ids = {one.credit.credit for one in received}
-        restored = set(connection.scalars(select(c.credit).where(c.credit.in_(ids))))
+        now = clock()
+        restored = set(connection.scalars(_RESTORED, {"credits": [one.credit.credit for one in received]}))
         for is_restored, group in groupby(received, lambda one: one.credit.credit in restored):
             if is_restored:
                 results += [_book_restored(connection, one, now, limits) for one in group]
@@ -220,34 +249,26 @@ def _unique_keys(credit: Credit) -> tuple[_Key, _Key]:
     return _position(credit), (credit.subscription, credit.cause, credit.period, credit.revision)
 
 
-def _select_by_key(
-    connection: Connection,
-    value: ColumnElement[Any],
-    key: Sequence[ColumnElement[Any]],
-    wanted: Sequence[_Key],
-) -> dict[_Key, Any]:
-    """The `value` of the ledger entries with the `wanted` keys, and perhaps of others: each column of the key
-    is compared by itself, because SQLite uses no index for a list of whole keys."""
-    columns = zip(key, zip(*wanted, strict=True), strict=True)
-    query = select(value, *key).where(*(column.in_(set(values)) for column, values in columns))
-    return {tuple(row[1:]): row[0] for row in connection.execute(query).all()}
+def _read_by_key(connection: Connection, query: Select[Any], wanted: Sequence[_Key]) -> dict[_Key, Any]:
+    """A value of the ledger entries with the `wanted` keys, and perhaps of others."""
+    columns = {f"key_{n}": list(set(values)) for n, values in enumerate(zip(*wanted, strict=True))}
+    return {tuple(row[1:]): row[0] for row in connection.execute(query, columns).all()}
 
 
 def _read_records(connection: Connection, credits: Sequence[Credit]) -> dict[_Key, str]:
     """The records that were booked under the `_unique_keys` of the credits, by those keys."""
     at, revisions = zip(*map(_unique_keys, credits), strict=True)
-    record = ledger_entries.c.record
-    by_position = _select_by_key(connection, record, _POSITION, at)
-    return by_position | _select_by_key(connection, record, _REVISION, revisions)
+    by_position = _read_by_key(connection, _RECORDS_BY_POSITION, at)
+    return by_position | _read_by_key(connection, _RECORDS_BY_REVISION, revisions)
 
 
 def _read_entries_by_credit(
     connection: Connection, credits: Sequence[Credit]
 ) -> defaultdict[tuple[str, str], list[LedgerEntry]]:
     """The ledger entries of the credits, by subscription and credit."""
-    query = _ENTRIES.where(ledger_entries.c.credit.in_({one.credit for one in credits}))
+    wanted = {"ids": [one.subscription for one in credits], "credits": [one.credit for one in credits]}
     entries = defaultdict[tuple[str, str], list[LedgerEntry]](list)
-    for row in connection.execute(query, {"ids": list({one.subscription for one in credits})}).all():
+    for row in connection.execute(_ENTRIES_OF_CREDITS, wanted).all():
         entries[row.subscription, row.credit].append(LedgerEntry(**row._mapping))
     return entries
 
@@ -256,17 +277,14 @@ def _read_granted(
     connection: Connection, credits: Sequence[Credit], day: date
 ) -> tuple[dict[tuple[str, str], Amount], dict[str, Amount]]:
     """What was granted on `day` (see `GrantedToday`): by currency and account, and by currency to all."""
-    c = limit_checks.c
     to_accounts: dict[tuple[str, str], Amount] = {}
     to_all: dict[str, Amount] = {}
     for currency in {one.currency for one in credits}:
-        today = c.day == day, c.currency == currency
-        accounts = {one.account for one in credits if one.currency == currency}
-        latest = select(func.max(c.entry)).where(*today, c.account.in_(accounts)).group_by(c.account)
-        for row in connection.execute(select(c.account, c.granted_to_account).where(c.entry.in_(latest))):
-            to_accounts[currency, row.account] = row.granted_to_account
-        total = select(c.granted_to_all).where(*today).order_by(c.entry.desc()).limit(1)
-        to_all[currency] = connection.execute(total).scalar() or Amount(0)
+        today = {"day": day, "currency": currency}
+        accounts = [one.account for one in credits if one.currency == currency]
+        for account, amount in connection.execute(_GRANTED_TO_ACCOUNTS, today | {"accounts": accounts}):
+            to_accounts[currency, account] = amount
+        to_all[currency] = connection.execute(_GRANTED_TO_ALL, today).scalar() or Amount(0)
     return to_accounts, to_all
 
 
@@ -304,13 +322,13 @@ def _store_credits(
     """Stores entries in their order, on which the running totals in their limit checks depend."""
     if not new:
         return
-    at, names = [_position(one.credit) for one, _ in new], [column.name for column in _POSITION]
+    at = [_position(one.credit) for one, _ in new]
     entries = [
-        _entry_values(one.credit, now) | dict(zip(names, position, strict=True), record=one.content)
+        _entry_values(one.credit, now) | dict(zip(_POSITION, position, strict=True), record=one.content)
         for (one, _), position in zip(new, at, strict=True)
     ]
     insert_all(connection, ledger_entries, entries)
-    sequences = _select_by_key(connection, ledger_entries.c.sequence, _POSITION, at)
+    sequences = _read_by_key(connection, _SEQUENCES_BY_POSITION, at)
     checks = [
         {
             "entry": sequences[position],
