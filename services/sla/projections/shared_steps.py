@@ -103,19 +103,19 @@ def apply_shared(
     undeclared = []
     steps = _Steps(location, slot, now)
     nothing = seen = _Reports((), "", {}, {})
-    first = results[0]
+    first, target = results[0], results[0].target
     for result in (*results, _END):
-        if result.target != first.target:
-            before = states.get(first.target)
+        if result.target != target:
+            before = states.get(target)
             if (after := seen.leads_to.get(before)) is not None:
-                states[first.target] = after
+                states[target] = after
             elif before is None:
-                undeclared.append(first.target)
+                undeclared.append(target)
             else:
-                states[first.target], effects_by_offset = steps.take(before, seen)
+                states[target], effects_by_offset = steps.take(before, seen)
                 for offset, effects in effects_by_offset:
                     causes.append(Cause(first, offset, effects))
-            first, seen = result, nothing
+            first, target, seen = result, result.target, nothing
         usual = seen.usual
         if usual is not None and result.check == usual.last_check and result.outcome == "up":
             seen = usual

@@ -297,7 +297,8 @@ def _decide_slots(draft: TargetState, now: int, effects: Effects) -> None:
             draft.undecided, draft.awaited = None, 0
         slot_state: State = "up"
         evidence: tuple[Evidence, ...] = ()
-        if votes.up == policy.all_voters:
+        # All are up, or so few are not that they are outvoted on any check: a lost packet, mostly.
+        if 2 * (policy.size - votes.up.bit_count()) < len(policy.locations):
             draft.down_checks = 0
         else:
             checks, locations = policy.checks, policy.locations
