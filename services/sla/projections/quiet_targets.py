@@ -9,6 +9,7 @@ from __future__ import annotations
 import heapq
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
+from itertools import filterfalse
 
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.timeline import NEVER, Timeline, steady_until
@@ -45,8 +46,8 @@ class QuietTargets:
         others: Sequence[str] = ()
         quiet: Sequence[str] = targets
         if not self._names.issuperset(targets):
-            quiet = [target for target in targets if target in self._names]
-            others = [target for target in targets if target not in self._names]
+            quiet = tuple(filter(self._names.__contains__, targets))
+            others = tuple(filterfalse(self._names.__contains__, targets))
         return others if self._timelines.extend_observation(quiet, through) else targets
 
 

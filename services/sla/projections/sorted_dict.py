@@ -15,12 +15,8 @@ def insert_sorted(items: dict[K, V], key: K, value: V, sort_key: SortKey[K, V]) 
     """Sets `items[key]` and keeps `items` in ascending order of `sort_key(key, value)`."""
     items.pop(key, None)
     new, later = sort_key(key, value), list[tuple[K, V]]()
-    while items:
-        last = items.popitem()
-        if sort_key(*last) <= new:
-            items[last[0]] = last[1]
-            break
-        later.append(last)
+    while items and sort_key(last := next(reversed(items)), items[last]) > new:
+        later.append(items.popitem())
     items[key] = value
     items.update(reversed(later))
 

@@ -136,10 +136,13 @@ def _intern_names(targets: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def share_strings(subscriptions: dict[str, SubscriptionHistory]) -> dict[str, SubscriptionHistory]:
-    """Returns decoded subscriptions with equal strings as one object again, which saves memory."""
+    """Returns decoded subscriptions with equal names and months as one object again, which saves memory."""
+    figures: dict[MonthFigures, MonthFigures] = {}
     for subscription in subscriptions.values():
         targets = subscription.targets
         targets.values = [_intern_names(names) for names in targets.values]
+        for closed in subscription.months.values():
+            closed.figures = figures.setdefault(closed.figures, closed.figures)
     return {subscription.subscription: subscription for subscription in subscriptions.values()}
 
 

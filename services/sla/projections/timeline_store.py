@@ -20,7 +20,7 @@ MAX_PACKED: Final = 8
 """A timeline with more changes is stored decoded: to decode a long one for each event would be slow."""
 
 
-class _Observation(Struct, gc=False):
+class _Observation(Struct, eq=False, gc=False):
     """Up to when (ms) some targets were observed."""
 
     through: int
@@ -60,10 +60,10 @@ class TimelineStore(Mapping[str, Timeline]):
         if not targets:
             return True
         shared = self._observed[targets[0]]
-        if shared.through <= through and (shared.targets is targets or shared.targets == targets):
+        if shared.through <= through and shared.targets == targets:
             shared.through = int(through)
             return True
-        before = list(map(self._observed.__getitem__, targets))
+        before = set(map(self._observed.__getitem__, targets))
         if max(each.through for each in before) > through:
             return False
         for each in before:
@@ -86,6 +86,9 @@ class TimelineStore(Mapping[str, Timeline]):
         timeline = stored if isinstance(stored, Timeline) else _decoder.decode(stored)
         timeline.through = self._observed[target].through
         return timeline
+
+    def get(self, target: str, default: Any = None) -> Any:
+        return self[target] if target in self._timelines else default
 
     def __contains__(self, target: object) -> bool:
         return target in self._timelines
