@@ -18,6 +18,7 @@ from shared.events import Event, ProbeEvent
 from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from tests.sla.probe_story import declared, result
 from tests.sla.story import (
+    Story,
     announced,
     changed,
     corrected,
@@ -123,6 +124,44 @@ def uptime_after(months: int) -> int:
         apply_probe_event(states, event, at)
     last = list(results(months * MONTH, months * MONTH + 10))
     return lines_of(lambda: [apply_probe_event(states, event, at) for event, at in last])
+
+
+def on_one_server(subscriptions: int) -> Story:
+    """Subscriptions with different prices and first days, on 20 February after an outage of two days."""
+    story = Story().at(START)
+    for number in range(subscriptions):
+        story.record(
+            started(f"S-{number}", price=f"{1_200 + number}", starts_on=f"2026-01-0{1 + number % 4}")
+        )
+    story.observe(START, "2026-02-20 00:00", ("2026-02-10 00:00", "2026-02-12 00:00"))
+    return story
+
+
+def short_outage_of(subscriptions: int) -> int:
+    """Lines for an outage of 50 minutes, and the observations around it."""
+    story, at = on_one_server(subscriptions), instant("2026-02-20 01:00")
+
+    def record() -> None:
+        story.at(at).record(observed(at), state(at, "down"))
+        story.at(at + HOUR).record(state(at + 50 * MINUTE, "up"), observed(at + HOUR))
+        story.at(at + 2 * HOUR).record(observed(at + 2 * HOUR))
+
+    return lines_of(record)
+
+
+def month_close_of(subscriptions: int) -> int:
+    story = on_one_server(subscriptions)
+    story.at("2026-03-01 00:00").record(observed("2026-03-01 00:00"))
+    return lines_of(lambda: story.pass_time("2026-03-01 06:00"))
+
+
+def test_a_short_outage_costs_the_same_however_many_subscriptions_share_the_server() -> None:
+    assert 100 < short_outage_of(200) == short_outage_of(4)
+
+
+def test_subscriptions_on_one_server_share_the_figures_of_a_month() -> None:
+    """What is left for each is its own credit, its events and its next timer."""
+    assert month_close_of(200) < 0.5 * 200 * month_close_of(1)
 
 
 def test_a_month_costs_the_same_however_long_the_history_before_it() -> None:
