@@ -13,6 +13,7 @@ from bench import (
     disk,
     intake,
     latency,
+    mass_credits,
     memory,
     probe,
     restart,
@@ -20,6 +21,7 @@ from bench import (
     status_latency,
     status_render,
     status_web,
+    streams_comparison,
     support,
     throughput,
     tickets,
@@ -103,19 +105,23 @@ def _status(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield status_latency.measure(settings, 500, chosen.updates, 0.5)
 
 
-def _throughput_rows(line: Line) -> list[Row]:
-    if line["part"] != "throughput":
-        return []
-    size = "a record each" if line["record_size"] == 1 else f"{line['record_size']} in a record"
-    reached = f"{line['ratio']:.0%} ({line['worker']['median']:,}/s beside {line['bare']['median']:,}/s)"
-    return [Row(f"Probe results, {size}, beside a bare consumer", ">= 67 %", reached, line["ratio"] >= 0.67)]
+def _mass_credits(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    for kind in _DATABASES:
+        own = settings.model_copy(update={"prefix": f"{settings.prefix}{kind}-"})
+        yield from mass_credits.measure(own, kind, chosen.customers)
+
+
+def _kafka_streams(settings: KafkaSettings, _: Namespace) -> Iterator[Line]:
+    yield from streams_comparison.measure(settings)
 
 
 PARTS = {
-    "throughput": Part(_throughput, (_throughput_rows,), ("results", "rounds")),
+    "throughput": Part(_throughput, (throughput.rows,), ("results", "rounds")),
+    "kafka-streams": Part(_kafka_streams, (streams_comparison.rows,)),
     "latency": Part(_latency, (latency.rows,), ("outages",)),
     "restart": Part(_restart, (restart.rows,), ("targets", "subscriptions")),
     "memory": Part(_memory, (memory.rows,), ("targets", "subscriptions")),
+    "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
     "replay": Part(_replay, (year.rows,), ("years",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),
     "disk": Part(_disk, (disk.rows,)),

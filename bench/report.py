@@ -84,7 +84,7 @@ def _missed(text: str) -> str:
         missed += [f"| {each} | {link} |" for each in cells]
         if _BUSY in table:
             busy.append(link)
-        if _HEAD[0] not in table:
+        if table.count("\n| ") < len(_HEAD):  # no row below the head
             absent.append(link)
     head = ("| what | goal | measured | under |", _HEAD[1])
     said = ["\n".join((*head, *missed)) if missed else "Every goal that was measured is met."]
