@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import statistics
 import subprocess
 import tempfile
 import uuid
@@ -24,7 +23,7 @@ from rich.console import Console
 
 from bench import throughput
 from bench.row import Row
-from bench.throughput import Line, alone
+from bench.throughput import Line, _median, _round, alone
 from bench.workload import CHECKS, LOCATIONS, OUTAGE_EVERY
 from cli.local.jars import JarsUnavailable, fetch_jars
 from shared.codec import decode_event
@@ -64,13 +63,13 @@ def measure(
             appended = alone(throughput.append, own, targets, slots, size)["results"]
             ours, theirs = [], []
             for number in range(1, rounds + 1):
-                ours.append(_run_worker(throughput._round(own, f"worker-{number}-"), appended))
-                theirs.append(_run_streams(throughput._round(own, f"streams-{number}-"), appended, java))
+                ours.append(_run_worker(_round(own, f"worker-{number}-"), appended))
+                theirs.append(_run_streams(_round(own, f"streams-{number}-"), appended, java))
                 for line in (ours[-1], theirs[-1]):
                     if line["targets_down"] != len(range(0, targets, OUTAGE_EVERY)):
                         raise AssertionError(f"other targets were found down than the fleet has: {line}")
                     yield {"record_size": size, "round": number, **line}
-            worker, streams = (statistics.median(one["per_second"] for one in it) for it in (ours, theirs))
+            worker, streams = _median(ours, "per_second"), _median(theirs, "per_second")
             yield {
                 "part": "streams",
                 "record_size": size,
@@ -78,6 +77,7 @@ def measure(
                 "worker": round(worker),
                 "streams": round(streams),
                 "ratio": round(worker / streams, 2),
+                "ratio_with_warm_up": round(worker / _median(theirs, "with_warm_up_per_second"), 2),
             }
 
 
@@ -90,6 +90,7 @@ def rows(line: Line) -> list[Row]:
     if "not_measured" in line:
         return [Row(what, f">= {goal}x", f"not measured: {line['not_measured']}", None)]
     reached = f"{line['ratio']:.2f}x ({line['worker']:,}/s beside {line['streams']:,}/s)"
+    reached += f"; {line['ratio_with_warm_up']:.2f}x with the JVM's warm-up"
     return [Row(what, f">= {goal}x", reached, line["ratio"] >= goal)]
 
 
