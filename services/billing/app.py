@@ -17,6 +17,8 @@ from sqlalchemy import Engine
 
 from services.billing import metrics
 from services.billing.api import build_api
+from services.billing.backlog import Backlog, read_backlog
+from services.billing.change_cache import ChangeCache
 from services.billing.connectors import open_connector
 from services.billing.connectors.connector import Connector
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
@@ -130,9 +132,10 @@ async def _issue_invoices(
     beat: Callable[[], None],
 ) -> None:
     await gate.wait(beat)
+    cache = ChangeCache[Backlog]()
     while True:
         numbers = await asyncio.to_thread(
-            issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, beat
+            issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, beat, cache
         )
         for number in numbers:
             log.info("billing.invoice.issued", invoice=number)
@@ -151,8 +154,9 @@ async def _transfer_credits(
     """Transfers credits to the system that issues the invoices. On PostgreSQL one instance at a time does."""
     await gate.wait(beat)
     async with leadership(engine, TRANSFERRING_CREDITS, settings.issue_every_s, beat):
+        cache = ChangeCache[list[str]]()
         while True:
-            await asyncio.to_thread(plan_transfers, engine, clock)
+            await asyncio.to_thread(plan_transfers, engine, clock, cache)
             if connector is not None:
                 await asyncio.to_thread(transfer_credits, engine, connector, settings.zone, clock, beat)
             beat()
@@ -165,23 +169,29 @@ def issue_and_update_gauges(
     clock: Clock,
     issue: bool = True,
     beat: Callable[[], None] = lambda: None,
+    cache: ChangeCache[Backlog] | None = None,
 ) -> list[str]:
     """Issues the invoices and credit notes that are due, unless `issue` is false, and updates the gauges of
-    the ledger. Returns the numbers. Calls `beat` before each document."""
+    the ledger. Returns the numbers. Calls `beat` before each document. `cache` is that of earlier rounds."""
+    cache, now = cache or ChangeCache(), clock()
     with read_transaction(engine) as connection:
-        pending = list_pending_invoices(connection, rules, clock())
+        backlog = read_backlog(connection, rules, now, cache)
+        pending = list_pending_invoices(connection, rules, now, among=backlog.to_invoice)
         is_unconfirmed = is_restore_unconfirmed(connection)
     numbers: list[str] = []
     if is_unconfirmed:
         log.error("billing.invoice.blocked", reason=UNCONFIRMED)
     elif issue:
         numbers = issue_due_invoices(engine, pending, rules, clock, beat)
-        numbers += issue_credit_notes(engine, rules, clock, beat)
+        # A subscription's last invoice may have left credit over.
+        numbers += issue_credit_notes(engine, rules, clock, beat, None if numbers else backlog.to_refund)
     metrics.INVOICES.inc(len(numbers))
     metrics.INVOICES_BLOCKED.set(sum(is_unconfirmed or one.blocked_by is not None for one in pending))
     metrics.SUBSCRIPTIONS_TO_APPROVE.set(sum(one.needs_approval for one in pending))
     with read_transaction(engine) as connection:
-        update_ledger_gauges(connection, clock(), credits_only=rules.credits_only)
+        if numbers or any(one.is_due(now) for one in pending):
+            backlog = read_backlog(connection, rules, clock(), cache)
+        update_ledger_gauges(connection, clock(), figures=backlog.figures)
     return numbers
 
 

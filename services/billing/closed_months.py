@@ -46,13 +46,19 @@ def store_closed_months(
         upsert_all(connection, closed_months, rows, rising="revision")
 
 
-def find_booked_months(connection: Connection, months: Collection[date]) -> set[tuple[str, date]]:
-    """Those of `months` that are closed and whose credits are booked, each with its subscription."""
+def find_booked_months(
+    connection: Connection, months: Collection[date], subscriptions: Collection[str] | None = None
+) -> set[tuple[str, date]]:
+    """Those of `months` that are closed and whose credits are booked, each with its subscription: of all, or
+    of these `subscriptions`."""
     c = closed_months.c
-    rows = connection.execute(
+    booked = (
         select(c.subscription, c.month)
         .outerjoin(positions, positions.c.partition == c.credits_partition)
         .where(c.month.in_(months), or_(c.credits_offset < 0, positions.c.offset >= c.credits_offset))
+    )
+    rows = connection.execute(
+        booked if subscriptions is None else booked.where(c.subscription.in_(subscriptions))
     )
     return {(row.subscription, row.month) for row in rows}
 

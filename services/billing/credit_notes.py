@@ -31,15 +31,15 @@ from services.billing.invoice_document import (
 )
 from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, PriceChange, credit_rate
 from services.billing.invoice_emails import queue_email
-from services.billing.invoice_schedule import is_last_month_closed
+from services.billing.invoice_schedule import is_last_month_closed, list_fully_closed
 from services.billing.invoiced_terms import read_charged_rates, with_vat_number
 from services.billing.invoices import lock_invoices, next_invoice_number
 from services.billing.parties import InvoiceBlocked, InvoicingRules
 from services.billing.price_settlement import CREDIT_NOTE, read_price_changes
 from services.billing.seller.store import has_seller
-from services.billing.settlements import list_unsettled, read_unsettled
+from services.billing.settlements import Unsettled, list_unsettled, read_unsettled
 from services.billing.subscription_state import Subscription
-from services.billing.subscriptions import read_subscription
+from services.billing.subscriptions import read_subscription, read_subscription_pages
 from services.billing.tables import credit_notes, values_of
 from services.billing.vat import VatRate, total_with_vat
 from shared.calendar import local_date
@@ -52,19 +52,43 @@ log = structlog.get_logger()
 
 
 def issue_credit_notes(
-    engine: Engine, rules: InvoicingRules, clock: Clock, beat: Callable[[], None] = lambda: None
+    engine: Engine,
+    rules: InvoicingRules,
+    clock: Clock,
+    beat: Callable[[], None] = lambda: None,
+    among: Sequence[str] | None = None,
 ) -> list[str]:
     """Issues a credit note for each subscription that has ended and whose last month is closed, if credit is
-    left. Returns their numbers. Calls `beat` before each, for the liveness check."""
+    left. Returns their numbers. Calls `beat` before each, for the liveness check. A caller that knows which
+    subscriptions are `is_to_refund` gives them as `among`, and saves the search."""
     with read_transaction(engine) as connection:
         if rules.credits_only or not has_seller(connection, rules):
             return []
-        ended = [one.subscription for one in list_unsettled(connection) if _left_at_end(one.credits)]
+        if among is None:
+            among = [one.subscription for one in list_unsettled(connection) if is_to_refund(one)]
+        ready = list(_list_ready(connection, rules, among))
     numbers = []
-    for subscription in ended:
+    for subscription in ready:
         beat()
         numbers.append(_issue_for_ended(engine, subscription, rules, clock))
     return [number for number in numbers if number]
+
+
+def is_to_refund(unsettled: Unsettled) -> bool:
+    """Whether the subscription has ended with credit left."""
+    return bool(_left_at_end(unsettled.credits))
+
+
+def _list_ready(connection: Connection, rules: InvoicingRules, ids: Sequence[str]) -> Iterator[str]:
+    """Leaves out those that wait for an address or for their last month, which may take weeks, so that they
+    take no lock in each round."""
+    for page in read_subscription_pages(connection, ids):
+        parties = find_parties(connection, rules, {one.payer for one in page.values()})
+        for one in page.values():
+            if isinstance(problem := parties[one.payer], InvoiceBlocked):
+                log.warning("billing.credit-note.blocked", subscription=one.id, reason=str(problem))
+        complete = [one for one in page.values() if isinstance(parties[one.payer], Parties)]
+        yield from (one.id for one in list_fully_closed(connection, complete))
 
 
 def _left_at_end(credits: Iterable[UnsettledCredit]) -> list[UnsettledCredit]:

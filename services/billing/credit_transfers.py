@@ -7,13 +7,29 @@ the other system has each credit once.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, Literal
 
 import structlog
 from msgspec.structs import replace
-from sqlalchemy import ColumnElement, Connection, Engine, Row, and_, func, insert, or_, select, update
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Engine,
+    Row,
+    String,
+    and_,
+    cast,
+    func,
+    insert,
+    or_,
+    select,
+    union_all,
+    update,
+)
 
+from services.billing.change_cache import ChangeCache
 from services.billing.connectors.connector import (
     Call,
     Connector,
@@ -27,7 +43,8 @@ from services.billing.connectors.connector import (
 )
 from services.billing.credit_balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credit_events import record_use
-from services.billing.credit_ledger import read_entries
+from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
+from services.billing.credit_sums import read_ledgers
 from services.billing.find_credits import read_last_revisions
 from services.billing.invoice_document import describe_credit, invoice_locale
 from services.billing.invoice_draft import InvoiceLine, credit_day
@@ -53,6 +70,15 @@ log = structlog.get_logger()
 
 NO_CONNECTOR = "api"
 """The `system` of a transfer that no connector has: only a call of the API settles it."""
+
+_open = (
+    select(credit_transfers.c.credit + "=" + cast(credit_transfers.c.amount, String))
+    .where(credit_transfers.c.next_attempt_at >= 0)  # a range, so that only the open ones are read
+    .order_by(credit_transfers.c.credit)
+    .subquery()
+)
+_PLANNED = select(func.aggregate_strings(_open.c[0], " "))
+"""All that is planned, as one text. It stays the same when the other system is only asked again."""
 
 
 def list_transfers(
@@ -130,67 +156,72 @@ def read_references(connection: Connection, subscriptions: Collection[str]) -> d
     return dict(connection.execute(query.where(c.subscription.in_(subscriptions))).all())
 
 
-def plan_transfers(engine: Engine, clock: Clock) -> None:
+def plan_transfers(engine: Engine, clock: Clock, cache: ChangeCache[list[str]] | None = None) -> None:
     """Decides how much of each credit the other system should deduct.
 
     Where a credit was lowered after it had been deducted, the difference is taken back from other open
-    credits of the subscription, so no customer ever pays more than without credits.
+    credits of the subscription, so no customer ever pays more than without credits. `cache` is that of
+    earlier rounds.
     """
-    for subscription in _list_unplanned(engine):
+    with read_transaction(engine) as connection:
+        planned = connection.scalar(_PLANNED)
+        unplanned = (cache or ChangeCache()).read(
+            connection, clock(), planned, partial(_list_unplanned, connection)
+        )
+    for subscription in unplanned:
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)
             balances = _offset_credits(connection, subscription, clock())
             _plan_subscription(connection, subscription, balances, clock())
 
 
-def _list_unplanned(engine: Engine) -> list[str]:
-    """The subscriptions whose ledger and transfers differ."""
+def _list_unplanned(connection: Connection) -> list[str]:
+    """The subscriptions that have something to plan or to offset."""
     c, transfer = ledger_entries.c, credit_transfers.c
-    ledger = (
+    amounts = union_all(
         select(c.subscription, c.credit, func.sum(c.amount).label("amount"))
         .where(c.cause != PRICE)
         .group_by(c.subscription, c.credit)
-        .subquery()
-    )
-    planned = (
-        select(transfer.subscription, transfer.credit, transfer.amount)
-        .where(transfer.next_attempt_at.is_not(None))
-        .subquery()
-    )
-    same = and_(planned.c.subscription == ledger.c.subscription, planned.c.credit == ledger.c.credit)
+        .having(func.sum(c.amount) != 0),
+        select(transfer.subscription, transfer.credit, -transfer.amount).where(
+            transfer.next_attempt_at.is_not(None)
+        ),
+    ).subquery()
+    each = amounts.c
     differing = (
-        select(ledger.c.subscription)
-        .outerjoin(planned, same)
-        .where(ledger.c.amount != func.coalesce(planned.c.amount, 0))
-        .distinct()
-        .order_by(ledger.c.subscription)
+        select(each.subscription).group_by(each.subscription, each.credit).having(func.sum(each.amount) != 0)
     )
-    with read_transaction(engine) as connection:
-        return list(connection.execute(differing).scalars())
+    ids = connection.scalars(differing.distinct().order_by(each.subscription)).all()
+    # Credits that are held, incomplete or below zero may differ for good, with nothing to do about it.
+    unplanned = []
+    for start in range(0, len(ids), MAX_IN_QUERY):
+        some = ids[start : start + MAX_IN_QUERY]
+        ledgers, planned = read_ledgers(connection, some), _read_planned(connection, some)
+        for id in some:
+            balances = compute_balances(ledgers[id])
+            if _list_offsets(balances) or _list_differences(balances, planned[id]):
+                unplanned.append(id)
+    return unplanned
 
 
 def _offset_credits(connection: Connection, subscription: str, now: Instant) -> list[CreditBalance]:
     """Settles credits below zero with those above zero, and returns the balances after that."""
     entries = read_entries(connection, subscription)
-    balances = compute_balances(entries)
-    usable = [one for one in balances if not one.held and not one.incomplete]
-    for parts in (
-        _share([one for one in usable if (one.account, one.currency) == of])
-        for of in dict.fromkeys((one.account, one.currency) for one in usable)
-    ):
-        for balance, amount in parts:
-            key = f"offset/{balance.credit}/{entries[-1].sequence}"
-            record_use(
-                connection,
-                now,
-                key,
-                balance,
-                -amount,
-                kind="settlement",
-                settlement_key=key,
-                note=OFFSET_NOTE,
-            )
+    for balance, amount in _list_offsets(compute_balances(entries)):
+        key = f"offset/{balance.credit}/{entries[-1].sequence}"
+        record_use(
+            connection, now, key, balance, -amount, kind="settlement", settlement_key=key, note=OFFSET_NOTE
+        )
     return compute_balances(read_entries(connection, subscription))
+
+
+def _list_offsets(balances: Iterable[CreditBalance]) -> list[tuple[CreditBalance, int]]:
+    usable = [one for one in balances if not one.held and not one.incomplete]
+    return [
+        part
+        for of in dict.fromkeys((one.account, one.currency) for one in usable)
+        for part in _share([one for one in usable if (one.account, one.currency) == of])
+    ]
 
 
 def _share(balances: Sequence[CreditBalance]) -> list[tuple[CreditBalance, int]]:
@@ -207,21 +238,31 @@ def _share(balances: Sequence[CreditBalance]) -> list[tuple[CreditBalance, int]]
     return parts
 
 
+def _read_planned(connection: Connection, subscriptions: Sequence[str]) -> dict[str, dict[str, int]]:
+    """The amounts of the open transfers of each subscription, by credit."""
+    c = credit_transfers.c
+    planned: dict[str, dict[str, int]] = {id: {} for id in subscriptions}
+    rows = select(c.subscription, c.credit, c.amount).where(c.next_attempt_at.is_not(None))
+    for subscription, credit, amount in connection.execute(rows.where(c.subscription.in_(subscriptions))):
+        planned[subscription][credit] = amount
+    return planned
+
+
+def _list_differences(
+    balances: Iterable[CreditBalance], planned: Mapping[str, int]
+) -> list[tuple[CreditBalance, int]]:
+    """The credits of which the other system should deduct another amount than is `planned`, with that."""
+    amounts = ((one, 0 if one.held else max(one.open, 0)) for one in balances if not one.incomplete)
+    return [(one, amount) for one, amount in amounts if amount != planned.get(one.credit, 0)]
+
+
 def _plan_subscription(
     connection: Connection, subscription: str, balances: Iterable[CreditBalance], now: Instant
 ) -> None:
     c = credit_transfers.c
     of_subscription = c.subscription == subscription
-    rows = connection.execute(
-        select(c.credit, c.amount).where(of_subscription, c.next_attempt_at.is_not(None))
-    )
-    planned = {row.credit: row.amount for row in rows}
-    for balance in balances:
-        if balance.incomplete:
-            continue
-        amount = 0 if balance.held else max(balance.open, 0)
-        if amount == planned.get(balance.credit, 0):
-            continue
+    planned = _read_planned(connection, [subscription])[subscription]
+    for balance, amount in _list_differences(balances, planned):
         if balance.credit in planned:
             connection.execute(
                 update(credit_transfers)

@@ -245,7 +245,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
     def held(page: Annotated[PageByNumber, Query()], cut: CutPage) -> list[HeldCredit]:
         """Lists the credits beyond a daily limit, which no invoice deducts until they are released."""
         with read_transaction(engine) as connection:
-            rest = [one for one in list_held_credits(connection) if one.entry > page.after]
+            rest = list_held_credits(connection, page.after, page.limit + 1)
         return list(cut(rest, page, lambda one: one.entry))
 
     @routes.get("/unsettled", responses=PAGED, response_model=responses.UnsettledResponse)
@@ -286,7 +286,7 @@ def _credit_fields(balance: CreditBalance, references: dict[str, str]) -> dict[s
 
 def _record(connection: Connection, credit: str) -> dict[str, Any]:
     balance, entries = read_credit(connection, credit)
-    held = list_held_credits(connection) if balance.held else []
+    held = list_held_credits(connection, subscription=balance.subscription) if balance.held else []
     return {
         **_credit_fields(balance, read_references(connection, [balance.subscription])),
         "entries": entries,

@@ -12,17 +12,21 @@ from datetime import date, timedelta
 from msgspec import Struct
 from sqlalchemy import Connection, func, select
 
-from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
+from services.billing.credit_ledger import read_entries
 from services.billing.parties import InvoicingRules
 from services.billing.price_settlement import read_price_changes
 from services.billing.subscription_state import Subscription, Term
-from services.billing.subscriptions import read_subscriptions
+from services.billing.subscriptions import read_subscription_pages, select_with_event
 from services.billing.tables import invoice_lines, invoices, subscription_events, voids
 from shared.calendar import local_date
 from shared.events import SubscriptionCancelled, SubscriptionChanged
 
 IS_FINAL = invoices.c.term_start == invoices.c.term_end
 """The condition for final invoices."""
+CHANGED_AND_CANCELLED = select_with_event(SubscriptionChanged).intersect(
+    select_with_event(SubscriptionCancelled)
+)
+"""The query for the only subscriptions that can get a final invoice."""
 
 
 class FinalInvoice(Struct, frozen=True):
@@ -39,16 +43,10 @@ class FinalInvoice(Struct, frozen=True):
 def read_candidates(connection: Connection, account: str | None) -> dict[str, Subscription]:
     """The subscriptions (of `account`, if given) that were changed and cancelled. No others get a final
     invoice, and reading all would slow down the console's first page."""
-    c = subscription_events.c
-    changed, cancelled = (
-        select(c.subscription).where(c.event.contains(kind.__name__))
-        for kind in (SubscriptionChanged, SubscriptionCancelled)
-    )
-    ids = sorted(connection.scalars(changed.intersect(cancelled)))
     return {
         id: subscription
-        for start in range(0, len(ids), MAX_IN_QUERY)
-        for id, subscription in read_subscriptions(connection, ids[start : start + MAX_IN_QUERY]).items()
+        for page in read_subscription_pages(connection, sorted(connection.scalars(CHANGED_AND_CANCELLED)))
+        for id, subscription in page.items()
         if account in (None, subscription.started.account)
     }
 

@@ -6,18 +6,18 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 from msgspec import json
-from sqlalchemy import ColumnElement, Connection, Row, and_, case, func, or_, select
+from sqlalchemy import ColumnElement, Connection, Row, and_, or_, select
 
 from services.billing.credit_balances import (
-    PRICE,
     CreditBalance,
     CreditStatus,
     LedgerEntry,
     compute_balances,
 )
-from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
+from services.billing.credit_ledger import read_entries
+from services.billing.credit_sums import HELD_CREDITS, sum_open
 from services.billing.customers import has_name
-from services.billing.tables import ledger_entries, limit_checks, releases
+from services.billing.tables import ledger_entries, releases
 from shared.errors import NotFound
 
 
@@ -31,38 +31,32 @@ def find_credits(
 ) -> list[CreditBalance]:
     """The credits that meet all conditions, the newest first. `search` is a part of an account, of its
     customer's name or of a credit's id; with `before` only those with lower numbers are found."""
-    c = ledger_entries.c
-    entries = (
-        select(c.subscription, c.credit, c.sequence, c.amount, IS_HELD.label("held"))
-        .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
-        .where(c.cause != PRICE)
+    c, earlier = ledger_entries.c, ledger_entries.alias().c
+    has_earlier = select(earlier.sequence).where(
+        earlier.subscription == c.subscription, earlier.credit == c.credit, earlier.sequence < c.sequence
     )
+    # A credit's first entry has its number, so the search ends as soon as the page is full.
+    query = select(c.sequence, c.subscription).where(c.revision.is_not(None), ~has_earlier.exists())
     if account is not None:
-        entries = entries.where(c.account == account)
+        query = query.where(c.account == account)
     if search:
         ids = (one.icontains(search, autoescape=True) for one in (c.credit, c.account))
-        entries = entries.where(or_(has_name(c.account, search), *ids))
-    each = entries.subquery().c
-    number = func.min(each.sequence)
-    query = select(number, each.subscription).group_by(each.subscription, each.credit)
+        query = query.where(or_(has_name(c.account, search), *ids))
     if status is not None:
-        open_amount = func.sum(each.amount)
-        held_amount = func.sum(case((each.held, each.amount), else_=0))
-        query = query.having(_has_status(status, open_amount, held_amount))
+        query = query.where(_has_status(status))
     if before:
-        query = query.having(number < before)
-    found = dict(connection.execute(query.order_by(number.desc()).limit(limit)).all())
+        query = query.where(c.sequence < before)
+    found = dict(connection.execute(query.order_by(c.sequence.desc()).limit(limit)).all())
     balances = compute_balances(read_entries(connection, *set(found.values())))
     return sorted((one for one in balances if one.number in found), key=lambda one: -one.number)
 
 
-def _has_status(
-    status: CreditStatus, open_amount: ColumnElement[int], held_amount: ColumnElement[int]
-) -> ColumnElement[bool]:
-    """The condition that is `CreditBalance.status` in SQL."""
-    is_held = and_(held_amount > 0, open_amount > 0)
+def _has_status(status: CreditStatus) -> ColumnElement[bool]:
+    """The condition that is `CreditBalance.status` in SQL, for the credit of a ledger entry."""
+    c, held = ledger_entries.c, HELD_CREDITS.c
+    is_held, open_amount = c.credit.in_(select(held.credit)), sum_open(c.subscription, c.credit)
     conditions: dict[CreditStatus, ColumnElement[bool]] = {
-        "held": is_held,
+        "held": and_(c.subscription.in_(select(held.subscription)), is_held),
         "open": and_(open_amount != 0, ~is_held),
         "deducted": open_amount == 0,
     }

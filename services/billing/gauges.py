@@ -3,53 +3,79 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterable
 
+from msgspec import Struct
 from sqlalchemy import Connection, Engine, func, select
 
 from services.billing import metrics
 from services.billing.credit_transfers import count_problems
 from services.billing.held_credits import list_held_credits
-from services.billing.quarantine import list_quarantined
-from services.billing.settlements import list_unsettled
+from services.billing.quarantine import count_quarantined
+from services.billing.settlements import Unsettled, list_unsettled
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, ledger_entries
 from services.billing.undelivered_invoices import list_undelivered
 from shared.database import read_transaction
 from shared.time import Instant, seconds_since
 
 
-def update_ledger_gauges(connection: Connection, now: Instant, *, credits_only: bool = False) -> None:
-    """Updates the gauges of credits; reads the whole ledger."""
-    quarantined = list_quarantined(connection)
-    metrics.QUARANTINED.set(len(quarantined))
-    oldest = min((one.first_seen_at for one in quarantined), default=None)
-    metrics.QUARANTINE_OLDEST.set(seconds_since(oldest, now))
-    held = list_held_credits(connection)
-    metrics.HELD.set(len(held))
-    metrics.HELD_OLDEST.set(seconds_since(min((one.held_at for one in held), default=None), now))
-    held_amounts = Counter[str]()
+class LedgerFigures(Struct, frozen=True):
+    """What the gauges say of the whole ledger. Amounts are hundredths, by currency; `granted` has the number
+    of credits before their sum."""
+
+    granted: dict[str, tuple[int, int]]
+    held: int
+    held_since: Instant | None
+    held_amounts: dict[str, int]
+    unsettled: int
+
+
+def read_ledger_figures(connection: Connection, unsettled: Iterable[Unsettled]) -> LedgerFigures:
+    """The figures; `unsettled` is all of `list_unsettled`."""
+    held, held_amounts = list_held_credits(connection), Counter[str]()
     for one in held:
         held_amounts[one.currency] += one.amount
-    metrics.HELD_AMOUNT.clear()
-    for currency, amount in held_amounts.items():
-        metrics.HELD_AMOUNT.labels(currency).set(amount)
-    unsettled = list_unsettled(connection, credits_only=credits_only)
-    metrics.UNSETTLED.set(sum(len(one.credits) + len(one.invoices_after_end) for one in unsettled))
-    metrics.TRANSFER_PROBLEMS.set(count_problems(connection))
-    metrics.INVOICES_UNDELIVERED.set(len(list_undelivered(connection)))
-    _update_granted_gauges(connection)
+    return LedgerFigures(
+        _sum_granted(connection),
+        len(held),
+        min((one.held_at for one in held), default=None),
+        held_amounts,
+        sum(len(one.credits) + len(one.invoices_after_end) for one in unsettled),
+    )
 
 
-def _update_granted_gauges(connection: Connection) -> None:
+def _sum_granted(connection: Connection) -> dict[str, tuple[int, int]]:
     c = ledger_entries.c
     granted = (
-        select(c.currency, c.subscription, c.credit, func.sum(c.amount).label("amount"))
-        .where(c.kind == "credit")
-        .group_by(c.currency, c.subscription, c.credit)
+        select(func.min(c.currency).label("currency"), func.sum(c.amount).label("amount"))
+        .where(c.revision.is_not(None))  # the entries of the kind "credit", as the index can tell them
+        .group_by(c.subscription, c.credit)
         .having(func.sum(c.amount) != 0)
         .subquery()
     )
     by_currency = select(granted.c.currency, func.count(), func.sum(granted.c.amount))
-    for currency, number, amount in connection.execute(by_currency.group_by(granted.c.currency)):
+    rows = connection.execute(by_currency.group_by(granted.c.currency))
+    return {currency: (number, amount) for currency, number, amount in rows}
+
+
+def update_ledger_gauges(
+    connection: Connection, now: Instant, *, credits_only: bool = False, figures: LedgerFigures | None = None
+) -> None:
+    """Updates the gauges of credits; without `figures` it reads them."""
+    if figures is None:
+        figures = read_ledger_figures(connection, list_unsettled(connection, credits_only=credits_only))
+    quarantined, oldest = count_quarantined(connection)
+    metrics.QUARANTINED.set(quarantined)
+    metrics.QUARANTINE_OLDEST.set(seconds_since(oldest, now))
+    metrics.HELD.set(figures.held)
+    metrics.HELD_OLDEST.set(seconds_since(figures.held_since, now))
+    metrics.HELD_AMOUNT.clear()
+    for currency, amount in figures.held_amounts.items():
+        metrics.HELD_AMOUNT.labels(currency).set(amount)
+    metrics.UNSETTLED.set(figures.unsettled)
+    metrics.TRANSFER_PROBLEMS.set(count_problems(connection))
+    metrics.INVOICES_UNDELIVERED.set(len(list_undelivered(connection)))
+    for currency, (number, amount) in figures.granted.items():
         metrics.GRANTED.labels(currency).set(number)
         metrics.GRANTED_AMOUNT.labels(currency).set(amount)
 

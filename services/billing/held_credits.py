@@ -5,11 +5,12 @@ from __future__ import annotations
 from datetime import date
 
 from msgspec import Struct
-from sqlalchemy import Connection, Engine, case, insert, select
+from sqlalchemy import Connection, Engine, case, cast, insert, select
 
 from services.billing.credit_balances import compute_balances
-from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_HELD, publish_credit, read_entries
+from services.billing.credit_ledger import CHECK_OF_ENTRY, publish_credit, read_entries
 from services.billing.credit_limits import HoldReason
+from services.billing.credit_sums import HELD_CREDITS
 from services.billing.tables import ledger_entries, limit_checks, releases
 from shared.database import Clock, lock_name, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
@@ -38,31 +39,29 @@ class HeldCredit(Struct, frozen=True):
     """The number of its ledger entry."""
 
 
-def list_held_credits(connection: Connection) -> list[HeldCredit]:
-    """The credits that wait for their release, the longest held first."""
-    c, check = ledger_entries.c, limit_checks.c
+def list_held_credits(
+    connection: Connection, after: int = 0, limit: int | None = None, subscription: str | None = None
+) -> list[HeldCredit]:
+    """The first `limit` credits after the entry `after` that wait for their release, the longest held first:
+    of all subscriptions, or of one."""
+    held, check = HELD_CREDITS.c, limit_checks.c
     is_of_account = check.hold_reason == "account-day"
-    rows = connection.execute(
+    query = (
         select(
-            *(check.account, c.subscription, c.credit, check.currency, check.day, check.entry),
+            *(check.account, held.subscription, held.credit, check.currency, check.day, check.entry),
+            cast(held.amount, ledger_entries.c.amount.type).label("amount"),
             check.hold_reason.label("because"),
             check.credit_limit.label("limit"),
             case((is_of_account, check.granted_to_account), else_=check.granted_to_all).label("granted"),
-            c.booked_at.label("held_at"),
+            ledger_entries.c.booked_at.label("held_at"),
         )
-        .join_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
-        .where(IS_HELD, check.credit_limit.is_not(None))
-        .order_by(c.sequence)
-    ).all()
-    balances = compute_balances(read_entries(connection, *{row.subscription for row in rows}))
-    open_amounts = {(one.subscription, one.credit): one.open for one in balances if one.held}
-    held: dict[tuple[str, str], HeldCredit] = {}
-    for row in rows:
-        key = (row.subscription, row.credit)
-        if key in open_amounts:
-            held.pop(key, None)  # an earlier hold was taken back since, so this one counts
-            held[key] = HeldCredit(amount=open_amounts[key], **row._mapping)
-    return list(held.values())
+        .join_from(HELD_CREDITS, limit_checks, check.entry == held.entry)
+        .join(ledger_entries, CHECK_OF_ENTRY)
+        .where(held.entry > after)
+    )
+    if subscription is not None:
+        query = query.where(held.subscription == subscription)
+    return [HeldCredit(**row._mapping) for row in connection.execute(query.order_by(held.entry).limit(limit))]
 
 
 def release_credit(

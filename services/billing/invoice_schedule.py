@@ -11,27 +11,34 @@ person has decided on them (see `imports/waiting_terms.py`).
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from itertools import takewhile
 
 from msgspec import Struct, structs
-from sqlalchemy import Connection, func, select
+from sqlalchemy import Connection, func, or_, select, union
 
 from services.billing.closed_months import find_booked_months
 from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.customers import find_parties
-from services.billing.final_invoices import IS_FINAL, FinalInvoice, find_final_invoice, read_candidates
+from services.billing.final_invoices import (
+    CHANGED_AND_CANCELLED,
+    IS_FINAL,
+    FinalInvoice,
+    find_final_invoice,
+    read_candidates,
+)
 from services.billing.imports.holds import ImportHold, read_holds
 from services.billing.invoices import REPLACED_BY
 from services.billing.parties import InvoiceBlocked, InvoicingRules
+from services.billing.price_settlement import read_changes_of_all
 from services.billing.subscription_state import Subscription, Term
 from services.billing.subscriptions import (
     find_held_subscriptions,
     list_subscription_ids,
-    read_subscriptions,
+    read_subscription_pages,
 )
-from services.billing.tables import invoice_starts, invoices, voids
+from services.billing.tables import import_holds, invoice_starts, invoices, subscriptions, voids
 from shared.calendar import add_months, day_start, local_date, month_of, next_month
 from shared.time import HOUR, Instant
 
@@ -47,6 +54,9 @@ _cancelled_terms = (
 )
 """The terms whose last invoice was voided because the subscription was to end before them. Where it runs on
 after all, they are invoiced again."""
+
+_Pages = Iterable[Mapping[str, Subscription]]
+_Uninvoiced = tuple[Subscription, list[Term], FinalInvoice | None]
 
 
 class PendingInvoice(Struct, frozen=True):
@@ -99,29 +109,72 @@ def list_pending_invoices(
     limit: int | None = None,
     *,
     only_final: bool = False,
+    among: Sequence[str] | None = None,
 ) -> list[PendingInvoice]:
     """The next invoice of each subscription that has a term which begins by `through` (by default today) and
     is not invoiced, or that ends by then and gets a final invoice; only those of `account`, if given. Returns
-    the first `limit` after the place `after`; those whose terms begin first come first."""
+    the first `limit` after the place `after`; those whose terms begin first come first. A caller that has
+    `list_pending_ids` gives them as `among`, and saves the search."""
     if rules.credits_only:
         return []
     today = local_date(now, rules.zone)
-    every, finals = list[tuple[Subscription, list[Term]]](), dict[str, FinalInvoice]()
-    for subscription, terms in _list_terms(connection, through or today, account, only_final):
-        if terms and not only_final:
-            every.append((subscription, terms))
-        elif not terms and (final := find_final_invoice(connection, subscription, rules)):
-            every.append((subscription, [final.term]))
-            finals[subscription.id] = final
-    places = {_place(subscription, terms[0]): (subscription, terms) for subscription, terms in every}
-    uninvoiced = [places[place] for place in sorted(places) if place > after][:limit]
-    months = {one.id: _month_to_wait_for(one, terms[0]) for one, terms in uninvoiced}
-    closed = find_booked_months(connection, {month for month in months.values() if month})
-    parties = find_parties(connection, rules, {one.payer for one, _ in uninvoiced}, today)
+    if among is not None:
+        pages: _Pages = read_subscription_pages(connection, among)
+    elif only_final:
+        pages = [read_candidates(connection, account)]
+    else:
+        pages = _read_maybe_uninvoiced(connection, through or today, account)
+    found = _find_pending(connection, rules, through or today, pages, only_final)
+    places = {_place(one[0], one[1][0]): one for one in found}
+    chosen = [places[place] for place in sorted(places) if place > after][:limit]
+    if not chosen:
+        return []
     held = find_held_subscriptions(connection)
-    holds = read_holds(connection)
-    pending = []
-    for subscription, terms in uninvoiced:
+    return [
+        invoice
+        for start in range(0, len(chosen), MAX_IN_QUERY)
+        for invoice in _describe_pending(connection, rules, today, chosen[start : start + MAX_IN_QUERY], held)
+    ]
+
+
+def list_pending_ids(connection: Connection, rules: InvoicingRules, today: date) -> list[str]:
+    """The subscriptions that have a pending invoice. Who they are does not depend on the time of day, on
+    closed months, the seller or the customers' details."""
+    if rules.credits_only:
+        return []
+    pages = _read_maybe_uninvoiced(connection, today, None)
+    return [subscription.id for subscription, _, _ in _find_pending(connection, rules, today, pages)]
+
+
+def _find_pending(
+    connection: Connection, rules: InvoicingRules, through: date, pages: _Pages, only_final: bool = False
+) -> Iterator[_Uninvoiced]:
+    for page in pages:
+        ended = {}
+        for subscription, terms in _list_terms(connection, through, [page]):
+            if terms and not only_final:
+                yield subscription, terms, None
+            elif not terms and subscription.changes:
+                ended[subscription.id] = subscription
+        for id, changes in read_changes_of_all(connection, ended).items():
+            if any(one.is_rise for one in changes) and (
+                final := find_final_invoice(connection, ended[id], rules)
+            ):
+                yield ended[id], [final.term], final
+
+
+def _describe_pending(
+    connection: Connection,
+    rules: InvoicingRules,
+    today: date,
+    uninvoiced: Sequence[_Uninvoiced],
+    held: Collection[str],
+) -> Iterator[PendingInvoice]:
+    months = {one.id: _month_to_wait_for(one, terms[0]) for one, terms, _ in uninvoiced}
+    closed = find_booked_months(connection, {month for month in months.values() if month}, list(months))
+    parties = find_parties(connection, rules, {one.payer for one, _, _ in uninvoiced}, today)
+    holds = read_holds(connection, list(months))
+    for subscription, terms, final in uninvoiced:
         problem = InvoiceBlocked(HELD) if subscription.id in held else parties.get(subscription.payer)
         month, hold = months[subscription.id], holds.get(subscription.id)
         is_closed = month is None or (subscription.id, month) in closed
@@ -134,9 +187,7 @@ def list_pending_invoices(
             blocked_by=str(problem) if isinstance(problem, InvoiceBlocked) else None,
             released_terms=sum(hold.is_released(term) for term in terms) if hold else 0,
         )
-        final = finals.get(subscription.id)
-        pending.append(invoice if final is None else _as_final(invoice, final, rules))
-    return pending
+        yield invoice if final is None else _as_final(invoice, final, rules)
 
 
 def _stop_waiting_at(day: date, rules: InvoicingRules) -> Instant:
@@ -163,21 +214,45 @@ def list_uninvoiced_terms(
 ) -> Iterator[tuple[Subscription, list[Term]]]:
     """Each subscription (of `account`, if given) that has terms which begin by `through` and are not
     invoiced, with these terms, oldest first."""
-    return ((one, terms) for one, terms in _list_terms(connection, through, account) if terms)
+    pages = _read_maybe_uninvoiced(connection, through, account)
+    return ((one, terms) for one, terms in _list_terms(connection, through, pages) if terms)
+
+
+def _read_maybe_uninvoiced(connection: Connection, through: date, account: str | None) -> _Pages:
+    """The subscriptions of `account`, or else all but those that certainly have nothing to invoice by
+    `through`. Whatever makes `_uninvoiced_terms` yield a term before the last invoiced one must be here."""
+    if account is not None:
+        return read_subscription_pages(connection, list_subscription_ids(connection, account=account))
+    c, hold, start = invoices.c, import_holds.c, invoice_starts.c
+    invoiced_beyond = select(c.subscription).where(c.term_end > through, ~IS_FINAL)
+    is_released = select(start.sequence).where(
+        start.subscription == hold.subscription,
+        or_(start.invoice_from.is_(None), start.invoice_from <= hold.imported_on),
+    )
+    has_caught_up = select(c.number).where(
+        c.subscription == hold.subscription, c.term_start <= hold.imported_on, c.term_end > hold.imported_on
+    )
+    queries = (
+        select(subscriptions.c.subscription).except_(invoiced_beyond),
+        select(c.subscription).where(c.number.in_(select(voids.c.number).where(voids.c.after_end))),
+        select(hold.subscription).where(is_released.exists(), ~has_caught_up.exists()),
+        CHANGED_AND_CANCELLED,
+    )
+    ids = union(*(select(one.subquery()) for one in queries)).order_by("subscription")
+    return read_subscription_pages(connection, connection.scalars(ids).all())
 
 
 def _list_terms(
-    connection: Connection, through: date, account: str | None, only_final: bool = False
+    connection: Connection, through: date, pages: _Pages
 ) -> Iterator[tuple[Subscription, list[Term]]]:
     """Like `list_uninvoiced_terms`, and with no terms each subscription that ends by `through` and is
-    invoiced to its end. `only_final` leaves out those that cannot get a final invoice."""
-    ids = None if account is None else list_subscription_ids(connection, account=account)
-    chosen = read_candidates(connection, account) if only_final else read_subscriptions(connection, ids)
-    for id, terms in read_uninvoiced_terms(connection, chosen).items():
-        subscription = chosen[id]
-        begun = list(takewhile(lambda term: term[0] <= through, terms))
-        if begun or (subscription.ends_on is not None and subscription.ends_on <= through):
-            yield subscription, begun
+    invoiced to its end."""
+    for chosen in pages:
+        for id, terms in read_uninvoiced_terms(connection, chosen).items():
+            subscription = chosen[id]
+            begun = list(takewhile(lambda term: term[0] <= through, terms))
+            if begun or (subscription.ends_on is not None and subscription.ends_on <= through):
+                yield subscription, begun
 
 
 def read_uninvoiced_terms(
@@ -243,10 +318,14 @@ def _last_month_before(subscription: Subscription, term_start: date) -> date | N
 
 def is_last_month_closed(connection: Connection, subscription: Subscription) -> bool:
     """Whether every month of a subscription that has an end is closed and its credits are booked."""
-    if subscription.ends_on is None:
-        return False
-    month = _month_to_wait_for(subscription, (subscription.ends_on, subscription.ends_on))
-    return month is None or (subscription.id, month) in find_booked_months(connection, [month])
+    return bool(list_fully_closed(connection, [subscription]))
+
+
+def list_fully_closed(connection: Connection, some: Collection[Subscription]) -> list[Subscription]:
+    """Those of a page of subscriptions for which `is_last_month_closed`."""
+    ended = [(one, _month_to_wait_for(one, (one.ends_on, one.ends_on))) for one in some if one.ends_on]
+    closed = find_booked_months(connection, {month for _, month in ended if month}, [one.id for one in some])
+    return [one for one, month in ended if month is None or (one.id, month) in closed]
 
 
 def _month_to_wait_for(subscription: Subscription, term: Term) -> date | None:

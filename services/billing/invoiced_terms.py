@@ -6,12 +6,13 @@ days, wherever the customer lives by now and whatever the seller's file says tod
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from datetime import date
 from itertools import groupby
+from typing import Any
 
 from msgspec import Struct
-from sqlalchemy import Connection, bindparam, select
+from sqlalchemy import Connection, Row, bindparam, select
 
 from services.billing.invoice_document import decode_document
 from services.billing.invoice_draft import InvoiceDraft
@@ -26,9 +27,10 @@ _FEES = (
     select(invoices.c.term_start, invoices.c.term_end, invoices.c.due_on, voids.c.voided_at, invoice_lines)
     .join_from(invoices, invoice_lines)
     .outerjoin(voids, voids.c.number == invoices.c.number)
-    .where(invoices.c.subscription == bindparam("id"), invoice_lines.c.kind == "fee")
-    .order_by(invoices.c.term_start, invoices.c.edition, invoice_lines.c.line)
+    .where(invoice_lines.c.kind == "fee")
+    .order_by(invoices.c.subscription, invoices.c.term_start, invoices.c.edition, invoice_lines.c.line)
 )
+_FEES_OF_ONE = _FEES.where(invoices.c.subscription == bindparam("id"))
 
 
 class InvoicedTerm(Struct, frozen=True):
@@ -43,8 +45,20 @@ class InvoicedTerm(Struct, frozen=True):
 
 def read_invoiced_terms(connection: Connection, subscription: str) -> dict[date, InvoicedTerm]:
     """The terms that have an invoice, valid or void, by their first dates and in their order."""
+    return _to_terms(connection.execute(_FEES_OF_ONE, {"id": subscription}))
+
+
+def read_terms_of_all(connection: Connection, ids: Collection[str]) -> dict[str, dict[date, InvoicedTerm]]:
+    """`read_invoiced_terms` for a page of subscriptions; those without an invoice are left out."""
+    fees = _FEES.add_columns(invoices.c.subscription).where(invoices.c.subscription.in_(ids))
+    return {
+        id: _to_terms(rows) for id, rows in groupby(connection.execute(fees), lambda row: row.subscription)
+    }
+
+
+def _to_terms(fees: Iterable[Row[Any]]) -> dict[date, InvoicedTerm]:
     terms = {}
-    for _, rows in groupby(connection.execute(_FEES, {"id": subscription}), lambda row: row.number):
+    for _, rows in groupby(fees, lambda row: row.number):
         first, *later = rows
         rates: tuple[VatRate, ...] = ()
         # The parts of a free term over a change of the rate have no dates.

@@ -8,6 +8,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Select, or_, select
 
+from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.customers import has_name
 from services.billing.invoice_document import InvoiceDocument, decode_document
 from services.billing.invoice_draft import InvoiceDraft, InvoiceLine
@@ -158,11 +159,13 @@ def list_invoices_after_end(
     late: dict[str, list[Invoice]] = defaultdict(list)
     if ends:
         c = invoices.c
-        candidates = _invoices.where(
-            c.subscription.in_(ends), c.term_start >= min(ends.values()), voids.c.number.is_(None)
+        terms = select(c.number, c.subscription, c.term_start).where(
+            c.subscription.in_(ends), c.term_start >= min(ends.values()), c.term_start != c.term_end
         )
-        for invoice in _read(connection, candidates.order_by(c.number)):
-            if invoice.term_start >= ends[invoice.subscription] and not invoice.is_final:
+        numbers = sorted(number for number, id, start in connection.execute(terms) if start >= ends[id])
+        for start in range(0, len(numbers), MAX_IN_QUERY):
+            valid = c.number.in_(numbers[start : start + MAX_IN_QUERY]), voids.c.number.is_(None)
+            for invoice in _read(connection, _invoices.where(*valid).order_by(c.number)):
                 late[invoice.subscription].append(invoice)
     return late
 
@@ -170,9 +173,10 @@ def list_invoices_after_end(
 def _read(connection: Connection, query: Select[Any]) -> list[Invoice]:
     """The invoices that `query` selects, with their lines."""
     lines: dict[str, list[InvoiceLine]] = defaultdict(list)
-    selected, c = query.subquery(), invoice_lines.c
-    columns = (c[name] for name in InvoiceLine.__struct_fields__)
-    of_selected = select(c.number, *columns).join(selected, selected.c.number == c.number)
-    for number, *values in connection.execute(of_selected.order_by(c.number, c.line)):
-        lines[number].append(InvoiceLine(*values))
-    return [Invoice(lines=tuple(lines[row.number]), **row._mapping) for row in connection.execute(query)]
+    rows, c = connection.execute(query).all(), invoice_lines.c
+    every_line = select(c.number, *(c[name] for name in InvoiceLine.__struct_fields__)).order_by(c.line)
+    for start in range(0, len(rows), MAX_IN_QUERY):
+        numbers = [row.number for row in rows[start : start + MAX_IN_QUERY]]
+        for number, *values in connection.execute(every_line.where(c.number.in_(numbers))):
+            lines[number].append(InvoiceLine(*values))
+    return [Invoice(lines=tuple(lines[row.number]), **row._mapping) for row in rows]

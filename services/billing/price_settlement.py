@@ -7,18 +7,20 @@ has a line for the difference, counted by the day. Where none follows, a rise go
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import date
 from fractions import Fraction
 from itertools import pairwise
+from typing import Any
 
-from sqlalchemy import Connection, bindparam, select
+from sqlalchemy import Connection, Row, bindparam, select
 
 from services.billing.credit_balances import PRICE, LedgerEntry
+from services.billing.credit_sums import read_ledgers
 from services.billing.invoice_draft import PriceChange
-from services.billing.invoiced_terms import InvoicedTerm, read_invoiced_terms
+from services.billing.invoiced_terms import InvoicedTerm, read_invoiced_terms, read_terms_of_all
 from services.billing.subscription_state import Subscription, Term
-from services.billing.tables import invoice_lines, invoices, voids
+from services.billing.tables import invoice_lines, invoices, ledger_entries, voids
 from shared.money import Amount, round_half_up
 
 CREDIT_NOTE = "credit note "
@@ -26,15 +28,12 @@ CREDIT_NOTE = "credit note "
 
 # Every draft runs this, and building a statement takes longer than running it.
 _SETTLEMENTS = (
-    select(invoices.c.due_on, invoice_lines)
+    select(invoices.c.subscription, invoices.c.due_on, invoice_lines)
     .join_from(invoices, invoice_lines)
     .outerjoin(voids, voids.c.number == invoices.c.number)
-    .where(
-        invoices.c.subscription == bindparam("id"),
-        voids.c.number.is_(None),
-        invoice_lines.c.kind == "price-settlement",
-    )
+    .where(voids.c.number.is_(None), invoice_lines.c.kind == "price-settlement")
 )
+_SETTLEMENTS_OF_ONE = _SETTLEMENTS.where(invoices.c.subscription == bindparam("id"))
 
 
 class _Settled:
@@ -60,12 +59,43 @@ def read_price_changes(
     What was charged or given back for a term whose invoice was voided is undone.
     """
     terms = read_invoiced_terms(connection, subscription.id)
-    settlements = _read_settled(connection, subscription.id, entries)
+    return _open_changes(subscription, terms, _read_settled(connection, subscription.id, entries))
+
+
+def read_changes_of_all(
+    connection: Connection, page: Mapping[str, Subscription]
+) -> dict[str, list[PriceChange]]:
+    """`read_price_changes` for a page of subscriptions."""
+    if not page:
+        return {}
+    terms, lines = read_terms_of_all(connection, page), defaultdict[str, list[Row[Any]]](list)
+    for row in connection.execute(_SETTLEMENTS.where(invoices.c.subscription.in_(page))):
+        lines[row.subscription].append(row)
+    c = ledger_entries.c
+    with_entries = select(c.subscription).where(c.subscription.in_(page), c.cause == PRICE).distinct()
+    ledgers = read_ledgers(connection, connection.scalars(with_entries).all())
+    return {
+        id: _open_changes(one, terms.get(id, {}), _sum_settled(lines[id], ledgers[id]))
+        for id, one in page.items()
+    }
+
+
+def _open_changes(
+    subscription: Subscription, terms: Mapping[date, InvoicedTerm], settlements: defaultdict[date, _Settled]
+) -> list[PriceChange]:
     changes = (
         _open_change(subscription, start, terms.get(start), settlements[start])
         for start in sorted({*terms, *settlements})
+        if start in settlements or not _has_one_price(subscription, terms[start])
     )
     return [change for change in changes if change.amount]
+
+
+def _has_one_price(subscription: Subscription, invoiced: InvoicedTerm) -> bool:
+    """Whether the term certainly costs its fee, as nearly all do. That saves the sums of fractions."""
+    start, end = invoiced.term
+    is_changed = any(start < one.effective_on < end for one in subscription.changes)
+    return not is_changed and subscription.price_on(start) == invoiced.fee
 
 
 def read_fee(
@@ -84,8 +114,12 @@ def read_fee(
 def _read_settled(
     connection: Connection, subscription: str, entries: Iterable[LedgerEntry]
 ) -> defaultdict[date, _Settled]:
+    return _sum_settled(connection.execute(_SETTLEMENTS_OF_ONE, {"id": subscription}), entries)
+
+
+def _sum_settled(lines: Iterable[Row[Any]], entries: Iterable[LedgerEntry]) -> defaultdict[date, _Settled]:
     terms = defaultdict[date, _Settled](_Settled)
-    for row in connection.execute(_SETTLEMENTS, {"id": subscription}):
+    for row in lines:
         settled = terms[date.fromisoformat(row.period)]
         settled.amount += row.amount
         if row.due_on is not None:  # else another system added the VAT

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from hashlib import sha256
 from typing import Any
 
-from sqlalchemy import Connection, Row, select, update
+from sqlalchemy import Connection, Row, func, select, update
 
 from services.billing.tables import quarantine, values_of
 from shared.database import Clock, insert_missing
@@ -39,6 +39,14 @@ def list_quarantined(connection: Connection, after: int = 0, limit: int | None =
     c = quarantine.c
     waiting = select(quarantine).where(c.resolved_at.is_(None), c.id > after)
     return connection.execute(waiting.order_by(c.id).limit(limit)).all()
+
+
+def count_quarantined(connection: Connection) -> tuple[int, Instant | None]:
+    """How many credits wait for a decision, and since when the oldest does."""
+    c = quarantine.c
+    waiting = select(func.count(), func.min(c.first_seen_at)).where(c.resolved_at.is_(None))
+    number, oldest = connection.execute(waiting).one()
+    return number, oldest
 
 
 def resolve_quarantined(connection: Connection, id: int, resolution: str, clock: Clock) -> None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 from msgspec import Struct
-from sqlalchemy import Connection, Engine, select, update
+from sqlalchemy import Connection, Engine, Row, select, update
 
 from services.billing.credit_balances import (
     OFFSET_NOTE,
@@ -21,16 +21,23 @@ from services.billing.credit_balances import (
 )
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
-from services.billing.imports.holds import has_waiting_terms
+from services.billing.credit_sums import HELD_CREDITS, OPEN_CREDITS, read_ledgers
+from services.billing.imports.holds import read_holds
 from services.billing.invoice_draft import PriceChange
-from services.billing.invoice_schedule import next_term
+from services.billing.invoice_schedule import read_uninvoiced_terms
 from services.billing.invoices import Invoice, list_invoices_after_end
-from services.billing.price_settlement import read_price_changes
+from services.billing.price_settlement import read_changes_of_all, read_price_changes
 from services.billing.subscription_state import Subscription
-from services.billing.subscriptions import find_subscription, read_subscriptions
-from services.billing.tables import credit_transfers, ledger_entries, subscriptions
+from services.billing.subscriptions import (
+    find_subscription,
+    read_subscription_pages,
+    read_subscriptions,
+    select_with_event,
+)
+from services.billing.tables import credit_transfers, invoices, ledger_entries
 from shared.database import Clock, lock_name, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.events import SubscriptionCancelled, SubscriptionChanged
 from shared.money import Amount, format_amount
 from shared.time import Instant
 
@@ -49,48 +56,79 @@ def list_unsettled(
 ) -> Iterator[Unsettled]:
     """Each subscription after `after` that has something to settle, in the order of their ids, also those
     that were never started but have credits. With `credits_only` another system issues the invoices."""
-    ids = select(subscriptions.c.subscription).union(select(ledger_entries.c.subscription)).subquery()
-    c = ids.c.subscription
-    every_id = connection.execute(select(c).where(c > after).order_by(c)).scalars().all()
+    open_credits = connection.execute(OPEN_CREDITS.distinct()).all()
+    with_credit = {one.subscription for one in open_credits}
+    every_id = sorted(id for id in _find_candidates(connection, open_credits, credits_only) if id > after)
     for start in range(0, len(every_id), MAX_IN_QUERY):
         some_ids = every_id[start : start + MAX_IN_QUERY]
         declared = read_subscriptions(connection, some_ids)
-        ledgers: dict[str, list[LedgerEntry]] = defaultdict(list)
-        for entry in read_entries(connection, *some_ids):
-            ledgers[entry.subscription].append(entry)
+        ledgers = read_ledgers(connection, [id for id in some_ids if id in with_credit])
+        ended = _find_ended(connection, declared, credits_only)
+        priced = {id: one for id, one in declared.items() if (one.changes if credits_only else id in ended)}
+        changes = read_changes_of_all(connection, priced)
         after_end = list_invoices_after_end(connection, declared)
         for id in some_ids:
-            credits = _unsettled_credits(connection, declared.get(id), ledgers[id], credits_only)
+            credits = _unsettled_credits(
+                declared.get(id), ledgers[id], id in ended, changes.get(id, []), credits_only
+            )
             if credits or after_end[id]:
                 yield Unsettled(id, credits, after_end[id])
 
 
+def _find_candidates(connection: Connection, credits: Sequence[Row[Any]], credits_only: bool) -> set[str]:
+    """The subscriptions that may have something to settle. The others run on, and their next invoice can
+    deduct all their open `credits`."""
+    ids = {*connection.scalars(select_with_event(SubscriptionCancelled))}
+    ids.update(connection.scalars(select(HELD_CREDITS.c.subscription)))
+    if credits_only:
+        changed = invoices.c.subscription.in_(select_with_event(SubscriptionChanged))
+        ids.update(connection.scalars(select(invoices.c.subscription).where(changed).distinct()))
+    pages = read_subscription_pages(connection, list({one.subscription for one in credits} - ids))
+    payers = {id: one.payer for page in pages for id, one in page.items()}
+    ids.update(
+        id
+        for id, account, currency, is_doubtful in credits
+        if is_doubtful or payers.get(id) != (account, currency)
+    )
+    return ids
+
+
+def _find_ended(connection: Connection, some: Mapping[str, Subscription], credits_only: bool) -> set[str]:
+    """Those of a page of subscriptions that get no invoice for a further term."""
+    ending = {id: one for id, one in some.items() if one.ends_on is not None}
+    if not ending:
+        return set()
+    ended = {id for id, terms in read_uninvoiced_terms(connection, ending).items() if not next(terms, None)}
+    # For terms that wait after an import an invoice may still come, and deduct the credits.
+    holds = {} if credits_only else read_holds(connection, ended)
+    return ended - {id for id, hold in holds.items() if hold.waiting_terms(some[id])}
+
+
 def read_unsettled(connection: Connection, subscription: Subscription) -> list[UnsettledCredit]:
     """The credits of one subscription that no coming invoice settles."""
-    return _unsettled_credits(connection, subscription, read_entries(connection, subscription.id))
+    ledger = read_entries(connection, subscription.id)
+    ended = bool(_find_ended(connection, {subscription.id: subscription}, credits_only=False))
+    changes = read_price_changes(connection, subscription, ledger) if ended else []
+    return _unsettled_credits(subscription, ledger, ended, changes)
 
 
 def _unsettled_credits(
-    connection: Connection,
     subscription: Subscription | None,
     ledger: list[LedgerEntry],
+    ended: bool,
+    changes: list[PriceChange],
     credits_only: bool = False,
 ) -> list[UnsettledCredit]:
     balances = compute_balances(ledger)
     if subscription is None:
         return find_unsettled(balances, account=None, currency=None, ended=False)
-    ended = subscription.ends_on is not None and next_term(connection, subscription) is None
-    if ended and not credits_only and has_waiting_terms(connection, subscription):
-        ended = False  # an invoice may still come, and deduct the credits
     prices = []
     if credits_only:
         # The other system knows nothing of terms that were invoiced here, and no invoice follows from here.
-        changes = read_price_changes(connection, subscription, ledger) if subscription.changes else []
         prices = [as_price_change(_price_credit(subscription, one)) for one in changes]
     elif ended:
         # A refund after a lower price is like credit that is left over; one that was paid before its invoice
         # was voided is to be taken back. After a higher price a final invoice comes, which deducts credits.
-        changes = read_price_changes(connection, subscription, ledger)
         balances += [_price_credit(subscription, one) for one in changes if not one.is_rise]
         ended = not any(one.is_rise for one in changes)
     started = subscription.started

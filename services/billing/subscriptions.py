@@ -6,13 +6,14 @@ events that are refused here.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import date
 from itertools import groupby
 from typing import Any
 
-from sqlalchemy import Connection, Engine, Row, func, insert, select
+from sqlalchemy import Connection, Engine, Row, Select, func, insert, select
 
+from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.subscription_state import Subscription, apply_event, fold_events
 from services.billing.tables import (
     EVENT_OUTBOX,
@@ -167,6 +168,18 @@ def read_subscriptions(connection: Connection, ids: Sequence[str] | None = None)
         subscription: fold_events(_decode(row.event) for row in events_of_one)
         for subscription, events_of_one in groupby(rows, lambda row: row.subscription)
     }
+
+
+def read_subscription_pages(connection: Connection, ids: Sequence[str]) -> Iterator[dict[str, Subscription]]:
+    """The subscriptions among `ids`, some hundred at a time."""
+    for start in range(0, len(ids), MAX_IN_QUERY):
+        yield read_subscriptions(connection, ids[start : start + MAX_IN_QUERY])
+
+
+def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:
+    """The query for the subscriptions that have an event of this kind, and for any that merely mention it."""
+    c = subscription_events.c
+    return select(c.subscription).where(c.event.contains(kind.__name__))
 
 
 def list_subscription_ids(

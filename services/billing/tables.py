@@ -25,6 +25,7 @@ from sqlalchemy import (
     Text,
     TypeDecorator,
     UniqueConstraint,
+    text,
 )
 
 from shared.author import author_column
@@ -62,6 +63,12 @@ class _WholeNumber(TypeDecorator[Any]):
 
 _AMOUNT, _INSTANT = _WholeNumber(Amount), _WholeNumber(Instant)
 
+
+def _partial_index(name: str, column: str, condition: str) -> Index:
+    """SQLite uses it only for a query that has this very `condition`, with no parameter in it."""
+    return Index(name, column, sqlite_where=text(condition), postgresql_where=text(condition))
+
+
 APPEND_ONLY = (
     "subscriptions",
     "subscription_events",
@@ -89,7 +96,7 @@ subscriptions = Table(
     "subscriptions",
     metadata,
     Column("subscription", String(200), primary_key=True),
-    Column("account", String(200), nullable=False),
+    Column("account", String(200), nullable=False, index=True),
 )
 
 subscription_events = Table(
@@ -141,6 +148,7 @@ invoices = Table(
     CheckConstraint("total >= 0", name="never_below_zero"),
     CheckConstraint("carried_over >= 0", name="carried_over_is_credit"),
     UniqueConstraint("subscription", "term_start", "edition", name="one_invoice_per_edition"),
+    Index("invoices_by_end", "term_end", "term_start", "subscription"),
 )
 """`edition` counts the invoices of one term: 2 is the replacement of a voided first one. `held` is the credit
 that was held when the invoice was issued, so that it could not be deducted. `document` is what the customer
@@ -176,6 +184,8 @@ invoice_emails = Table(
     Column("resent_at", _INSTANT),
     Column("resent_by", String(200)),
     Index("invoice_emails_unsent", "sent_at", "number"),
+    _partial_index("invoice_emails_waiting", "number", "sent_at IS NULL AND problem IS NULL"),
+    _partial_index("invoice_emails_failed", "number", "problem <> 'no-address'"),
 )
 """The emails with invoices and credit notes. `sent_at` is when the support service had the email; then
 `recipient` is NULL. `problem` is why there is no email: no-address, no-pdf (a character cannot be
@@ -287,7 +297,7 @@ ledger_entries = Table(
     metadata,
     Column("sequence", _Number, primary_key=True),
     Column("kind", String(20), nullable=False),
-    Column("account", String(200), nullable=False),
+    Column("account", String(200), nullable=False, index=True),
     Column("subscription", String(200), nullable=False, index=True),
     Column("credit", String(500), nullable=False),
     Column("amount", _AMOUNT, nullable=False),
@@ -312,6 +322,10 @@ ledger_entries = Table(
     UniqueConstraint("subscription", "cause", "period", "revision", name="one_entry_per_revision"),
     UniqueConstraint("subscription", "settlement_key", name="one_settlement_per_key"),
     Index("one_deduction_per_line", "invoice", "invoice_line", "kind", unique=True),
+    Index(  # with all that a balance needs, so that sums over the ledger read no records
+        "entries_by_credit",
+        *("subscription", "credit", "sequence", "cause", "amount", "revision", "total", "currency"),
+    ),
     ForeignKeyConstraint(
         ["invoice", "invoice_line"], ["invoice_lines.number", "invoice_lines.line"], name="entry_of_a_line"
     ),
@@ -342,6 +356,7 @@ limit_checks = Table(
     Column("granted_to_all", _AMOUNT, nullable=False),
     Index("granted_by_account", "day", "currency", "account", "entry"),
     Index("granted_by_day", "day", "currency", "entry"),
+    _partial_index("limit_checks_held", "entry", "hold_reason IS NOT NULL"),
     CheckConstraint("hold_reason IN ('account-day', 'day', 'held-credit')", name="known_hold"),
     CheckConstraint(
         "(credit_limit IS NOT NULL) = (hold_reason IS NOT NULL AND hold_reason <> 'held-credit')",
@@ -412,6 +427,7 @@ credit_transfers = Table(
     Column("system", String(20)),
     Column("checked_at", _INSTANT),
     Index("credit_transfers_due", "next_attempt_at"),
+    _partial_index("credit_transfers_hindered", "number", "problem IS NOT NULL"),
     CheckConstraint("amount >= 0", name="transfer_gives"),
 )
 """Credits that another billing system is to deduct, each under a `reference` of its own.

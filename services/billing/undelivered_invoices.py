@@ -12,7 +12,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 import structlog
-from sqlalchemy import Connection, Engine, Row, literal, select, union_all, update
+from sqlalchemy import Connection, Engine, Row, literal, literal_column, select, union_all, update
 
 from services.billing.customers import read_customer
 from services.billing.invoices import read_document
@@ -31,7 +31,9 @@ _PROBLEMS = {"bounced": "bounced", "refused": "undeliverable", "cancelled": "can
 _PAGE = 1_000
 
 _email = invoice_emails.c
-_is_reported = _email.problem.in_(_PROBLEMS.values())
+_HAS_FAILED = _email.problem != literal_column("'no-address'")
+"""The condition of the index that leads past all other emails."""
+_is_reported = _HAS_FAILED & _email.problem.in_(_PROBLEMS.values())
 _is_with_support = _email.sent_at.is_not(None) | _is_reported
 
 
@@ -102,7 +104,7 @@ def list_undelivered(connection: Connection, after: str = "", limit: int | None 
     query = (
         select(documents, _email.problem)
         .join(invoice_emails, _email.number == documents.c.number)
-        .where(has_failed, _email.number > after, _email.number.not_in(select(voids.c.number)))
+        .where(_HAS_FAILED, has_failed, _email.number > after, _email.number.not_in(select(voids.c.number)))
     )
     return connection.execute(query.order_by(_email.number).limit(limit)).all()
 

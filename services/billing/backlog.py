@@ -1,0 +1,45 @@
+"""What a round of invoicing needs to know of all subscriptions and the whole ledger.
+
+It follows from the append-only tables and the date, so it is read again only when they change. What depends
+on anything else, such as the time, an address or a closed month, is decided anew in each round.
+"""
+
+from __future__ import annotations
+
+from msgspec import Struct
+from sqlalchemy import Connection
+
+from services.billing.change_cache import ChangeCache
+from services.billing.credit_notes import is_to_refund
+from services.billing.gauges import LedgerFigures, read_ledger_figures
+from services.billing.invoice_schedule import list_pending_ids
+from services.billing.parties import InvoicingRules
+from services.billing.settlements import list_unsettled
+from shared.calendar import local_date
+from shared.time import Instant
+
+
+class Backlog(Struct, frozen=True):
+    """The subscriptions that have a pending invoice, those that have ended with credit left, and the figures
+    for the gauges."""
+
+    to_invoice: list[str]
+    to_refund: list[str]
+    figures: LedgerFigures
+
+
+def read_backlog(
+    connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Backlog]
+) -> Backlog:
+    """The backlog as of `now`. The `cache` is for these `rules` alone."""
+    today = local_date(now, rules.zone)
+
+    def read() -> Backlog:
+        unsettled = list(list_unsettled(connection, credits_only=rules.credits_only))
+        return Backlog(
+            list_pending_ids(connection, rules, today),
+            [one.subscription for one in unsettled if is_to_refund(one)],
+            read_ledger_figures(connection, unsettled),
+        )
+
+    return cache.read(connection, now, today, read)

@@ -1,0 +1,88 @@
+"""The balances of `credit_balances.py` in SQL, to find the few credits that matter in a long ledger."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+from sqlalchemy import ColumnElement, Connection, ScalarSelect, case, func, or_, select
+
+from services.billing.credit_balances import PRICE, LedgerEntry
+from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
+from services.billing.tables import ledger_entries, limit_checks
+
+_entry, _check = ledger_entries.c, limit_checks.c
+
+
+def sum_open(subscription: ColumnElement[str], credit: ColumnElement[str]) -> ScalarSelect[int]:
+    """`CreditBalance.open` of the credit that the outer query names."""
+    c = ledger_entries.alias().c
+    of_credit = c.subscription == subscription, c.credit == credit, c.cause != PRICE
+    return select(func.sum(c.amount)).where(*of_credit).scalar_subquery()
+
+
+_beyond_limit = (
+    select(
+        *(_entry.subscription, _entry.credit),
+        func.max(case((_check.credit_limit.is_not(None), _check.entry))).label("entry"),
+    )
+    .join_from(limit_checks, ledger_entries, CHECK_OF_ENTRY)
+    # SQLite would walk through the whole ledger, because that is in the order of the groups.
+    .where(
+        IS_HELD,
+        _entry.sequence.in_(select(_check.entry).where(_check.hold_reason.is_not(None)).correlate(None)),
+    )
+    .group_by(_entry.subscription, _entry.credit)
+    .having(func.sum(_entry.amount) > 0)
+    .subquery()
+)
+_open = sum_open(_beyond_limit.c.subscription, _beyond_limit.c.credit)
+HELD_CREDITS = select(_beyond_limit, _open.label("amount")).where(_open > 0).subquery("held")
+"""The credits that are `CreditBalance.held`: `subscription`, `credit`, the open `amount`, and the last ledger
+`entry` that exceeded a limit."""
+
+
+_sums = (
+    select(
+        *(_entry.subscription, _entry.credit),
+        func.min(_entry.sequence).label("number"),
+        func.sum(_entry.amount).label("open"),
+        func.sum(case((_entry.revision.is_not(None), _entry.amount))).label("granted"),
+        func.count(_entry.revision).label("revisions"),
+        func.min(_entry.revision).label("first"),
+        func.max(_entry.revision).label("last"),
+        func.max(_entry.total).label("highest"),
+    )
+    .where(_entry.cause != PRICE)
+    .group_by(_entry.subscription, _entry.credit)
+    .subquery()
+)
+_sum = _sums.c
+_last_total = case(
+    (_sum.revisions == 1, _sum.highest),
+    else_=select(func.max(_entry.total))
+    .where(_entry.subscription == _sum.subscription, _entry.credit == _sum.credit)
+    .where(_entry.revision == _sum.last)
+    .correlate(_sums)
+    .scalar_subquery(),
+)
+_is_incomplete = or_(_sum.first != 1, _sum.last != _sum.revisions, _sum.granted != _last_total)
+_first = ledger_entries.alias("first_entry")
+OPEN_CREDITS = (
+    select(
+        *(_sum.subscription, _first.c.account, _first.c.currency),
+        or_(_sum.open < 0, _is_incomplete).label("is_doubtful"),
+    )
+    .join_from(_sums, _first, _first.c.sequence == _sum.number)
+    .where(or_(_sum.open != 0, _is_incomplete))
+)
+"""The query for the `subscription`, `account` and `currency` of each credit that is open or incomplete. One
+`is_doubtful` if it is incomplete or below zero."""
+
+
+def read_ledgers(connection: Connection, subscriptions: Sequence[str]) -> defaultdict[str, list[LedgerEntry]]:
+    """The ledger entries of each of the `subscriptions`, in order."""
+    ledgers = defaultdict[str, list[LedgerEntry]](list)
+    for entry in read_entries(connection, *subscriptions):
+        ledgers[entry.subscription].append(entry)
+    return ledgers

@@ -1,0 +1,303 @@
+"""Billing looks only at what is open or due, and finds what a plain reading of everything finds."""
+
+import random
+from contextlib import contextmanager, suppress
+from datetime import date, timedelta
+
+import pytest
+from sqlalchemy import delete, event, insert, select, text, update
+
+from services.billing import settlements
+from services.billing.app import issue_and_update_gauges
+from services.billing.backlog import read_backlog
+from services.billing.change_cache import COUNTED, ChangeCache
+from services.billing.credit_balances import compute_balances
+from services.billing.credit_ledger import read_entries
+from services.billing.credit_transfers import plan_transfers
+from services.billing.final_invoices import find_final_invoice
+from services.billing.find_credits import find_credits
+from services.billing.gauges import read_ledger_figures
+from services.billing.held_credits import list_held_credits
+from services.billing.imports.holds import has_waiting_terms
+from services.billing.imports.waiting_terms import decide_waiting_terms
+from services.billing.invoice_schedule import list_pending_ids, list_pending_invoices, next_term
+from services.billing.invoices import list_invoices
+from services.billing.issue_invoices import issue_through
+from services.billing.price_settlement import read_price_changes
+from services.billing.subscriptions import read_subscriptions, set_invoice_from
+from services.billing.tables import APPEND_ONLY, credit_transfers, import_holds, ledger_entries, metadata
+from shared.database import write_transaction
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.money import format_amount
+from shared.time import DAY, HOUR, parse_instant
+from tests.billing.helper import ON_BOTH, RULES, credit
+from tests.billing.seller import close_month, move_to, rules_with_seller
+from tests.billing.test_gauges import gauge
+
+pytestmark = ON_BOTH
+
+IDS = [f"S-{number}" for number in range(10)]
+"""The last one is never started."""
+TODAY = date(2026, 1, 15)
+
+
+def hold(billing, id, imported_on):
+    with write_transaction(billing.engine) as connection:
+        connection.execute(insert(import_holds).values(subscription=id, imported_on=imported_on))
+
+
+def random_steps(billing, seed, steps):
+    """Does whatever can be done to subscriptions and credits, and yields now and then."""
+    chance, totals = random.Random(seed), {}
+
+    def day():
+        return date(2025, 10, 1) + timedelta(days=chance.randrange(150))
+
+    def book(id):
+        period = chance.choice(("2025-10", "2025-11"))
+        revision, before, payer = totals.get((id, period), (0, 0, None))
+        payer = payer or chance.choice([{}] * 8 + [{"currency": "EUR"}, {"account": "A-2"}])
+        revision += chance.choice([1] * 12 + [2])
+        total = chance.choice((0, 1_000, 3_000, 500_000, 1_500_000))
+        amount = total - before + chance.choice([0] * 15 + [100])
+        totals[id, period] = revision, total, payer
+        amounts = {"amount": format_amount(amount), "total": format_amount(total)}
+        billing.book(credit(**amounts, revision=revision, period=period, subscription=id, **payer))
+
+    def void(id):
+        for one in billing.read(list_invoices, id)[-1:]:
+            billing.void(one.number, replace=chance.random() < 0.3)
+
+    def settle(id):
+        for one in billing.read(lambda connection: list(settlements.list_unsettled(connection))):
+            for left in one.credits[:1] if one.subscription == id else ():
+                billing.settle(left.credit, format_amount(left.amount), str(chance.random()))
+
+    actions = [
+        *[book] * 5,
+        *[lambda id: issue_through(billing.engine, day(), RULES, billing.clock, id.__eq__)] * 3,
+        void,
+        settle,
+        lambda id: billing.change_price(str(day()), chance.choice(("900.00", "1500.00")), id),
+        lambda id: billing.cancel(chance.choice((str(day()), str(day()), None)), id),
+        lambda id: billing.release(f"{id}/uptime/2025-11", str(chance.random())),
+        lambda id: decide_waiting_terms(
+            billing.engine, chance.choice(("released", "invoiced-elsewhere")), id, billing.clock
+        ),
+        lambda id: chance.random() < 0.3 and set_invoice_from(billing.engine, id, day(), billing.clock),
+    ]
+    for id in IDS[:-1]:
+        billing.start(
+            id, term=chance.choice(("month", "year")), starts_on=f"2025-10-{chance.randint(10, 31)}"
+        )
+        if chance.random() < 0.3:
+            hold(billing, id, day())
+    for step in range(1, steps + 1):
+        with suppress(Conflict, InvalidRequest, NotFound):
+            chance.choice(actions)(chance.choice(IDS))
+        if step % 30 == 0:
+            yield day()
+
+
+def plain_unsettled(connection, credits_only):
+    declared = read_subscriptions(connection)
+    for id in IDS:
+        one, ledger, ended, changes, late = declared.get(id), read_entries(connection, id), False, [], []
+        if one is not None:
+            ended = next_term(connection, one) is None
+            ended = ended and (credits_only or not has_waiting_terms(connection, one))
+            changes = read_price_changes(connection, one, ledger)
+            valid = list_invoices(connection, id, voided=False)
+            late = [each for each in valid if not each.is_final and not one.runs_on(each.term_start)]
+        credits = settlements._unsettled_credits(one, ledger, ended, changes, credits_only)
+        if credits or late:
+            yield settlements.Unsettled(id, credits, late)
+
+
+def plain_pending(connection, through):
+    for id, one in read_subscriptions(connection).items():
+        term = next_term(connection, one)
+        if term is not None and term[0] <= through:
+            yield id, term
+        elif one.ends_on and one.ends_on <= through and (final := find_final_invoice(connection, one, RULES)):
+            yield id, final.term
+
+
+def compare_with_plain_reading(connection, through):
+    balances = sorted(compute_balances(read_entries(connection, *IDS)), key=lambda one: -one.number)
+    for status in (None, "held", "open", "deducted"):
+        expected = [one for one in balances if status in (None, one.status)]
+        assert find_credits(connection, status) == expected
+        for first in expected[:1]:
+            assert find_credits(connection, status, before=first.number, limit=2) == expected[1:3]
+    assert find_credits(connection, account="A-2") == [one for one in balances if one.account == "A-2"]
+
+    held = list_held_credits(connection)
+    assert {one.credit: one.amount for one in held} == {one.credit: one.open for one in balances if one.held}
+    for first in held[:1]:
+        assert list_held_credits(connection, first.entry, 1) == held[1:2]
+
+    for credits_only in (True, False):
+        unsettled = list(settlements.list_unsettled(connection, credits_only=credits_only))
+        assert unsettled == list(plain_unsettled(connection, credits_only))
+
+    granted = {}
+    for one in (one for one in balances if one.granted):
+        number, amount = granted.get(one.currency, (0, 0))
+        granted[one.currency] = number + 1, amount + one.granted
+    assert read_ledger_figures(connection, unsettled).granted == granted
+
+    pending = list_pending_invoices(connection, RULES, parse_instant(f"{through}T12:00:00.000Z"))
+    assert {one.subscription.id: one.term for one in pending} == dict(plain_pending(connection, through))
+    assert set(list_pending_ids(connection, RULES, through)) == {one.subscription.id for one in pending}
+    return {one.reason for each in unsettled for one in each.credits}
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_random_ledgers_give_what_a_plain_reading_gives(billing, kind, seed):
+    reasons = set()
+    for day in random_steps(billing, f"{kind}{seed}", 150):
+        reasons |= billing.read(compare_with_plain_reading, day)
+    assert len(reasons) >= 4
+
+
+def test_what_is_planned_for_another_system_follows_a_random_ledger(billing, kind):
+    cache, c = ChangeCache(), credit_transfers.c
+    planned = select(c.credit, c.amount).where(c.next_attempt_at.is_not(None), c.amount > 0)
+    for _ in random_steps(billing, kind, 90):
+        for damage in (None, None, update(credit_transfers).values(amount=1)):
+            if damage is not None:
+                with write_transaction(billing.engine) as connection:
+                    connection.execute(damage)
+            plan_transfers(billing.engine, billing.clock, cache)
+            balances = {one.credit: one for one in compute_balances(billing.read(read_entries, *IDS))}
+            found = billing.read(lambda connection: connection.execute(planned).all())
+            assert {id: amount for id, amount in found if not balances[id].incomplete} == {
+                id: one.open
+                for id, one in balances.items()
+                if one.open > 0 and not one.held and not one.incomplete
+            }
+    plan_transfers(billing.engine, billing.clock, cache)
+    plan_transfers(billing.engine, billing.clock, cache)
+    with statements(billing) as at_rest:
+        plan_transfers(billing.engine, billing.clock, cache)
+    assert len(at_rest) == 3
+
+
+@contextmanager
+def statements(billing):
+    seen = []
+
+    def note(_connection, _cursor, statement, *_):
+        if statement != "BEGIN":
+            seen.append(statement)
+
+    event.listen(billing.engine, "before_cursor_execute", note)
+    yield seen
+    event.remove(billing.engine, "before_cursor_execute", note)
+
+
+@pytest.fixture
+def run_round(billing):
+    cache = ChangeCache()
+    return lambda rules=RULES: issue_and_update_gauges(billing.engine, rules, billing.clock, cache=cache)
+
+
+def test_a_round_at_rest_reads_no_subscription_and_no_ledger_entry(billing, run_round):
+    for id in IDS:
+        billing.start(id, starts_on="2026-01-01")
+        billing.book(credit("10.00", subscription=id))
+    assert len(run_round()) == len(IDS)
+    billing.book(credit("20000.00", period="2025-12"))
+    run_round()
+    billing.clock.now += 30_000
+    with statements(billing) as seen:
+        assert run_round() == []
+    assert len(seen) <= 8
+    assert [one for one in seen if "ledger_entries." in one or "subscription_events." in one] == []
+    assert (gauge("held"), gauge("held_oldest_seconds")) == (1, 30)
+
+
+def test_what_becomes_due_without_a_new_row_is_issued(billing, run_round, tmp_path):
+    rules = rules_with_seller(tmp_path)
+    billing.start(term="month", starts_on="2025-12-16")
+    billing.book(credit("5000.00"))
+    assert (run_round(rules), gauge("invoices_blocked")) == ([], 1)
+    move_to(billing, "CH")
+    assert (len(run_round(rules)), gauge("invoices_blocked")) == (1, 0)
+    billing.cancel("2026-02-16")
+    billing.clock.now += DAY
+    assert run_round(rules) == []  # it waits for December
+    close_month(billing, "2025-12")
+    assert len(run_round(rules)) == 1
+    assert (run_round(rules), gauge("unsettled")) == ([], 1)
+    close_month(billing, "2026-02")
+    assert (len(run_round(rules)), gauge("unsettled")) == (1, 0)
+
+
+def test_a_term_is_invoiced_at_a_midnight_that_is_no_full_hour(billing, run_round):
+    rules = type(RULES)("Asia/Kolkata", True, 0)
+    billing.start(starts_on="2026-01-16")
+    billing.clock.now = parse_instant("2026-01-15T18:29:59.000Z")
+    assert run_round(rules) == []
+    billing.clock.now += 1_000
+    assert len(run_round(rules)) == 1
+
+
+def test_a_hold_that_somebody_deletes_is_noticed(billing, run_round):
+    billing.start(starts_on="2026-01-01")
+    hold(billing, "S-1", TODAY)
+    assert run_round() == []
+    with write_transaction(billing.engine) as connection:
+        connection.execute(delete(import_holds))
+    assert len(run_round()) == 1
+
+
+def test_an_entry_that_is_committed_after_one_with_a_higher_number_is_noticed(billing, run_round):
+    billing.book(credit("10.00"))
+    first = billing.read(lambda connection: dict(connection.execute(select(ledger_entries)).one()._mapping))
+    for place, sequence in enumerate((9, 5), start=2):
+        own = {"sequence": sequence, "journal_offset": sequence, "period": sequence, "credit": sequence}
+        with write_transaction(billing.engine) as connection:
+            connection.execute(insert(ledger_entries).values(first | own))
+        run_round()
+        assert gauge("credits", currency="CHF") == place
+
+
+def test_a_change_past_the_triggers_is_noticed(billing, kind, run_round):
+    def execute(*statements):
+        with write_transaction(billing.engine) as connection:
+            for one in statements:
+                connection.execute(text(one))
+
+    def after_change_to(amount, before=(), after=()):
+        execute(*before, f"UPDATE ledger_entries SET amount = {amount}", *after)  # noqa: S608
+        run_round()
+        return gauge("credits_hundredths", currency="CHF")
+
+    off, on = (f"ALTER TABLE ledger_entries {one} TRIGGER USER" for one in ("DISABLE", "ENABLE"))
+    if kind == "sqlite":
+        off = "DROP TRIGGER ledger_entries_no_update"
+        definition = text("SELECT sql FROM sqlite_master WHERE name = 'ledger_entries_no_update'")
+        on = billing.read(lambda connection: connection.scalar(definition))
+    billing.book(credit("10.00"))
+    run_round()
+    assert after_change_to(1, [off], [on]) == 1
+    assert after_change_to(2, [off]) == 2
+    assert after_change_to(3) == 3
+    assert after_change_to(4, after=[on]) == 4
+    if kind == "postgresql":
+        billing.clock.now += HOUR
+        assert after_change_to(5, ["SET LOCAL session_replication_role = replica"]) == 5
+
+
+def test_what_is_kept_comes_only_from_tables_whose_changes_are_noticed(billing, kind):
+    list(random_steps(billing, 1, 60))
+    with statements(billing) as seen:
+        billing.read(read_backlog, RULES, billing.clock(), ChangeCache())
+    read = {name for name in metadata.tables if any(f"{name}." in one for one in seen)}
+    counted = {one.name for one in COUNTED}
+    assert counted <= set(APPEND_ONLY)
+    # Invoices after an end are read with their credit note and email, but only counted.
+    assert "import_holds" in read
+    assert read - counted <= {"import_holds", "credit_notes", "invoice_emails"}
