@@ -1,0 +1,356 @@
+"""Measures what billing uses while nothing happens, with a year of 10,000 subscriptions in its database.
+
+`garant run billing` runs as a process with its default settings, once on SQLite and once on PostgreSQL, both
+in the same minute. It is asked for /live, /ready and /metrics as often as the chart does, and a stand-in for
+support says that no email has bounced. What counts is the processor time of billing and of all processes of
+the database server, from after the first round on. The gauges must agree with a plain reading of the whole
+ledger. Then come half a minute in which a subscription is cancelled, and the requests of the console's pages.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import os
+import subprocess
+import tempfile
+import threading
+import time
+import urllib.request
+import uuid
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager, suppress
+from datetime import timedelta
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import psutil
+from aiokafka import AIOKafkaProducer
+from prometheus_client.parser import text_string_to_metric_families
+from rich.console import Console
+from sqlalchemy import Engine, func, select, text, update
+
+from bench.billing_history import ORIGINALS, copy_originals, write_originals
+from bench.row import Row
+from bench.workload import GARANT
+from cli.local.ports import HOST, free_port
+from services.billing.connectors import InvoicedBy
+from services.billing.credit_balances import compute_balances
+from services.billing.credit_ledger import read_entries
+from services.billing.settings import BillingSettings
+from services.billing.subscriptions import list_subscription_ids
+from services.billing.tables import (
+    BILLING_DATABASE,
+    CREDIT_OUTBOX,
+    EVENT_OUTBOX,
+    credit_transfers,
+    invoices,
+    ledger_entries,
+)
+from services.billing.transfer_schedule import CHECK_EVERY_MS
+from shared.calendar import local_date
+from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
+from shared.settings import KafkaSettings
+from shared.time import DAY
+from shared.topic_admin import ensure_topics
+from tests.broker import running_broker
+from tests.postgres_server import PostgresServer
+
+PART = "billing-rest"
+KINDS = {"sqlite": "SQLite", "postgresql": "PostgreSQL"}
+GOAL_PERCENT, LIMIT_MIB = 1.0, 256
+_ASKED_EVERY_S = {"/live": 10, "/ready": 3, "/metrics": 15}
+_ROUND_S = 30
+_START_S = 300
+_TOKEN = uuid.uuid4().hex
+_ACCOUNT, _SUBSCRIPTION = "A-K0000-005", "S-K0000-005"
+_TODAY = local_date(wall_clock(), "UTC")
+_PAGES = {
+    "Today": ("/held?limit=20", "/transfers?only_problems=true", "/drafts?only_final=true", "/overview"),
+    "customer": (
+        *(f"/{name}?account={_ACCOUNT}" for name in ("subscriptions", "credits", "invoices")),
+        f"/subscription-events?account={_ACCOUNT}",
+        f"/drafts?account={_ACCOUNT}&through={_TODAY + timedelta(days=366)}",
+    ),
+    "credits": ("/credits?limit=101",),
+    "open credits": ("/credits?limit=101&status=open",),
+    "held credits": ("/credits?limit=101&status=held",),
+    "invoices": ("/invoices?newest_first=true&limit=101",),
+    "drafts": ("/drafts?limit=26",),
+}
+
+
+def measure(
+    settings: KafkaSettings,
+    subscriptions: int = 10_000,
+    seconds: int = 60,
+    kinds: Sequence[str] = tuple(KINDS),
+    invoiced_by: InvoicedBy = "garant",
+) -> list[dict[str, Any]]:
+    """A line for each kind of database. `seconds` should be whole rounds of 30 s."""
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        write_originals(folder / "originals.db", BillingSettings(invoiced_by=invoiced_by))
+        others = stack.enter_context(_other_services())
+        every = [_Billing(stack, settings, kind, folder, subscriptions // ORIGINALS) for kind in kinds]
+        for one in every:
+            one.start(stack, invoiced_by, others)
+        for one in every:
+            one.wait_for_first_round()
+        _watch(every, 5 if invoiced_by == "garant" else _ROUND_S + 5)  # transfers have a round of their own
+        at_rest = _watch(every, seconds)
+        memory = [one.process.memory_info().rss / 2**20 for one in every]
+        for one in every:
+            one.check()
+            end = msgspec.json.encode({"ends_on": _TODAY + timedelta(days=90)})
+            one.ask(f"/subscriptions/{_SUBSCRIPTION}/cancellation", end)
+        after_change = _watch(every, _ROUND_S)
+        return [
+            {
+                "part": PART,
+                "database": one.kind,
+                "invoiced_by": invoiced_by,
+                "subscriptions": subscriptions,
+                "entries": one.entries,
+                "invoices": one.invoices,
+                "percent": round(sum(at_rest[place]), 2),
+                "of_it_server": round(at_rest[place][1], 2),
+                "percent_after_change": round(sum(after_change[place]), 2),
+                "mib": round(memory[place]),
+                "pages_ms": {page: one.time_requests(paths) for page, paths in _PAGES.items()},
+                "peak_mib": one.peak_mib(),
+            }
+            for place, one in enumerate(every)
+        ]
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """The rows for a line of `measure`."""
+    if line["part"] != PART:
+        return []
+    on, percent = KINDS[line["database"]], line["percent"]
+    server = f", {line['of_it_server']} % of it in the server" if line["database"] == "postgresql" else ""
+    page, slowest = max(line["pages_ms"].items(), key=lambda one: one[1])
+    return [
+        Row(
+            f"Billing at rest on {on}, {line['entries']:,} ledger entries",
+            f"{GOAL_PERCENT:g} % of a core",
+            f"{percent} %{server}",
+            percent <= GOAL_PERCENT,
+        ),
+        Row("The same in a round of 30 s with a change", "", f"{line['percent_after_change']} %", None),
+        Row("The requests of its slowest console page", "", f"{slowest} ms of processor time ({page})", None),
+        Row(
+            "Its memory",
+            f"below {LIMIT_MIB} MiB",
+            f"{line['mib']} MiB at rest, {line['peak_mib']} MiB at most",
+            line["peak_mib"] < LIMIT_MIB,
+        ),
+    ]
+
+
+def _watch(every: Sequence[_Billing], seconds: int) -> list[tuple[float, float]]:
+    """Asks as the chart does, and returns the percent of a core of each billing and of its server."""
+    begun, before = time.monotonic(), [one.used_s() for one in every]
+    for second in range(seconds):
+        for path, every_s in _ASKED_EVERY_S.items():
+            for one in every if second % every_s == 0 else ():
+                one.ask(path)
+        time.sleep(max(begun + second + 1 - time.monotonic(), 0))
+    after, percent = [one.used_s() for one in every], 100 / (time.monotonic() - begun)
+    return [((b[0] - a[0]) * percent, (b[1] - a[1]) * percent) for a, b in zip(before, after, strict=True)]
+
+
+class _Billing:
+    """A filled database, and after `start` the service on it."""
+
+    process: psutil.Process
+
+    def __init__(self, stack: ExitStack, kafka: KafkaSettings, kind: str, folder: Path, copies: int) -> None:
+        self.kind, self._home, self._port = kind, folder / kind, free_port()
+        self._kafka = kafka.model_copy(update={"prefix": f"{kafka.prefix}{kind}-"})
+        self._url, self._server = f"sqlite:///{self._home}/billing.db", None
+        if kind == "postgresql":
+            self._url = stack.enter_context(closing(PostgresServer())).url
+        with self._database() as engine:
+            migrate(engine, BILLING_DATABASE)
+            copy_originals(folder / "originals.db", engine, copies)
+            ensure_topics(self._kafka)
+            asyncio.run(_publish_last_events(self._kafka, engine))
+            with read_transaction(engine) as connection:
+                self.entries = connection.scalar(select(func.count()).select_from(ledger_entries))
+                self.invoices = connection.scalar(select(func.count()).select_from(invoices))
+                if kind == "postgresql":
+                    self._server = psutil.Process(connection.scalar(text("SELECT pg_backend_pid()"))).parent()
+
+    @contextmanager
+    def _database(self) -> Iterator[Engine]:
+        engine = open_engine(self._url, BILLING_DATABASE)
+        try:
+            yield engine
+        finally:
+            engine.dispose()
+
+    def start(self, stack: ExitStack, invoiced_by: InvoicedBy, others: str) -> None:
+        """Starts the service; `others` is the URL of the stand-in for the services that it calls."""
+        self._home.mkdir(exist_ok=True)
+        with self._database() as engine:
+            _hand_over_transfers(engine, invoiced_by, self._home / "credits.csv")
+        settings = {
+            "DATABASE_URL": self._url,
+            "PORT": str(self._port),
+            "INVOICED_BY": invoiced_by,
+            "CSV_FILE": str(self._home / "credits.csv"),
+            **dict.fromkeys(("TOKEN", "SUPPORT_TOKEN", "STRIPE_KEY", "TRYTON_PASSWORD"), _TOKEN),
+            "WEBHOOK_SECRET": f"whsec_{_TOKEN}",
+            **dict.fromkeys(("SUPPORT_URL", "STRIPE_URL", "WEBHOOK_URL"), others),
+            "TRYTON_URL": f"{others}/accounting",
+        }
+        environment = {
+            **os.environ,
+            **{f"GARANT_BILLING_{name}": value for name, value in settings.items()},
+            "MALLOC_ARENA_MAX": "2",  # as in the image
+            "GARANT_HOME": str(self._home),
+            "GARANT_KAFKA_BOOTSTRAP": self._kafka.bootstrap,
+            "GARANT_KAFKA_PREFIX": self._kafka.prefix,
+        }
+        environment.pop("GARANT_KAFKA_SESSION_S", None)  # a short session has more heartbeats
+        log = stack.enter_context((self._home / "log").open("w"))
+        running = subprocess.Popen([GARANT, "run", "billing"], env=environment, stdout=log, stderr=log)
+        stack.callback(running.wait)
+        stack.callback(running.terminate)
+        self._running, self.process = running, psutil.Process(running.pid)
+
+    def wait_for_first_round(self) -> None:
+        deadline = time.monotonic() + _START_S
+        while self._running.poll() is None and time.monotonic() < deadline:
+            with suppress(OSError):
+                if self.ask("/ready") and "garant_billing_credits" in self._read_gauges():
+                    return
+            time.sleep(0.5)
+        raise RuntimeError(f"billing did not start:\n{(self._home / 'log').read_text()[-2_000:]}")
+
+    def ask(self, path: str, body: bytes | None = None) -> bytes:
+        headers = {"Authorization": f"Bearer {_TOKEN}", "Content-Type": "application/json"}
+        request = urllib.request.Request(f"http://{HOST}:{self._port}{path}", body, headers)
+        with urllib.request.urlopen(request, timeout=120) as answer:  # noqa: S310
+            return bytes(answer.read())
+
+    def _read_gauges(self) -> dict[str, float]:
+        families = text_string_to_metric_families(self.ask("/metrics").decode())
+        return {sample.name: sample.value for family in families for sample in family.samples}
+
+    def check(self) -> None:
+        """Makes sure that the gauges say what the ledger has, and that billing had nothing to do."""
+        expected = dict.fromkeys(("credits", "credits_hundredths", "held", "invoices_issued_total"), 0)
+        with self._database() as engine, read_transaction(engine) as connection:
+            for balance in compute_balances(read_entries(connection, *list_subscription_ids(connection))):
+                expected["credits"] += balance.granted != 0
+                expected["credits_hundredths"] += balance.granted
+                expected["held"] += balance.held
+        gauges = self._read_gauges()
+        assert {name: gauges[f"garant_billing_{name}"] for name in expected} == expected, (gauges, expected)
+        assert gauges["garant_billing_unsettled"] >= expected["held"] > 0
+        assert gauges["garant_billing_transfer_problems"] == 0
+
+    def used_s(self) -> tuple[float, float]:
+        """The processor time of billing, and of its database server with the processes that have ended."""
+        server = 0.0
+        for process in (self._server, *self._server.children()) if self._server else ():
+            with suppress(psutil.NoSuchProcess):
+                server += sum(process.cpu_times()[:4])
+        return sum(self.process.cpu_times()[:4]), server
+
+    def time_requests(self, paths: Sequence[str]) -> int:
+        """The processor time (ms) of these requests, of which no answer is in a cache."""
+        before = sum(self.used_s())
+        for path in paths:
+            self.ask(path)
+        return round((sum(self.used_s()) - before) * 1_000)
+
+    def peak_mib(self) -> int:
+        lines = Path(f"/proc/{self.process.pid}/status").read_text().splitlines()
+        return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM")) // 1024
+
+
+async def _publish_last_events(kafka: KafkaSettings, engine: Engine) -> None:
+    """Billing starts only where Kafka has the last event that it has published."""
+    async with AIOKafkaProducer(bootstrap_servers=kafka.bootstrap) as producer:
+        for outbox in (EVENT_OUTBOX, CREDIT_OUTBOX):
+            c = outbox.outbox_table.c
+            with write_transaction(engine) as connection:
+                is_last = c.sequence == connection.scalar(select(func.max(c.sequence)))
+                connection.execute(update(outbox.outbox_table).where(is_last).values(sent_at=None))
+                (event,) = outbox.read_unsent(connection)
+                headers = [(name, value.encode()) for name, value in event.headers.items()]
+                await producer.send_and_wait(
+                    kafka.topic(outbox.topic), event.value, event.key, headers=headers
+                )
+                outbox.mark_sent(connection, [event.sequence], wall_clock)
+
+
+def _hand_over_transfers(engine: Engine, invoiced_by: InvoicedBy, sheet: Path) -> None:
+    """Lets the other system have the open credits. A file and a webhook have their turns spread over a
+    quarter of an hour; Stripe and Tryton are not asked about a credit before its invoice is due."""
+    c, now = credit_transfers.c, wall_clock()
+    is_open = c.next_attempt_at.is_not(None)
+    wait = c.number * 7_919 % CHECK_EVERY_MS + (DAY if invoiced_by in ("stripe", "tryton") else 0)
+    values = {"written": c.amount, "system": invoiced_by, "checked_at": now, "next_attempt_at": now + wait}
+    with write_transaction(engine) as connection:
+        connection.execute(update(credit_transfers).where(is_open).values(values))
+        lines = [
+            f"{one.reference};{one.account};{one.subscription};;;{one.amount / 100:.2f};CHF;;\n"
+            for one in connection.execute(select(credit_transfers).where(is_open))
+        ]
+    head = "reference;account;subscription;text;service_date;amount;currency;kind;document\n"
+    sheet.write_text(head + "".join(lines))
+
+
+class _NothingNew(BaseHTTPRequestHandler):
+    """Support, which has no bounced email, and Tryton, which has no new invoice."""
+
+    def do_GET(self) -> None:
+        self._answer(b"[]")
+
+    def do_POST(self) -> None:
+        is_login = b"login" in self.rfile.read(int(self.headers["Content-Length"]))
+        self._answer(b'{"result": [1, "session"]}' if is_login else b'{"result": []}')
+
+    def _answer(self, body: bytes) -> None:
+        self.send_response_only(200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+@contextmanager
+def _other_services() -> Iterator[str]:
+    with ThreadingHTTPServer((HOST, 0), _NothingNew) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"http://{HOST}:{server.server_port}"
+        finally:
+            server.shutdown()
+
+
+def main() -> None:
+    """Prints the lines."""
+    arguments = argparse.ArgumentParser(prog="python -m bench.billing_rest", description=__doc__)
+    arguments.add_argument("--subscriptions", type=int, default=10_000)
+    arguments.add_argument("--seconds", type=int, default=60)
+    arguments.add_argument("--kinds", nargs="+", choices=KINDS, default=list(KINDS))
+    arguments.add_argument("--invoiced-by", choices=InvoicedBy.__args__, default="garant")  # type: ignore[attr-defined]
+    chosen = vars(arguments.parse_args())
+    with (
+        tempfile.TemporaryDirectory() as home,
+        running_broker(Path(home) / "kafka", Console(stderr=True)) as bootstrap,
+    ):
+        settings = KafkaSettings(bootstrap=bootstrap, prefix=f"bench-{uuid.uuid4().hex[:8]}-")
+        for line in measure(settings, **chosen):
+            print(msgspec.json.encode(line).decode())
+
+
+if __name__ == "__main__":
+    main()
