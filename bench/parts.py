@@ -17,6 +17,7 @@ from bench import (
     memory,
     probe,
     restart,
+    shared_server,
     status,
     status_latency,
     status_render,
@@ -115,12 +116,17 @@ def _kafka_streams(settings: KafkaSettings, _: Namespace) -> Iterator[Line]:
     yield from streams_comparison.measure(settings)
 
 
+def _shared_server(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield shared_server.measure(chosen.customers // 10)
+
+
 PARTS = {
     "throughput": Part(_throughput, (throughput.rows,), ("results", "rounds")),
     "kafka-streams": Part(_kafka_streams, (streams_comparison.rows,)),
     "latency": Part(_latency, (latency.rows,), ("outages",)),
     "restart": Part(_restart, (restart.rows,), ("targets", "subscriptions")),
     "memory": Part(_memory, (memory.rows,), ("targets", "subscriptions")),
+    "shared-server": Part(_shared_server, (shared_server.rows,), ("customers",)),
     "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
     "replay": Part(_replay, (year.rows,), ("years",)),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),

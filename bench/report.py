@@ -84,7 +84,7 @@ def _missed(text: str) -> str:
         missed += [f"| {each} | {link} |" for each in cells]
         if _BUSY in table:
             busy.append(link)
-        if table.count("\n| ") < len(_HEAD):  # no row below the head
+        if table.count("\n| ") < len(_HEAD) or "| not measured" in table:  # no row, or one without a figure
             absent.append(link)
     head = ("| what | goal | measured | under |", _HEAD[1])
     said = ["\n".join((*head, *missed)) if missed else "Every goal that was measured is met."]
