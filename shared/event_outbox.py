@@ -161,15 +161,17 @@ async def publish_outbox(
     published: Counter,
     clock: Clock,
     beat: Callable[[], None],
+    wait_for_events: Callable[[], Awaitable[None]] | None = None,
 ) -> None:
     """Publishes the events in `outbox`, oldest first, and counts them in `published`; runs for ever. What
-    another instance stores is found a second later at most.
+    another instance stores is found a second later at most, or else once `wait_for_events` returns, which is
+    awaited whenever nothing is left to publish.
 
     `beat` is called in each round, for the liveness check. Raises PermissionMissing, and what the database
     raises.
     """
     await connection.connected.wait()
-    writes = WriteWatch(engine)
+    wait = wait_for_events or partial(WriteWatch(engine).wait, _LOOK_EVERY_S)
     async with leadership(engine, outbox.purpose, _LOOK_EVERY_S, beat) as leader:
         while True:
             events = await leader.run(outbox.read_unsent)
@@ -182,7 +184,7 @@ async def publish_outbox(
                 published.inc(len(events))
                 failpoint("outbox.marked")
             else:
-                await writes.wait(_LOOK_EVERY_S)
+                await wait()
 
 
 async def _publish(
