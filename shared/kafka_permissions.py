@@ -85,6 +85,7 @@ ACCESSES = (
             *(DEAD_LETTERS, UPTIME_STATE, SLA_STATE),
         ),
         groups=("uptime", "sla"),
+        watches=(CREDITS,),
     ),
     Access(
         "billing",

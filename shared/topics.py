@@ -174,7 +174,7 @@ UPTIME_STATE = Topic(
 )
 SLA_STATE = Topic(
     "sla.projection.state",
-    "Snapshots of the SLA projection, in pieces.",
+    "Snapshots and checkpoints of the SLA projection, in pieces.",
     "half and piece",
     Spread.ACCOUNTS,
     compacted=True,

@@ -36,6 +36,11 @@ WHAT_TO_DO = {
         "The journal causes this event with other content. Do not rely on it; find out who may write to the "
         "topic: garant platform permissions."
     ),
+    "changed-checkpoint": (
+        "This checkpoint is damaged, or the journal does not lead to it. Rely only on `garant explain "
+        "--full-replay` until it is replaced: docs/how-to/verify.md says how. Find out who may write to "
+        "sla.projection.state: garant platform permissions."
+    ),
     "missing-entry": (
         "This credit was granted, but billing has not booked it. Start billing and verify again. If it is "
         "still missing, look into the quarantine: garant credit quarantine."

@@ -12,9 +12,9 @@ from msgspec import structs
 from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
-from cli.local.find_broker import connect_kafka
-from services.sla.audit.credit_revisions import find_revisions, replay_credit
-from services.sla.audit.explanation import Explanation, explain_credit
+from cli.local.find_broker import connect_kafka, report_waiting
+from services.sla.audit.credit_proof import prove_credit
+from services.sla.audit.explanation import Explanation
 from services.sla.audit.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
 from shared.codec import encode
 
@@ -27,16 +27,18 @@ _WIDTH = 100
 @click.option(
     "--archive", metavar="LOCATION", help="Read probe results that Kafka has deleted from this archive."
 )
+@click.option(
+    "--full-replay", is_flag=True, help="Replay the journal from its beginning, not from a checkpoint."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-def explain(credit: str, archive: str | None, as_json: bool) -> None:
+def explain(credit: str, archive: str | None, as_json: bool, full_replay: bool = False) -> None:
     """Explain why a credit was granted, and verify it.
 
     CREDIT is its id, like S-1/outage/2026-10-10T00:00:00.000Z. Exit status 1 if a replay of the journal leads
     to another credit.
     """
     settings = connect_kafka()
-    revisions = find_revisions(settings, credit)
-    explanation = explain_credit(revisions, replay_credit(settings, revisions))
+    explanation = prove_credit(settings, credit, full_replay, report_waiting)
     evidence = find_evidence(settings, explanation.changes, None if archive is None else _reader_of(archive))
     if as_json:
         sys.stdout.buffer.write(encode(_document(explanation, evidence)) + b"\n")

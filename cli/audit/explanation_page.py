@@ -198,11 +198,25 @@ def _proof(console: Console, found: Explanation) -> None:
     _heading(console, "Proof")
     place = f"partition {journal.partition}, up to offset {journal.offset}"
     replayed = f"{found.replayed_entries} journal entries ({place})"
-    if found.replay_agrees:
+    limits = []
+    if found.replay_agrees and found.checkpoints:
+        offsets = ", ".join(map(str, found.checkpoints))
+        start = (
+            "the checkpoint before offset" if len(found.checkpoints) == 1 else "checkpoints before offsets"
+        )
+        text = (
+            f"replay agrees, from {start} {offsets}: {replayed} lead to the same revisions and digests, "
+            "byte for byte"
+        )
+        limits.append(
+            "Not checked: the journal before a checkpoint, and that it leads to the state and the events of "
+            "targets that are kept there. --full-replay and `garant verify` check that."
+        )
+    elif found.replay_agrees:
         text = f"replay agrees: {replayed} lead to the same revisions, byte for byte"
     else:
         text = f"REPLAY DISAGREES: {replayed} lead to other revisions. Do not rely on this credit."
-    _lines(console, [text, f"digest {journal.digest}"])
+    _lines(console, [text, f"digest {journal.digest}", *limits, *found.replay_notes])
 
 
 def _heading(console: Console, text: str) -> None:

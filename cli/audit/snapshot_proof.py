@@ -1,7 +1,8 @@
-"""Restores and proves a snapshot of the SLA projection, so that a replay can go on from it.
+"""Restores a snapshot of the SLA projection and checks its digest, so that a replay can go on from it.
 
 A snapshot has the digest of the whole history before it, and so has every published event. From the last
-event before the snapshot and the journal entries between them, its digest can be calculated again.
+event before the snapshot and the journal entries between them, its digest can be calculated again. That shows
+which history the snapshot is of, not that its state is right.
 """
 
 from __future__ import annotations

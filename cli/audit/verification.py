@@ -31,6 +31,7 @@ from cli.audit.topic_source import KafkaTopics, TopicSource
 from services.billing.tables import ledger_entries, positions, quarantine
 from services.sla.audit.journal import Journal
 from services.sla.audit.partition_replay import new_history, replay_partitions
+from services.sla.checkpoints.check import CheckedCheckpoints
 from services.sla.projections.history import History
 from shared.codec import Undecodable, decode_emitted_event, encode
 from shared.consumer_offsets import partition_name, read_offsets
@@ -91,7 +92,9 @@ def compare_replay(
     unpublished: dict[_Position, bytes] = {}
     credits: dict[_Position, bytes] = {}
     unbooked: dict[_Position, bytes] = {}
-    for event, data in _replay(source.journal, sizes, scope, progress, processes):
+    checked: dict[int, CheckedCheckpoints] = {}
+    checkpoints_at = source.settings if isinstance(source, KafkaTopics) and not from_snapshot else None
+    for event, data in _replay(source.journal, sizes, scope, progress, processes, checkpoints_at, checked):
         events += 1
         position = _position(event.journal)
         is_settled = event.journal.offset < unsettled[event.journal.partition]
@@ -108,6 +111,7 @@ def compare_replay(
     findings = Findings(
         compared=[f"{counted(events, 'event')} of the SLA service with a replay of the journal"]
     )
+    findings.add(_describe_checkpoints(checked))
     if unmatched:
         findings.differences += _compare_events(source, scope, unmatched, unpublished)
     findings.differences += (_missing("missing-event", *one) for one in unpublished.items())
@@ -127,6 +131,16 @@ def compare_replay(
     findings.differences += (_missing("missing-entry", *one) for one in unbooked.items())
     findings.compared.append(f"{counted(len(entries), 'credit')} in the ledger with the same replay")
     return findings
+
+
+def _describe_checkpoints(checked: Mapping[int, CheckedCheckpoints]) -> Findings:
+    differences = [
+        Difference("changed-checkpoint", f"changed-checkpoint:{JOURNAL.name}/{partition}/{what}", problem)
+        for partition, found in sorted(checked.items())
+        for what, problem in found.wrong.items()
+    ]
+    count = sum(found.compared for found in checked.values())
+    return Findings(differences, [f"{counted(count, 'checkpoint')} with the same replay"] if count else [])
 
 
 def _leave_out(credits: dict[_Position, Any], unknown: Sequence[_Position], why: str) -> list[str]:
@@ -183,16 +197,20 @@ def _replay(
     scope: _Scope,
     progress: ReplayProgress,
     processes: int | None,
+    checkpoints_at: KafkaSettings | None,
+    checked: dict[int, CheckedCheckpoints],
 ) -> Iterator[tuple[EmittedEvent, bytes]]:
     """Yields the events in `scope` to which the journal leads. A snapshot that was saved meanwhile makes the
-    scope smaller."""
+    scope smaller. `checked` gets what is found out about the checkpoints of each partition."""
     remaining = {partition: size - 1 - scope.after[partition] for partition, size in sizes.items()}
     progress.expect(sum(remaining.values()))
-    for partition, replayed in replay_partitions(journal, remaining, scope.begin, processes):
+    for partition, replayed in replay_partitions(journal, remaining, scope.begin, processes, checkpoints_at):
         if replayed is None:
             continue
         progress.advance(replayed.entries)
-        if replayed.entries == 0:
+        if replayed.checkpoints is not None:
+            checked[partition] = replayed.checkpoints
+        elif replayed.entries == 0:
             scope.after[partition] = max(scope.after[partition], replayed.position)
         for data in replayed.events:
             event = decode_emitted_event(data)

@@ -357,8 +357,9 @@ channels:
         bindingVersion: 0.5.0
   sla.projection.state:
     address: sla.projection.state
-    description: 'Snapshots of the SLA projection, in pieces. Key: half and piece; one partition holds all of an
-      account''s records (GARANT_KAFKA_ACCOUNT_PARTITIONS). Kept by compaction: the last record of each key.'
+    description: 'Snapshots and checkpoints of the SLA projection, in pieces. Key: half and piece; one partition
+      holds all of an account''s records (GARANT_KAFKA_ACCOUNT_PARTITIONS). Kept by compaction: the last record
+      of each key.'
     messages:
       SlaProjectionState:
         $ref: '#/components/messages/SlaProjectionState'
@@ -508,6 +509,13 @@ operations:
           - garant-uptime
           - garant-sla
         bindingVersion: 0.5.0
+  sla.receive.sla.credits:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.credits'
+    summary: sla (the projections and the journal) reads sla.credits
+    tags:
+    - name: sla
   sla.send.uptime.changes:
     action: send
     channel:

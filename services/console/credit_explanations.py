@@ -1,4 +1,4 @@
-"""Explains credits while people wait: what happened after about a second, the proof when the replay is done.
+"""Explains credits while people wait: what happened, and the proof by a replay.
 
 Both are computed in processes of their own, because they would hold up the other pages. An explanation is
 kept until its credit has a new revision: until then nothing can change it.

@@ -17,6 +17,7 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
+from services.sla.checkpoints.keeper import keep_checkpoints
 from services.sla.consumer_group import RulesAwareBroker
 from services.sla.gauges import GaugeUpdater
 from services.sla.projections.state_confirmation import BEGINNING_OF_TIME
@@ -75,6 +76,8 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
                 asyncio.create_task(task)
                 for task in (work_periodically(sla), work_periodically(uptime), watch_connection(kafka))
             )
+            if settings.checkpoints:
+                tasks.append(asyncio.create_task(keep_checkpoints(sla.ownership, kafka)))
 
         async def stop() -> None:
             for task in tasks:

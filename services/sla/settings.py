@@ -19,5 +19,7 @@ class SlaSettings(Settings):
     """Where the console finds the service; empty is this machine, at the port."""
     uptime_snapshot_every_s: float = Field(default=2.0, gt=0)
     snapshot_every_s: float = Field(default=60.0, gt=0)
+    checkpoints: bool = True
+    """Whether the service writes the checkpoints from which `garant explain` goes on."""
     instance: str = Field(default="", max_length=200, pattern="^[A-Za-z0-9._-]*$")
     """The name of this instance: a restarted one gets its partitions back at once. No two have the same."""

@@ -3,6 +3,7 @@ customer. Each credit follows from probe results, as for real customers."""
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -21,6 +22,8 @@ from tests.waiting import eventually
 
 GrantCredit = Callable[..., dict[str, Any]]
 LOCATIONS = ("geneva", "lugano", "zurich")
+VERIFIED = re.compile(r"Verified( from a checkpoint)?\.")
+"""Which one depends on how long other tests have made the journal."""
 HELD = "12000000.00"
 """A yearly price of which two days are more than a customer may get on one day."""
 
@@ -83,7 +86,7 @@ def test_a_held_credit_is_understood_and_released_by_mouse(page: Page, grant_cre
     expect(page.get_by_text("1 day 6 h", exact=True)).to_be_visible()
     expect(page.locator("svg.location rect.down")).to_have_count(2)
     expect(page.get_by_text("Day 2, starting")).to_be_visible()
-    expect(page.get_by_text("Verified.")).to_be_visible()
+    expect(page.get_by_text(VERIFIED)).to_be_visible()
     page.get_by_text("Supporting probe results").click()
     expect(page.get_by_text("refused")).to_be_visible()
     assert find_accessibility_problems(page) == []
@@ -107,12 +110,12 @@ def test_a_page_that_is_reloaded_in_place_while_a_credit_is_being_proved_stays_w
 
     def is_proved() -> bool:
         page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")  # as if one came back to it
-        return page.get_by_text("Verified.").is_visible()
+        return page.get_by_text(VERIFIED).is_visible()
 
     eventually(is_proved)
     page.unroute("**/explanation?*")
     page.wait_for_timeout(7_000)  # the page would have asked for more of the explanation by now
-    expect(page.get_by_text("Verified.")).to_be_visible()
+    expect(page.get_by_text(VERIFIED)).to_be_visible()
     expect(page.get_by_text("Settle manually")).to_be_visible()
 
 
@@ -156,7 +159,7 @@ def test_a_customer_sees_the_credit_without_signing_in_until_the_link_is_off(
     visitor = browser.new_context(locale="fr-CH").new_page()
     visitor.goto(link)
     expect(visitor.get_by_text("Pour chaque coupure excédant les 24 heures")).to_be_visible()
-    expect(visitor.get_by_text("Prouvé.")).to_be_visible()
+    expect(visitor.get_by_text(re.compile(r"Prouvé\.|Vérifié depuis"))).to_be_visible()
     expect(visitor.get_by_text("Votre serveur 1")).to_be_visible()
     assert "Bruno" not in visitor.content()
     assert find_accessibility_problems(visitor) == []

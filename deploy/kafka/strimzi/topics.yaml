@@ -364,7 +364,7 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: Snapshots of the SLA projection, in pieces.
+    garant.ch/what: Snapshots and checkpoints of the SLA projection, in pieces.
     garant.ch/key: half and piece
 spec:
   topicName: sla.projection.state

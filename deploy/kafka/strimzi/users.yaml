@@ -90,6 +90,7 @@ spec:
         name: sla.credits
         patternType: literal
       operations:
+      - Read
       - Write
       host: '*'
     - type: allow

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from difflib import get_close_matches
 from typing import Any
 
@@ -75,24 +75,36 @@ class ReplayedCredit(Struct, frozen=True):
     """By the offset of the entry."""
     revisions: list[bytes] | None
     """The bytes of each revision, as the replay gives them; None for a state from a snapshot."""
+    checkpoints: tuple[int, ...] = ()
+    """The offsets at which the replay went on from a checkpoint; none for a replay of everything. With
+    them `history` has only the credit's subscription and its targets."""
 
 
 def find_revisions(settings: KafkaSettings, name: str, reader: Any = None) -> list[CreditRevision]:
     """Returns every revision of the credit with the id `name` once, in order. `reader` is a connection from
     `open_reader`. Raises UnknownCredit."""
-    revisions: dict[bytes, Credit] = {}
     names: dict[str, None] = {}
-    for record in read_topic(settings, CREDITS, reader=reader):
+    if revisions := revisions_in(read_topic(settings, CREDITS, reader=reader), name, names):
+        return revisions
+    raise UnknownCredit(f"There is no credit {name!r}. {_suggest(name, list(names))}")
+
+
+def revisions_in(
+    records: Iterable[Record], name: str, names: dict[str, None] | None = None
+) -> list[CreditRevision]:
+    """Returns every revision of the credit `name` among records of sla.credits once, in order. Adds the ids
+    of all credits to `names`."""
+    revisions: dict[bytes, Credit] = {}
+    for record in records:
         data = record.value or b""
         try:
             credit = decode_credit(data)
         except Undecodable:
             continue
-        names[credit.credit] = None
+        if names is not None:
+            names[credit.credit] = None
         if credit.credit == name:
             revisions[data] = credit
-    if not revisions:
-        raise UnknownCredit(f"There is no credit {name!r}. {_suggest(name, list(names))}")
     in_order = sorted(revisions.items(), key=lambda item: item[1].revision)
     return [CreditRevision(credit, data) for data, credit in in_order]
 
@@ -116,17 +128,24 @@ def replay_credit(settings: KafkaSettings, revisions: Sequence[CreditRevision]) 
     )
 
 
-def replay_records(records: Iterable[Record], revisions: Sequence[CreditRevision]) -> ReplayedCredit:
+def replay_records(
+    records: Iterable[Record],
+    revisions: Sequence[CreditRevision],
+    history: History | None = None,
+    applied: Callable[[Record], None] = lambda _: None,
+) -> ReplayedCredit:
     """Replays `records`, a journal partition from its beginning, with the SLA service's own code, up to the
-    entry that caused the last of `revisions`. Raises JournalCorrupted."""
+    entry that caused the last of `revisions`. It changes the empty `history`, and calls `applied` after each
+    record. Raises JournalCorrupted."""
     last = revisions[-1].credit
-    projection = SlaProjection(History(partition=last.journal.partition))
+    projection = SlaProjection(history or History(partition=last.journal.partition))
     found = EventFinder(revisions)
     replayed: list[bytes] = []
     for record in found.read(records):
         for event, data in projection.apply(record.offset, record.value or b""):
             if isinstance(event, CreditGranted) and event.credit == last.credit:
                 replayed.append(data)
+        applied(record)
     return ReplayedCredit(projection.history, found.entries, found.target_events, found.causes, replayed)
 
 
@@ -149,23 +168,27 @@ class EventFinder:
             self.entries += 1
             yield record
             if record.offset in self._offsets:
-                self.causes[record.offset] = _decode_cause(previous or record, record)
+                self.causes[record.offset] = decode_cause(previous or record, record)
             previous = record
-            if _OBSERVED in (record.value or b""):
-                continue  # most of the journal: that nothing has changed
-            if (journalled := _decode_journalled(record)) is None:
-                continue
-            match journalled.event:
-                case (
-                    TargetStateChanged()
-                    | DowntimeCorrected()
-                    | MaintenanceAnnounced()
-                    | MaintenanceCancelled()
-                ):
-                    self.target_events.setdefault(journalled.event.target, []).append(journalled)
+            if (found := target_event(record)) is not None:
+                self.target_events.setdefault(found[0], []).append(found[1])
 
 
-def _decode_cause(previous: Record, record: Record) -> RevisionCause:
+def target_event(record: Record) -> tuple[str, JournalledEvent] | None:
+    """Returns the target and the event, if a journal record has a change of state, a correction or
+    maintenance."""
+    if _OBSERVED in (record.value or b""):
+        return None  # most of the journal: that nothing has changed
+    journalled = _decode_journalled(record)
+    if journalled is not None and isinstance(
+        journalled.event, TargetStateChanged | DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled
+    ):
+        return journalled.event.target, journalled
+    return None
+
+
+def decode_cause(previous: Record, record: Record) -> RevisionCause:
+    """Returns the cause of a revision from its journal record, and the one before."""
     previous_at, recorded_at = (decode_entry(one.value or b"").recorded_at for one in (previous, record))
     journalled = _decode_journalled(record)
     return RevisionCause(previous_at, recorded_at, journalled.event if journalled else None)

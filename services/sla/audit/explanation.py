@@ -104,6 +104,10 @@ class Explanation(Struct, frozen=True):
     replayed_entries: int
     changes: tuple[JournalledEvent, ...]
     """The changes of state at which downtime began or ended, with the probe results that caused them."""
+    checkpoints: tuple[int, ...] = ()
+    """The offsets at which the replay went on from a checkpoint, whose state it took on trust."""
+    replay_notes: tuple[str, ...] = ()
+    """Why no checkpoint was used, and what the replay found out about them; sentences for people."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -159,6 +163,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         else replay.revisions == [revision.data for revision in revisions],
         replayed_entries=replay.entries,
         changes=tuple(_changes(view, replay, start, end, periods)),
+        checkpoints=replay.checkpoints,
     )
 
 

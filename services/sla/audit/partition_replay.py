@@ -19,6 +19,9 @@ from shared.events import EmittedEvent
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.audit.journal import Journal
+    from services.sla.checkpoints.check import CheckedCheckpoints
+    from shared.kafka import Record
+    from shared.settings import KafkaSettings
 
 BATCH = 500
 """Entries that are replayed before their events are passed on."""
@@ -37,6 +40,8 @@ class Replayed(Struct, frozen=True):
     """The offset of the last entry that was applied, -1 before the first."""
     digest: bytes
     """The running digest after these events."""
+    checkpoints: CheckedCheckpoints | None = None
+    """In the last one of a partition, if its checkpoints were checked."""
 
 
 def new_history(partition: int) -> History:
@@ -49,15 +54,18 @@ def replay_partitions(
     remaining: Mapping[int, int],
     begin: Callable[[int], History] = new_history,
     processes: int | None = None,
+    checkpoints_at: KafkaSettings | None = None,
 ) -> Iterator[tuple[int, Replayed | None]]:
     """Replays the partitions in `remaining`, which says how many entries are to be replayed of each.
 
     Yields what is replayed with its partition, each partition in order but several at a time, and None at the
-    end of a partition. `begin` returns the history that the replay of a partition goes on from. Raises
-    JournalCorrupted, ProcessKilled, and the errors of `journal` and `begin`.
+    end of a partition. `begin` returns the history that the replay of a partition goes on from. A replay from
+    the beginning also checks the checkpoints on the Kafka `checkpoints_at`. Raises JournalCorrupted,
+    ProcessKilled, and the errors of `journal` and `begin`.
     """
     partitions = sorted(remaining)
-    tasks = [partial(_replay_partition, journal, partition, begin) for partition in partitions]
+    replay = _replay_partition if checkpoints_at is None else partial(_replay_and_check, checkpoints_at)
+    tasks = [partial(replay, journal, partition, begin) for partition in partitions]
     processes = processes or useful_processes(len(tasks), sum(remaining.values()))
     for number, replayed in run_tasks(tasks, processes):
         yield partitions[number], replayed
@@ -68,25 +76,41 @@ def useful_processes(tasks: int, entries: int) -> int:
     return max(1, min(CORES, tasks, entries // _WORTH_A_PROCESS))
 
 
+def _replay_and_check(
+    settings: KafkaSettings, journal: Journal, partition: int, begin: Callable[[int], History]
+) -> Iterator[Replayed]:
+    from services.sla.checkpoints.check import check_checkpoints  # needs the Kafka client
+
+    history = begin(partition)
+    with check_checkpoints(settings, history) as check:
+        yield from _replay_partition(journal, partition, lambda _: history, check.applied)
+    yield Replayed(partition, 0, (), history.position, history.digest, check.result)
+
+
 def _replay_partition(
-    journal: Journal, partition: int, begin: Callable[[int], History]
+    journal: Journal,
+    partition: int,
+    begin: Callable[[int], History],
+    applied: Callable[[Record], None] | None = None,
 ) -> Iterator[Replayed]:
     history = begin(partition)
     yield Replayed(partition, 0, (), history.position, history.digest)
-    for entries, emitted in replay_batches(journal, history):
+    for entries, emitted in replay_batches(journal, history, applied):
         events = [data for _, data in emitted]
         yield Replayed(partition, entries, events, history.position, history.digest)
 
 
 def replay_batches(
-    journal: Journal, history: History
+    journal: Journal, history: History, applied: Callable[[Record], None] | None = None
 ) -> Iterator[tuple[int, list[tuple[EmittedEvent, bytes]]]]:
     """Applies what follows `history` in its partition. Yields, for up to 500 entries at a time, their number
-    and the events that they cause."""
+    and the events that they cause. Calls `applied` after each entry."""
     projection = SlaProjection(history)
     records = journal.read_partition(history.partition, history.position + 1)
     while batch := list(islice(records, BATCH)):
-        emitted = [
-            event for record in batch for event in projection.apply(record.offset, record.value or b"")
-        ]
+        emitted: list[tuple[EmittedEvent, bytes]] = []
+        for record in batch:
+            emitted += projection.apply(record.offset, record.value or b"")
+            if applied is not None:
+                applied(record)
         yield len(batch), emitted

@@ -14,7 +14,8 @@ from services.sla.projections.uptime_projection import MAX_CLOCK_AHEAD
 from shared.cloudevents import Origin, parse_origin
 from shared.codec import Undecodable, decode_probe_event
 from shared.events import ProbeResult, ProbeResults, TargetStateChanged
-from shared.kafka import offsets_since, open_reader, read_partition
+from shared.kafka import offsets_since, open_reader
+from shared.range_reader import RangeReader, open_range_reader
 from shared.settings import KafkaSettings
 from shared.time import DAY, Instant
 from shared.topics import PROBE_RESULTS, Topic
@@ -70,9 +71,14 @@ def find_evidence(
 
     Those that Kafka has deleted are read with `read_archive`, if there is an archive.
     """
-    with nullcontext(reader) if reader is not None else open_reader(settings) as connection:
+    if not any(map(probe_origin, changes[:MAX_CHANGES])):
+        return [_evidence(change, ()) for change in changes[:MAX_CHANGES]]
+    with (
+        nullcontext(reader) if reader is not None else open_reader(settings) as connection,
+        open_range_reader(settings) as ranges,
+    ):
         return [
-            _evidence(change, _read_results(settings, read_archive, change, connection))
+            _evidence(change, _read_results(ranges, read_archive, change, connection))
             for change in changes[:MAX_CHANGES]
         ]
 
@@ -92,7 +98,7 @@ def _slots(change: JournalledEvent) -> tuple[str, int, int]:
 
 
 def _read_results(
-    settings: KafkaSettings, read_archive: ReadArchive | None, change: JournalledEvent, reader: Any
+    ranges: RangeReader, read_archive: ReadArchive | None, change: JournalledEvent, reader: Any
 ) -> list[ProbeResult]:
     """Returns every result in the slots that confirmed `change`, in the order in which they were recorded, up
     to the one that decided it."""
@@ -100,7 +106,7 @@ def _read_results(
         return []
     target, first, last = _slots(change)
     values = _read_values(
-        settings,
+        ranges,
         read_archive,
         origin.partition,
         first - MAX_CLOCK_AHEAD,  # no result is recorded long before its slot
@@ -116,7 +122,7 @@ def _read_results(
 
 
 def _read_values(
-    settings: KafkaSettings,
+    ranges: RangeReader,
     read_archive: ReadArchive | None,
     partition: int,
     since_ms: int,
@@ -133,12 +139,12 @@ def _read_values(
                     return
                 yield one.value or b""
             return
-    start = offsets_since(settings, PROBE_RESULTS, since_ms, reader).get(partition)
-    if start is None:  # also where another producer's origin names a partition that does not exist
+    start = offsets_since(ranges.settings, PROBE_RESULTS, since_ms, reader).get(partition)
+    # None also where another producer's origin names a partition that does not exist.
+    if start is None or start > last_offset:
         return
-    for record in read_partition(settings, PROBE_RESULTS, partition, start):
-        if record.offset > last_offset:
-            return
+    end = min(last_offset + 1, ranges.ends(PROBE_RESULTS)[PROBE_RESULTS][partition])
+    for record in ranges.read(PROBE_RESULTS, partition, start, end):
         yield record.value or b""
 
 

@@ -1,7 +1,7 @@
-"""Explains a credit in about a second, however long the history is, and proves it by a replay at the same
-time.
+"""Explains a credit for the console, part by part.
 
-The first explanation comes from the SLA service's last snapshot and a few journal entries.
+From checkpoints, the explanation comes with its proof. Without them, the first explanation comes from the SLA
+service's last snapshot, while the whole journal is replayed.
 """
 
 from __future__ import annotations
@@ -11,9 +11,11 @@ from datetime import date
 from functools import partial
 from typing import Any
 
+import structlog
 from msgspec import Struct
 from msgspec.structs import replace
 
+from services.sla.audit.credit_proof import explain_from_checkpoints
 from services.sla.audit.credit_revisions import (
     CreditRevision,
     EventFinder,
@@ -26,6 +28,7 @@ from services.sla.audit.journal import KafkaJournal
 from services.sla.audit.location_results import LocationResults, find_location_results
 from services.sla.audit.probe_evidence import ConfirmedChange, find_evidence
 from services.sla.audit.worker_processes import run_tasks
+from services.sla.checkpoints.store import CheckpointUnusable
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import restore_history
 from shared.calendar import day_start
@@ -34,6 +37,8 @@ from shared.kafka import offsets_since, open_reader
 from shared.settings import KafkaSettings
 from shared.time import DAY, parse_instant
 from shared.topics import JOURNAL
+
+log = structlog.get_logger()
 
 MODULES = (__name__,)
 """What the processes need that explain credits."""
@@ -57,11 +62,17 @@ class Proof(Struct, frozen=True):
 
 def explain_progressively(settings: KafkaSettings, credit: str) -> Iterator[ExplainedCredit]:
     """Yields the explanation of the credit with this id each time more of it is known: what happened, what
-    each location saw, and the proof, for which the journal is replayed in a process of its own.
+    each location saw, and the proof. All is computed in other processes.
 
     Raises UnknownCredit, CreditNotInJournal, and the errors of a replay.
     """
     explained, proof = None, None
+    for _, explained_part in run_tasks([partial(_explain_from_checkpoints, settings, credit)], 2, MODULES):
+        if explained_part is not None:
+            explained = explained_part
+            yield explained
+    if explained is not None:
+        return
     tasks: list[Callable[[], Iterator[ExplainedCredit | Proof]]] = [
         partial(explain_from_snapshot, settings, credit),
         partial(_prove, settings, credit),
@@ -73,6 +84,23 @@ def explain_progressively(settings: KafkaSettings, credit: str) -> Iterator[Expl
             explained = part
         if part is not None and explained is not None:
             yield explained if proof is None else _add_proof(explained, proof)
+
+
+def _explain_from_checkpoints(settings: KafkaSettings, credit: str) -> Iterator[ExplainedCredit]:
+    """Yields nothing if the checkpoints do not serve."""
+    try:
+        explanation = explain_from_checkpoints(settings, credit)
+    except CheckpointUnusable as error:
+        log.info("explanation.full-replay", credit=credit, reason=str(error))
+        return
+    yield ExplainedCredit(explanation, [], None)
+    with open_reader(settings) as reader:
+        yield _add_results(settings, explanation, reader)
+
+
+def _add_results(settings: KafkaSettings, explanation: Explanation, reader: Any) -> ExplainedCredit:
+    evidence = find_evidence(settings, explanation.changes, reader=reader)
+    return ExplainedCredit(explanation, evidence, find_location_results(settings, explanation, reader))
 
 
 def _add_proof(explained: ExplainedCredit, proof: Proof) -> ExplainedCredit:
@@ -93,8 +121,7 @@ def explain_from_snapshot(settings: KafkaSettings, credit: str) -> Iterator[Expl
         revisions = find_revisions(settings, credit, reader)
         explanation = explain_credit(revisions, _restore_credit(settings, revisions, reader))
         yield ExplainedCredit(explanation, [], None)
-        evidence = find_evidence(settings, explanation.changes, reader=reader)
-        yield ExplainedCredit(explanation, evidence, find_location_results(settings, explanation, reader))
+        yield _add_results(settings, explanation, reader)
 
 
 def _restore_credit(

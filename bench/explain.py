@@ -1,0 +1,224 @@
+"""How long `garant explain` takes: `python -m bench.explain [YEARS [SUBSCRIPTIONS [THEIR_YEARS]]]`.
+
+The history of `bench.year` is written to one journal partition, the hardest case, with the credits that it
+causes. Every year, a correction adds a revision to the first outage credit. The SLA service's own writer
+makes the checkpoints. After the first year and after the last, the whole command is timed for the first
+credit, the latest, and the one with the most revisions, and once with --full-replay. Then the same is done
+for a year of subscriptions on one server. Kafka has no probe results for these dates, as for any credit older
+than 35 days.
+"""
+
+from __future__ import annotations
+
+import os
+import resource
+import subprocess
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import closing
+from datetime import date
+from itertools import groupby
+from typing import Any
+
+import msgspec
+from kafka import KafkaProducer
+
+from bench.row import Row
+from bench.workload import GARANT
+from bench.year import FIRST_YEAR, Recorded, Vendor
+from services.sla.checkpoints.store import CheckpointReader
+from services.sla.checkpoints.writer import update_checkpoints
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared import calendar, events
+from shared.cloudevents import ORIGIN
+from shared.codec import encode, encode_entry
+from shared.kafka import partition_offsets
+from shared.kafka_security import blocking_arguments
+from shared.money import Amount
+from shared.range_reader import open_range_reader
+from shared.settings import KafkaSettings
+from shared.terms import BUILT_IN
+from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
+from shared.topic_admin import ensure_topics, open_admin
+from shared.topics import CREDITS, JOURNAL, SLA_STATE
+
+GOAL_S = 2.0
+_TURNS = 3
+_PRODUCER = {
+    "compression_type": "gzip",
+    "linger_ms": 20,
+    "retries": 10,
+    "max_in_flight_requests_per_connection": 1,
+    "request_timeout_ms": 600_000,  # a batch that waits for longer is dropped
+}
+
+
+class Installation:
+    """The journal and the credits, as the SLA service leaves them."""
+
+    def __init__(self, settings: KafkaSettings) -> None:
+        ensure_topics(settings)
+        self.settings = settings
+        self.credits: list[events.Credit] = []
+        self._projection = SlaProjection(History())
+
+    def record(self, history: Iterable[Recorded]) -> None:
+        """Appends `history` to the journal, and then a correction that lengthens the first long outage."""
+        with closing(KafkaProducer(**blocking_arguments(self.settings), **_PRODUCER)) as producer:
+            for at, source, event, _ in history:
+                self._append(producer, encode_entry(at, encode(event), source), event)
+            now = self._projection.history.recorded_at
+            for correction in self._lengthen_outage(now):
+                self._append(producer, encode_entry(now, encode(correction)), correction)
+            producer.flush()
+        ends = partition_offsets(self.settings, JOURNAL, CREDITS)
+        assert ends[JOURNAL][0][1] == self._projection.history.position + 1, "entries were lost or repeated"
+        assert ends[CREDITS][0][1] == len(self.credits), "credits were lost or repeated"
+
+    def _append(self, producer: Any, data: bytes, event: events.Event) -> None:
+        is_change = isinstance(event, events.TargetStateChanged)
+        headers = [(ORIGIN, b"probe.results/0/0/0")] if is_change else []
+        producer.send(self.settings.topic(JOURNAL), data, partition=0, headers=headers)
+        for emitted, value in self._projection.apply(self._projection.history.position + 1, data):
+            if isinstance(emitted, events.CreditGranted):
+                producer.send(self.settings.topic(CREDITS), value, emitted.account.encode(), partition=0)
+                self.credits.append(emitted)
+
+    def _lengthen_outage(self, now: int) -> Iterator[events.DowntimeCorrected]:
+        if (first := next((one for one in self.credits if one.cause == "outage"), None)) is not None:
+            last = [one for one in self.credits if one.credit == first.credit][-1]
+            end = parse_instant(last.calculation["ends_at"])
+            target = self._projection.history.subscriptions[first.subscription].targets.values[0][0]
+            yield events.DowntimeCorrected(target, end, Instant(end + DAY), "down", "", "anna", Instant(now))
+
+
+def one_server(subscriptions: int, years: int) -> Iterator[Recorded]:
+    """So many subscriptions on a server that is down for 70 minutes a week, which earns a credit a month."""
+    start = calendar.day_start(date(FIRST_YEAR, 1, 1), BUILT_IN.zone)
+
+    def changed(at: int, state: events.State) -> Recorded:
+        return Recorded(at, None, events.TargetStateChanged("app", Instant(at), state, Instant(at), ()), None)
+
+    yield changed(start, "up")
+    for number in range(subscriptions):
+        price, day = Amount((1_200 + number) * 100), date(FIRST_YEAR, 1, 2 + number % 27)
+        started = events.SubscriptionStarted(
+            f"a{number}", f"s{number}", "cloud", ("app",), price, "CHF", "year", day, "fr"
+        )
+        yield Recorded(start, None, started, started.account)
+    for hour in range(1, years * 365 * 24):
+        at = start + hour * HOUR
+        yield Recorded(at, None, events.TargetsObserved(("app",), Instant(at)), None)
+        if hour % 168 == 0:
+            yield changed(at + 50 * MINUTE, "down")
+        elif hour % 168 == 1 and hour > 1:
+            yield changed(at + 60 * MINUTE, "up")
+
+
+def measure(
+    settings: KafkaSettings, years: int = 4, subscriptions: int = 10_000, server_years: int = 1
+) -> Iterator[dict[str, Any]]:
+    """Yields a line after the first year, after the last, and for the subscriptions on one server. Its topics
+    begin with the prefix of `settings`."""
+    installation = Installation(_alone(settings, "year-"))
+    by_year = groupby(
+        Vendor().history(years), key=lambda one: calendar.local_date(one.at, BUILT_IN.zone).year
+    )
+    for number, (_, history) in enumerate(by_year, 1):
+        installation.record(history)
+        if number in (1, years):
+            yield _measure(installation, "1,000 targets", number)
+    if subscriptions:
+        installation = Installation(_alone(settings, "server-"))
+        installation.record(one_server(subscriptions, server_years))
+        yield _measure(installation, f"{subscriptions:,} subscriptions on one server", server_years)
+
+
+def _alone(settings: KafkaSettings, name: str) -> KafkaSettings:
+    return settings.model_copy(update={"prefix": settings.prefix + name})
+
+
+def _measure(installation: Installation, what: str, years: int) -> dict[str, Any]:
+    settings, credits = installation.settings, installation.credits
+    began = time.process_time()
+    update_checkpoints(settings, 0)
+    writer_cpu_s = time.process_time() - began
+    revised, revisions = Counter(one.credit for one in credits).most_common(1)[0]
+    first, latest = (one.credit for one in (credits[0], [one for one in credits if one.revision == 1][-1]))
+    chosen = {"first": first, "latest": latest, "revised": revised}
+    quick = {name: sorted(_explain(settings, one) for _ in range(_TURNS)) for name, one in chosen.items()}
+    return {
+        "part": "explain",
+        "what": what,
+        "years": years,
+        "credits": len(credits),
+        "revisions": revisions,
+        "wall_s": {name: turns[_TURNS // 2][0] for name, turns in quick.items()},
+        "cpu_s": {name: turns[_TURNS // 2][1] for name, turns in quick.items()},
+        "full_replay_s": _explain(settings, latest, "--full-replay")[0],
+        "writer_cpu_s": round(writer_cpu_s, 1),
+        "stored_mb": round(_stored_bytes(settings) / 1e6, 1),
+    }
+
+
+def _explain(settings: KafkaSettings, credit: str, *options: str) -> tuple[float, float]:
+    """Returns the seconds that the command took, by the clock and of the processor."""
+    environment = {"GARANT_KAFKA_BOOTSTRAP": settings.bootstrap, "GARANT_KAFKA_PREFIX": settings.prefix}
+    began, used = time.monotonic(), _children_cpu_s()
+    text = subprocess.run(
+        [GARANT, "explain", credit, *options],
+        env=os.environ | environment,
+        stdout=subprocess.PIPE,
+        check=True,
+    ).stdout.decode()
+    took = round(time.monotonic() - began, 2), round(_children_cpu_s() - used, 2)
+    assert ("replay agrees: " if options else "replay agrees, from ") in text, text
+    assert "WRONG" not in text, text
+    return took
+
+
+def _children_cpu_s() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def _stored_bytes(settings: KafkaSettings) -> int:
+    """The size of all that the catalog lists, which is what compaction leaves."""
+    with open_range_reader(settings) as connection:
+        reader = CheckpointReader(connection)
+        found = reader.find_catalog(0)
+        assert found is not None
+        listed = {piece.offset for stored in found[1].stored for piece in stored.pieces}
+        records = reader.read(SLA_STATE, 0, min(listed), max(listed) + 1)
+        return sum(len(record.value or b"") for record in records if record.offset in listed)
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """The rows for a line of `measure`; none for any other."""
+    if line.get("part") != "explain":
+        return []
+    took, years = line["wall_s"], "a year" if line["years"] == 1 else f"{line['years']} years"
+    reached = f"{took['first']:.1f} s for the first credit, {took['latest']:.1f} s for the latest"
+    if line["revisions"] > 1:
+        reached += f", {took['revised']:.1f} s for one with {line['revisions']} revisions"
+    reached += f"; --full-replay {line['full_replay_s']:.0f} s; {line['stored_mb']:g} MB of checkpoints"
+    what = f"`garant explain` after {years} of {line['what']}"
+    return [Row(what, f"{GOAL_S:g} s", reached, max(took.values()) <= GOAL_S)]
+
+
+def main() -> None:
+    """Prints the lines, measured on the Kafka of GARANT_KAFKA_BOOTSTRAP, and deletes their topics."""
+    settings = KafkaSettings(prefix=f"bench-explain-{os.getpid()}-")
+    try:
+        for line in measure(settings, *map(int, sys.argv[1:])):
+            print(msgspec.json.encode(line).decode(), flush=True)
+    finally:
+        with open_admin(settings) as admin:
+            admin.delete_topics([name for name in admin.list_topics() if name.startswith(settings.prefix)])
+
+
+if __name__ == "__main__":
+    main()

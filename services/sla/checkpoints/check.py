@@ -1,0 +1,134 @@
+"""Checks the checkpoints of a journal partition against a replay from its beginning."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from msgspec import Struct
+
+from services.sla.checkpoints.contents import (
+    Checkpoint,
+    CreditOffsets,
+    Shards,
+    TargetEvents,
+    credit_state,
+    index_credit,
+    index_target_event,
+    unpack_state,
+    unpack_target_events,
+)
+from services.sla.checkpoints.store import (
+    VERSION,
+    Catalog,
+    CheckpointReader,
+    CheckpointUnusable,
+    Stored,
+    decoding,
+)
+from services.sla.projections.history import History
+from shared.kafka import Record
+from shared.kafka_permissions import PERMISSION_ERRORS
+from shared.range_reader import open_range_reader
+from shared.settings import KafkaSettings
+from shared.topics import CREDITS
+
+
+class CheckedCheckpoints(Struct):
+    """How many checkpoints were compared, and what is wrong: by the journal offset, or else "catalog",
+    "target-events" or "credits"."""
+
+    compared: int = 0
+    wrong: dict[str, str] = {}
+
+
+class CheckpointCheck:
+    """Follows a replay. `result` has what was found so far."""
+
+    def __init__(self, reader: CheckpointReader, history: History) -> None:
+        """`history` is the empty one that the replay changes."""
+        self.result = CheckedCheckpoints()
+        self._reader = reader
+        self._history = history
+        self._catalog: Catalog | None = None
+        self._waiting: dict[int, list[Stored]] = {}
+        self._loaded: dict[Stored, Checkpoint] = {}
+        self._target_events = TargetEvents()
+        self._indexed: TargetEvents | None = None
+        # Whoever may not read the checkpoints cannot be misled by them.
+        with self._noting("catalog"), suppress(*PERMISSION_ERRORS):
+            found = reader.find_catalog(history.partition)
+            # Those of another version are never used, and the service replaces them.
+            if found is not None and found[1].version == VERSION:
+                reader.check_catalog(history.partition, found[1])
+                self._catalog = found[1]
+        if self._catalog is not None:
+            self._load(self._catalog)
+        self._compare_state()
+
+    def _load(self, catalog: Catalog) -> None:
+        """Reads at once what the next catalog replaces, because a replay can take long."""
+        reader, partition = self._reader, self._history.partition
+        for listed in catalog.checkpoints:
+            self._waiting.setdefault(listed.position, []).append(listed.stored)
+        for listed in catalog.checkpoints[-1:]:
+            with self._noting(str(listed.position)):
+                self._loaded[listed.stored] = reader.load(partition, listed.stored, Checkpoint)
+        with self._noting("target-events"):
+            self._indexed = unpack_target_events(reader.load(partition, catalog.target_events, Shards))
+        reach, indexed = reader.load_credit_offsets(partition, catalog)
+        offsets = CreditOffsets()
+        for record in reader.read(CREDITS, partition, 0, 0 if reach is None else reach.offset + 1):
+            index_credit(offsets, record)
+        if offsets != indexed:
+            self.result.wrong["credits"] = f"the index of {CREDITS.name} is not what that topic has"
+
+    def applied(self, record: Record) -> None:
+        """Compares what is kept for the position of `record`, which was applied just now."""
+        if self._catalog is None or record.offset > self._catalog.journal.offset:
+            return
+        index_target_event(self._target_events, record)
+        self._compare_state()
+        if record.offset == self._catalog.journal.offset:
+            self.compare_target_events()
+
+    def compare_target_events(self) -> None:
+        """Compares the index of the targets' events, as far as the replay has come."""
+        if self._indexed is not None:
+            passed = {
+                target: entries
+                for target, indexed in self._indexed.items()
+                if (entries := [one for one in indexed if one[0] <= self._history.position])
+            }
+            if passed != self._target_events:
+                self.result.wrong["target-events"] = "the events kept for the targets are not the journal's"
+            self._indexed = None
+
+    def _compare_state(self) -> None:
+        history = self._history
+        for stored in self._waiting.pop(history.position, ()):
+            self.result.compared += 1
+            with self._noting(str(history.position)):
+                checkpoint = self._loaded.get(stored) or self._reader.load(
+                    history.partition, stored, Checkpoint
+                )
+                if unpack_state(checkpoint) != credit_state(history):
+                    raise CheckpointUnusable("its state is not the one that the journal leads to")
+
+    @contextmanager
+    def _noting(self, what: str) -> Iterator[None]:
+        try:
+            with decoding():
+                yield
+        except CheckpointUnusable as error:
+            self.result.wrong[what] = str(error)
+
+
+@contextmanager
+def check_checkpoints(settings: KafkaSettings, history: History) -> Iterator[CheckpointCheck]:
+    """Opens a check for the replay that is about to begin with the empty `history`. Raises like
+    `read_topic`."""
+    with open_range_reader(settings) as connection:
+        check = CheckpointCheck(CheckpointReader(connection), history)
+        yield check
+        check.compare_target_events()

@@ -1,0 +1,170 @@
+"""What a checkpoint contains, and the two indexes that are kept beside the checkpoints.
+
+Subscriptions and targets are packed in shards by name. Whoever explains a credit unpacks only those of one
+subscription and its targets, however many others there are.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any, TypeAlias
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from services.sla.audit.credit_revisions import target_event
+from services.sla.projections.history import History
+from services.sla.projections.subscriptions import SubscriptionHistory
+from shared.cloudevents import ORIGIN
+from shared.codec import Undecodable, decode_credit, encode_state
+from shared.kafka import Record
+
+_NAMES_A_SHARD = 200
+
+Shards: TypeAlias = list[bytes]
+"""Encoded values by name, divided and compressed."""
+
+TargetEvents: TypeAlias = dict[str, list[tuple[int, str | None, bytes]]]
+"""By target its changes of state, corrections and maintenance: offset, origin and bytes of each entry."""
+
+CreditOffsets: TypeAlias = dict[str, list[int]]
+"""By the id of a credit, the offsets of its records in a partition of sla.credits."""
+
+
+class CreditState(Struct, frozen=True):
+    """All of a history that credits depend on, encoded. The same journal always leads to the same bytes."""
+
+    common: bytes
+    """The history without subscriptions, targets and tickets: position, digest, sources and terms."""
+    subscriptions: dict[str, bytes]
+    timelines: dict[str, bytes]
+
+
+class Checkpoint(Struct, frozen=True, array_like=True):
+    """A `CreditState`, and the events that the following entries caused, up to the last credit among them.
+
+    The events are there to calculate the running digest. They need not be trusted: with other bytes, the
+    digest of a published credit would not come out.
+    """
+
+    common: bytes
+    subscriptions: Shards
+    timelines: Shards
+    events: bytes
+    """Compressed: a list with the offset of the entry and the bytes of each event."""
+
+
+def credit_state(history: History) -> CreditState:
+    """Returns the part of `history` that a checkpoint keeps."""
+    common = History(
+        history.partition,
+        history.position,
+        history.recorded_at,
+        history.digest,
+        history.sources,
+        history.terms,
+    )
+    return CreditState(
+        encode_state(common),
+        {name: _encode_subscription(one, history.recorded_at) for name, one in history.subscriptions.items()},
+        {name: encode_state(timeline) for name, timeline in history.targets.items()},
+    )
+
+
+def _encode_subscription(subscription: SubscriptionHistory, now: int) -> bytes:
+    # `evaluated_at` depends on which updates without effect were skipped, and so on restarts and releases.
+    # All that was due by `now` has happened, so `now` leads to the same events.
+    years = {
+        day: replace(year, used_minutes=0, minutes_by_ticket={}, warned_percents=[])
+        for day, year in subscription.quota_years.items()
+    }
+    return encode_state(replace(subscription, evaluated_at=now, quota_years=years, worked_tickets={}))
+
+
+def pack_checkpoint(state: CreditState, events: list[tuple[int, bytes]]) -> Checkpoint:
+    """Returns the checkpoint with this state, and the events after it by the offsets of their entries."""
+    packed_events = zlib.compress(msgspec.msgpack.encode(events))
+    return Checkpoint(state.common, _pack(state.subscriptions), _pack(state.timelines), packed_events)
+
+
+def unpack_state(checkpoint: Checkpoint) -> CreditState:
+    """Returns the whole state in a checkpoint."""
+    return CreditState(checkpoint.common, _unpack(checkpoint.subscriptions), _unpack(checkpoint.timelines))
+
+
+def unpack_events(checkpoint: Checkpoint) -> dict[int, list[bytes]]:
+    """Returns the events after a checkpoint, by the offset of the entry that caused them."""
+    events: dict[int, list[bytes]] = {}
+    data = zlib.decompress(checkpoint.events)
+    for offset, event in msgspec.msgpack.decode(data, type=list[tuple[int, bytes]]):
+        events.setdefault(offset, []).append(event)
+    return events
+
+
+def index_target_event(index: TargetEvents, record: Record) -> None:
+    """Adds a record of the journal to `index` if it explains the state of a target."""
+    if (found := target_event(record)) is not None:
+        index.setdefault(found[0], []).append(
+            (record.offset, record.headers.get(ORIGIN), record.value or b"")
+        )
+
+
+def index_credit(index: CreditOffsets, record: Record) -> None:
+    """Adds a record of sla.credits to `index` if it is a credit, whoever has published it."""
+    with suppress(Undecodable):
+        index.setdefault(decode_credit(record.value or b"").credit, []).append(record.offset)
+
+
+def pack_index(index: Mapping[str, Any]) -> Shards:
+    """Packs `TargetEvents` or `CreditOffsets`."""
+    return _pack({name: msgspec.msgpack.encode(value) for name, value in index.items()})
+
+
+def unpack_target_events(shards: Shards, targets: Iterable[str] | None = None) -> TargetEvents:
+    """Returns the events of `targets`, or those of all."""
+    packed = _unpack(shards) if targets is None else look_up(shards, targets)
+    return {name: _target_events.decode(data) for name, data in packed.items()}
+
+
+def unpack_credit_offsets(shards: Shards, credits: Iterable[str] | None = None) -> CreditOffsets:
+    """Returns the offsets of `credits`, or those of all."""
+    packed = _unpack(shards) if credits is None else look_up(shards, credits)
+    return {name: _offsets.decode(data) for name, data in packed.items()}
+
+
+def look_up(shards: Shards, names: Iterable[str]) -> dict[str, bytes]:
+    """Returns the values of those `names` that have one."""
+    numbers = {name: _shard_of(name, len(shards)) for name in names}
+    opened = {number: _shard.decode(zlib.decompress(shards[number])) for number in set(numbers.values())}
+    return {name: opened[number][name] for name, number in numbers.items() if name in opened[number]}
+
+
+def _pack(values: Mapping[str, bytes]) -> Shards:
+    shards: list[dict[str, bytes]] = [{} for _ in range(len(values) // _NAMES_A_SHARD + 1)]
+    for name, value in values.items():
+        shards[_shard_of(name, len(shards))][name] = value
+    return [zlib.compress(msgspec.msgpack.encode(shard)) for shard in shards]
+
+
+def _unpack(shards: Shards) -> dict[str, bytes]:
+    # A name in a wrong shard does not count: a check must see exactly what `look_up` finds.
+    return {
+        name: value
+        for number, shard in enumerate(shards)
+        for name, value in _shard.decode(zlib.decompress(shard)).items()
+        if _shard_of(name, len(shards)) == number
+    }
+
+
+def _shard_of(name: str, shards: int) -> int:
+    if not shards:
+        raise ValueError("it has no shards")
+    return zlib.crc32(name.encode()) % shards
+
+
+_shard = msgspec.msgpack.Decoder(dict[str, bytes])
+_target_events = msgspec.msgpack.Decoder(list[tuple[int, str | None, bytes]])
+_offsets = msgspec.msgpack.Decoder(list[int])

@@ -1,0 +1,235 @@
+"""Calculates a credit again from the checkpoint before each of its revisions.
+
+Two things must hold. The running digest, continued from the checkpoint over the journal's entries, is the one
+in the published revision: so these are the entries that it was published after. And the projection, given the
+subscription's state in the checkpoint and these entries, emits the published bytes.
+
+That does not show that the state in the checkpoint is right: `check.py` does, in a replay from the beginning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import groupby
+
+from msgspec.structs import replace
+
+from services.sla.audit.credit_revisions import (
+    CreditRevision,
+    JournalledEvent,
+    ReplayedCredit,
+    RevisionCause,
+    decode_cause,
+    revisions_in,
+    target_event,
+)
+from services.sla.checkpoints.contents import Checkpoint, Shards, look_up, unpack_events, unpack_target_events
+from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, Listed, decoding
+from services.sla.projections.history import History, extend_digest
+from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
+from services.sla.projections.timeline import Timeline
+from shared import events
+from shared.cloudevents import ORIGIN
+from shared.codec import (
+    Undecodable,
+    decode_entry,
+    decode_entry_with_event,
+    decode_event,
+    encode,
+    state_decoder,
+)
+from shared.events import DecodedEntry, JournalPosition
+from shared.kafka import Record
+from shared.range_reader import open_range_reader
+from shared.settings import KafkaSettings
+from shared.topics import CREDITS, JOURNAL
+
+_history = state_decoder(History)
+_subscription = state_decoder(SubscriptionHistory)
+_timeline = state_decoder(Timeline)
+_ONLY_TIME = events.ClockAdvanced()
+
+
+def replay_from_checkpoints(
+    settings: KafkaSettings, name: str
+) -> tuple[list[CreditRevision], ReplayedCredit]:
+    """Returns the published revisions of the credit with the id `name`, and a replay that agrees with them.
+
+    Raises CheckpointUnusable otherwise: only a replay from the beginning can tell whether the credit or the
+    checkpoint is wrong. Also raises like `read_topic`.
+    """
+    with open_range_reader(settings) as connection:
+        reader = CheckpointReader(connection)
+        catalogs: dict[int, Catalog] = {}
+        problems: dict[int, CheckpointUnusable] = {}
+        for partition in reader.ends[JOURNAL]:
+            try:
+                if (found := reader.find_catalog(partition)) is not None:
+                    catalogs[partition] = found[1]
+            except CheckpointUnusable as error:
+                problems[partition] = error
+        none_yet = CheckpointUnusable("there is no checkpoint for this credit yet")
+        if not catalogs:
+            raise next(iter(problems.values()), none_yet)
+        revisions = revisions_in(_read_credit(reader, catalogs, name), name)
+        if not revisions:
+            raise none_yet
+        partition = revisions[-1].credit.journal.partition
+        if partition not in catalogs:
+            raise problems.get(partition, none_yet)
+        reader.check_catalog(partition, catalogs[partition])
+        return revisions, _replay_revisions(reader, partition, catalogs[partition], revisions)
+
+
+def _read_credit(reader: CheckpointReader, catalogs: dict[int, Catalog], name: str) -> Iterator[Record]:
+    """Yields the records of sla.credits that the indexes have for a credit, and all after the indexes."""
+    for partition, end in reader.ends[CREDITS].items():
+        reach, offsets = reader.load_credit_offsets(partition, catalogs.get(partition), (name,))
+        for offset in offsets.get(name, ()):
+            yield from reader.read(CREDITS, partition, max(offset, 0), min(offset + 1, end))
+        yield from reader.read(CREDITS, partition, 0 if reach is None else reach.offset + 1, end)
+
+
+def _replay_revisions(
+    reader: CheckpointReader, partition: int, catalog: Catalog, revisions: Sequence[CreditRevision]
+) -> ReplayedCredit:
+    if [one.credit.revision for one in revisions] != list(range(1, len(revisions) + 1)):
+        raise CheckpointUnusable("a revision is missing, or was published in two forms")
+    causes: dict[int, RevisionCause] = {}
+    starts, entries, history = [], 0, History()
+    for listed, group in groupby(revisions, key=lambda one: _checkpoint_before(catalog, one)):
+        published = list(group)
+        offsets = {one.credit.journal.offset for one in published}
+        checkpoint = reader.load(partition, listed.stored, Checkpoint)
+        records = list(reader.read(JOURNAL, partition, max(listed.position, 0), max(offsets) + 1))
+        for previous, record in zip([*records[:1], *records], records, strict=False):
+            if record.offset in offsets:
+                causes[record.offset] = decode_cause(previous, record)
+        records = [record for record in records if record.offset > listed.position]
+        with decoding():
+            history = _history.decode(checkpoint.common)
+            if (history.partition, history.position) != (partition, listed.position):
+                raise CheckpointUnusable(f"the checkpoint at offset {listed.position} is of another place")
+            _check_digests(history, unpack_events(checkpoint), records, published)
+            _check_calculation(history, checkpoint, records, published)
+        starts.append(listed.position + 1)
+        entries += len(records)
+    last = revisions[-1].credit
+    targets = all_targets(history.subscriptions[last.subscription])
+    target_events = _load_target_events(reader, catalog, last.journal, targets)
+    data = [one.data for one in revisions]
+    return ReplayedCredit(history, entries, target_events, causes, data, tuple(starts))
+
+
+def _checkpoint_before(catalog: Catalog, revision: CreditRevision) -> Listed:
+    offset = revision.credit.journal.offset
+    if offset > catalog.journal.offset:
+        raise CheckpointUnusable(f"there is no checkpoint for revision {revision.credit.revision} yet")
+    for listed in catalog.checkpoints:
+        if listed.position < offset <= listed.until:
+            return listed
+    raise CheckpointUnusable(f"the checkpoints know of no credit at offset {offset}")
+
+
+def _check_digests(
+    history: History,
+    emitted: dict[int, list[bytes]],
+    records: Sequence[Record],
+    published: Sequence[CreditRevision],
+) -> None:
+    digest, wanted = history.digest, {one.data for one in published}
+    places: list[JournalPosition] = []
+    for record in records:
+        digest = extend_digest(digest, record.value or b"")
+        for index, data in enumerate(emitted.get(record.offset, ())):
+            if data in wanted:
+                places.append(JournalPosition(history.partition, record.offset, index, digest.hex()))
+            digest = extend_digest(digest, data)
+    if places != [one.credit.journal for one in published]:
+        raise CheckpointUnusable(
+            f"the checkpoint at offset {history.position} does not lead to the published bytes and digest"
+        )
+
+
+def _check_calculation(
+    history: History, checkpoint: Checkpoint, records: Sequence[Record], published: Sequence[CreditRevision]
+) -> None:
+    """Adds the credit's subscription and its targets to `history`, and applies `records` to them alone: no
+    other subscription, target or ticket has a bearing on a credit."""
+    credit, position = published[-1].credit, history.position
+    entries = [_decode(record) for record in records]
+    targets = _named_targets(entries, credit.subscription)
+    for name, data in look_up(checkpoint.subscriptions, (credit.subscription,)).items():
+        history.subscriptions[name] = _subscription.decode(data)
+        targets |= all_targets(history.subscriptions[name])
+    for name, data in look_up(checkpoint.timelines, targets).items():
+        history.targets[name] = _timeline.decode(data)
+    projection = SlaProjection(history)
+    calculated: list[events.Credit] = []
+    for record, entry in zip(records, entries, strict=True):
+        narrowed = replace(entry, event=_narrow(entry.event, credit.subscription, targets))
+        for event, _ in projection.apply(record.offset, b"", narrowed):
+            if isinstance(event, events.CreditGranted) and event.credit == credit.credit:
+                calculated.append(event)
+    # Index and digest depend on the events of the others; `_check_digests` has checked them.
+    if len(calculated) != len(published) or any(
+        event.journal.offset != one.credit.journal.offset
+        or encode(replace(event, journal=one.credit.journal)) != one.data
+        for event, one in zip(calculated, published, strict=True)
+    ):
+        raise CheckpointUnusable(f"the state in the checkpoint at offset {position} leads to other revisions")
+
+
+def _decode(record: Record) -> DecodedEntry:
+    """An event that cannot be decoded is rejected, and only lets time pass. Raises Undecodable for a record
+    that is no entry."""
+    if (decoded := decode_entry_with_event(record.value or b"")) is not None:
+        return decoded
+    entry = decode_entry(record.value or b"")
+    with suppress(Undecodable):
+        return DecodedEntry(entry.recorded_at, entry.source, decode_event(entry.event))
+    return DecodedEntry(entry.recorded_at, entry.source, _ONLY_TIME)
+
+
+def _named_targets(entries: Sequence[DecodedEntry], subscription: str) -> set[str]:
+    """The targets that `entries` give to a subscription."""
+    return {
+        target
+        for entry in entries
+        if isinstance(event := entry.event, events.SubscriptionStarted | events.SubscriptionChanged)
+        and event.subscription == subscription
+        and isinstance(event.targets, tuple)
+        for target in event.targets
+    }
+
+
+def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events.Event:
+    """Returns what `event` means to a subscription with these `targets`."""
+    match event:
+        case events.TargetsObserved():
+            own = tuple(filter(targets.__contains__, event.targets))
+            return replace(event, targets=own) if own else _ONLY_TIME
+        case events.TermsPublished():
+            return event
+        case events.SubscriptionStarted() | events.SubscriptionChanged() | events.SubscriptionCancelled():
+            return event if event.subscription == subscription else _ONLY_TIME
+        case _:
+            return event if getattr(event, "target", None) in targets else _ONLY_TIME
+
+
+def _load_target_events(
+    reader: CheckpointReader, catalog: Catalog, until: JournalPosition, targets: set[str]
+) -> dict[str, list[JournalledEvent]]:
+    shards = reader.load(until.partition, catalog.target_events, Shards)
+    found: dict[str, list[JournalledEvent]] = {}
+    with decoding():
+        for target, entries in unpack_target_events(shards, targets).items():
+            records = (
+                Record(until.partition, offset, 0, None, data, {} if origin is None else {ORIGIN: origin})
+                for offset, origin, data in entries
+                if offset <= until.offset
+            )
+            found[target] = [one[1] for one in map(target_event, records) if one is not None]
+    return found

@@ -1,0 +1,214 @@
+"""Keeps the checkpoints of a journal partition on sla.projection.state, beside its snapshots.
+
+The catalog lists everything, with the offset and the checksum of each piece, and is written last. Pieces have
+keys that are never used again, so two writers at once cannot spoil each other's. The catalog is found by
+reading backwards, which is why it is repeated when snapshots have piled up behind it.
+"""
+
+from __future__ import annotations
+
+import time
+import zlib
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager, suppress
+from hashlib import sha256
+from typing import Any, TypeVar
+from uuid import uuid4
+
+import msgspec
+from kafka import KafkaProducer
+from msgspec import Struct
+
+from services.sla.checkpoints.contents import CreditOffsets, Shards, unpack_credit_offsets
+from services.sla.projections.history import STATE_VERSION
+from services.sla.projections.rules_version import RULES_VERSION
+from services.sla.state_store import PIECE_BYTES, SOURCE, Piece
+from shared.cloudevents import event_headers
+from shared.kafka_security import blocking_arguments
+from shared.range_reader import RangeReader
+from shared.settings import KafkaSettings
+from shared.topics import CREDITS, JOURNAL, MAX_RECORD_BYTES, SLA_STATE, Topic
+
+T = TypeVar("T")
+
+VERSION = (1, STATE_VERSION, RULES_VERSION)
+"""Of the checkpoints' own form, of the state in them, and of the rules that led to it."""
+CATALOG_KEY = b"checkpoints"
+INTERVAL = 1_000
+"""After how many entries and events a new checkpoint begins. A journal partition with fewer entries has no
+checkpoints."""
+_DIGEST_BYTES = sha256().digest_size
+_ACKNOWLEDGED_WITHIN_S = 120
+
+
+class CheckpointUnusable(Exception):
+    """The checkpoints do not serve; the message says why, as a clause."""
+
+
+class Stored(Struct, frozen=True, array_like=True):
+    """Where something is: its pieces have the keys "`key`/0", "`key`/1" and so on."""
+
+    key: str
+    pieces: tuple[Piece, ...]
+
+
+class Listed(Struct, frozen=True, array_like=True):
+    """A checkpoint after the entry at `position`, for the credits that follow up to the one at `until`."""
+
+    position: int
+    until: int
+    stored: Stored
+
+
+class Reach(Struct, frozen=True, array_like=True):
+    """The last record that was read of a partition. Its checksum tells another history from this one."""
+
+    offset: int
+    sha256: bytes
+
+
+class Catalog(Struct, frozen=True, array_like=True):
+    """All that is kept for a journal partition, and for the partition of sla.credits with the same number."""
+
+    version: tuple[int, int, int]
+    journal: Reach
+    checkpoints: tuple[Listed, ...]
+    target_events: Stored
+    history: Stored
+    """The whole state at the beginning of the last interval: the writer goes on from it."""
+    credits_end: int
+    """Where sla.credits ended when the writer began; -1 while it has not caught up with the journal."""
+    credits: tuple[Reach, Stored] | None
+    """The index of sla.credits; None if that is empty or may not be read."""
+
+    @property
+    def stored(self) -> set[Stored]:
+        """Everything that it lists."""
+        index = () if self.credits is None else (self.credits[1],)
+        return {self.target_events, self.history, *index, *(one.stored for one in self.checkpoints)}
+
+
+@contextmanager
+def decoding() -> Iterator[None]:
+    """Raises CheckpointUnusable where what was stored cannot be unpacked."""
+    try:
+        yield
+    except (msgspec.DecodeError, zlib.error, ValueError, LookupError, TypeError, ArithmeticError) as error:
+        raise CheckpointUnusable(f"a checkpoint cannot be decoded ({error})") from None
+
+
+class CheckpointReader:
+    """Reads checkpoints, the journal and sla.credits, as far as they reached when it was made."""
+
+    def __init__(self, reader: RangeReader) -> None:
+        self.settings = reader.settings
+        self.read = reader.read
+        # The journal is asked last: then it has the cause of everything on the others.
+        self.ends = reader.ends(SLA_STATE, CREDITS) | reader.ends(JOURNAL)
+        self._starts = reader.starts(SLA_STATE, self.ends[SLA_STATE])
+
+    def end(self, topic: Topic, partition: int) -> int:
+        """The offset at which a partition ends; 0 if it does not exist."""
+        return self.ends[topic].get(partition, 0)
+
+    def find_catalog(self, partition: int) -> tuple[int, Catalog] | None:
+        """Returns the last catalog of a partition with its offset, or None if there is none. Raises
+        CheckpointUnusable if it is damaged."""
+        first, end, span = self._starts.get(partition, 0), self.end(SLA_STATE, partition), 1
+        while end > first and self.end(JOURNAL, partition) >= INTERVAL:
+            start = max(end - span, first)
+            if found := [
+                one for one in self.read(SLA_STATE, partition, start, end) if one.key == CATALOG_KEY
+            ]:
+                value = found[-1].value or b""
+                if sha256(value[_DIGEST_BYTES:]).digest() != value[:_DIGEST_BYTES]:
+                    raise CheckpointUnusable("the catalog of checkpoints is damaged")
+                with decoding():
+                    return found[-1].offset, msgspec.msgpack.decode(value[_DIGEST_BYTES:], type=Catalog)
+            end, span = start, span * 2
+        return None
+
+    def check_catalog(self, partition: int, catalog: Catalog) -> None:
+        """Raises CheckpointUnusable if a catalog is of another version, or evidently of another journal."""
+        if catalog.version != VERSION:
+            raise CheckpointUnusable("the checkpoints are of another version")
+        if not self.has(JOURNAL, partition, catalog.journal):
+            raise CheckpointUnusable("the checkpoints are of another journal")
+
+    def has(self, topic: Topic, partition: int, reach: Reach) -> bool:
+        """Whether this very record is in a partition."""
+        if not 0 <= reach.offset < self.end(topic, partition):
+            return False
+        records = self.read(topic, partition, reach.offset, reach.offset + 1)
+        return [sha256(one.value or b"").digest() for one in records] == [reach.sha256]
+
+    def load(self, partition: int, stored: Stored, kind: type[T]) -> T:
+        """Returns what was stored. Raises CheckpointUnusable."""
+        offsets = [piece.offset for piece in stored.pieces]
+        start = max(min(offsets, default=0), self._starts.get(partition, 0))
+        end = min(max(offsets, default=-1) + 1, self.end(SLA_STATE, partition))
+        values = {record.offset: record.value for record in self.read(SLA_STATE, partition, start, end)}
+        pieces = [values.get(offset) or b"" for offset in offsets]
+        if [sha256(data).digest() for data in pieces] != [piece.sha256 for piece in stored.pieces]:
+            raise CheckpointUnusable("a piece of a checkpoint is damaged or gone")
+        with decoding():
+            return msgspec.msgpack.decode(b"".join(pieces), type=kind)
+
+    def load_credit_offsets(
+        self, partition: int, catalog: Catalog | None, names: Iterable[str] | None = None
+    ) -> tuple[Reach | None, CreditOffsets]:
+        """Returns how far the index of sla.credits reaches, and the offsets of the credits `names` or of all.
+        Without a usable index it reaches nowhere."""
+        if catalog and catalog.version == VERSION and catalog.credits:
+            reach, stored = catalog.credits
+            with suppress(CheckpointUnusable), decoding():
+                if self.has(CREDITS, partition, reach):
+                    return reach, unpack_credit_offsets(self.load(partition, stored, Shards), names)
+        return None, {}
+
+
+class CheckpointStore:
+    """Writes to one partition. Each method returns once the broker has acknowledged, or raises KafkaError."""
+
+    def __init__(self, settings: KafkaSettings, producer: Any, partition: int) -> None:
+        self._topic = settings.topic(SLA_STATE)
+        self._producer = producer
+        self._partition = partition
+
+    def save(self, value: Any) -> Stored:
+        """Writes `value` in pieces. It counts once a catalog lists it."""
+        key, data = f"checkpoint/{uuid4().hex[:16]}", msgspec.msgpack.encode(value)
+        pieces = [data[start : start + PIECE_BYTES] for start in range(0, len(data), PIECE_BYTES)]
+        return Stored(
+            key,
+            tuple(
+                Piece(self._send(f"{key}/{number}".encode(), piece), sha256(piece).digest())
+                for number, piece in enumerate(pieces)
+            ),
+        )
+
+    def save_catalog(self, catalog: Catalog) -> None:
+        """Makes `catalog` the one that counts."""
+        data = msgspec.msgpack.encode(catalog)
+        self._send(CATALOG_KEY, sha256(data).digest() + data)
+
+    def delete(self, unlisted: Iterable[Stored]) -> None:
+        """Lets Kafka drop what no catalog lists any more."""
+        for stored in unlisted:
+            for number in range(len(stored.pieces)):
+                self._send(f"{stored.key}/{number}".encode(), None)
+
+    def _send(self, key: bytes, data: bytes | None) -> int:
+        now_ms = time.time_ns() // 1_000_000
+        headers = event_headers(data or key, type_name="SavedState", source=SOURCE, time_ms=now_ms)
+        pairs = [(name, text.encode()) for name, text in headers.items()]
+        sent = self._producer.send(self._topic, data, key, pairs, self._partition)
+        return int(sent.get(_ACKNOWLEDGED_WITHIN_S).offset)
+
+
+@contextmanager
+def open_store(settings: KafkaSettings, partition: int) -> Iterator[CheckpointStore]:
+    """Opens a connection to write the checkpoints of a partition. Raises KafkaError."""
+    options = {"acks": "all", "retries": 10, "max_request_size": MAX_RECORD_BYTES}
+    with closing(KafkaProducer(**blocking_arguments(settings), **options)) as producer:
+        yield CheckpointStore(settings, producer, partition)

@@ -1,0 +1,166 @@
+"""Brings the checkpoints of a journal partition up to date, by a replay of its own.
+
+It goes on where it stopped last, or begins at the first entry: after an upgrade, a restore, or where it
+cannot use what it finds. It never takes the state from the service's snapshots.
+
+The journal is divided into intervals of `INTERVAL` entries and events. Only an interval with a credit gets a
+checkpoint, at its beginning.
+"""
+
+from __future__ import annotations
+
+import zlib
+from hashlib import sha256
+
+import structlog
+
+from services.sla.checkpoints import store as stores
+from services.sla.checkpoints.contents import (
+    Shards,
+    TargetEvents,
+    credit_state,
+    index_credit,
+    index_target_event,
+    pack_checkpoint,
+    pack_index,
+    unpack_target_events,
+)
+from services.sla.checkpoints.store import (
+    Catalog,
+    CheckpointReader,
+    CheckpointStore,
+    CheckpointUnusable,
+    Listed,
+    Reach,
+    Stored,
+    decoding,
+    open_store,
+)
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared.codec import encode_state, state_decoder
+from shared.events import CreditGranted
+from shared.kafka import Record
+from shared.kafka_permissions import PermissionMissing
+from shared.range_reader import open_range_reader
+from shared.settings import KafkaSettings
+from shared.topics import CREDITS, JOURNAL
+
+log = structlog.get_logger()
+
+_INTERVALS_A_ROUND = 100
+"""For how many intervals' entries the writer works before it saves a catalog: a restart loses no more."""
+_history = state_decoder(History)
+
+
+def update_checkpoints(settings: KafkaSettings, partition: int) -> None:
+    """Writes what is missing up to the present end of a journal partition. Raises JournalCorrupted,
+    OperatorError and KafkaError."""
+    caught_up = False
+    while not caught_up:
+        with open_range_reader(settings) as connection:
+            reader = CheckpointReader(connection)
+            if reader.end(JOURNAL, partition) < stores.INTERVAL:
+                return
+            with open_store(settings, partition) as store:
+                caught_up = _write_round(reader, store, partition)
+
+
+class _Intervals:
+    """A replay from the beginning of an interval on, which saves a checkpoint for each one with a credit."""
+
+    def __init__(self, store: CheckpointStore, history: History, listed: list[Listed]) -> None:
+        self.listed = listed
+        self._store = store
+        self._projection = SlaProjection(history)
+        self._begin()
+
+    def _begin(self) -> None:
+        self.position = self._projection.history.position
+        self.history = encode_state(self._projection.history)
+        """As it was at the beginning of the interval."""
+        self._events: list[tuple[int, bytes]] = []
+        self._needed = 0
+        """How many of the events lead up to the last credit."""
+
+    def apply(self, record: Record) -> None:
+        for event, data in self._projection.apply(record.offset, record.value or b""):
+            self._events.append((record.offset, data))
+            if isinstance(event, CreditGranted):
+                self._needed = len(self._events)
+        if record.offset - self.position + len(self._events) >= stores.INTERVAL:
+            self.save()
+            self._begin()
+
+    def save(self) -> None:
+        if events := self._events[: self._needed]:
+            checkpoint = pack_checkpoint(credit_state(_history.decode(self.history)), events)
+            self.listed.append(Listed(self.position, events[-1][0], self._store.save(checkpoint)))
+
+
+def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: int) -> bool:
+    """Returns whether the end of the journal was reached."""
+    old, usable = None, None
+    history, target_events = History(partition=partition), TargetEvents()
+    try:
+        if (found := reader.find_catalog(partition)) is not None:
+            old = found[1]
+            history, target_events = _resume(reader, partition, old)
+            usable = old
+    except CheckpointUnusable as error:
+        log.warning("checkpoints.unusable", partition=partition, reason=str(error), what="writing all again")
+    indexed = -1 if usable is None else usable.journal.offset
+    # The last interval was not over. It is replayed again, and its checkpoint replaced.
+    kept = [one for one in usable.checkpoints if one.position < history.position] if usable else []
+    intervals = _Intervals(store, history, kept)
+    end = min(reader.end(JOURNAL, partition), indexed + 1 + _INTERVALS_A_ROUND * stores.INTERVAL)
+    for record in reader.read(JOURNAL, partition, history.position + 1, end):
+        intervals.apply(record)
+        if record.offset > indexed:
+            index_target_event(target_events, record)
+    intervals.save()
+    (last,) = reader.read(JOURNAL, partition, end - 1, end)
+    caught_up = end == reader.end(JOURNAL, partition)
+    catalog = Catalog(
+        stores.VERSION,
+        _reach(last),
+        tuple(intervals.listed),
+        store.save(pack_index(target_events)),
+        store.save(zlib.compress(intervals.history, 1)),
+        reader.end(CREDITS, partition) if caught_up else -1,
+        _save_credit_offsets(reader, store, partition, usable) if caught_up else None,
+    )
+    store.save_catalog(catalog)
+    store.delete(old.stored - catalog.stored if old else ())
+    log.info("checkpoints.written", partition=partition, position=end - 1, count=len(catalog.checkpoints))
+    return caught_up
+
+
+def _resume(reader: CheckpointReader, partition: int, catalog: Catalog) -> tuple[History, TargetEvents]:
+    reader.check_catalog(partition, catalog)
+    history = reader.load(partition, catalog.history, bytes)
+    target_events = reader.load(partition, catalog.target_events, Shards)
+    with decoding():
+        return _history.decode(zlib.decompress(history)), unpack_target_events(target_events)
+
+
+def _save_credit_offsets(
+    reader: CheckpointReader, store: CheckpointStore, partition: int, catalog: Catalog | None
+) -> tuple[Reach, Stored] | None:
+    try:
+        # A connection of its own, because it is of no more use after a refusal.
+        with open_range_reader(reader.settings) as connection:
+            credits = CheckpointReader(connection)
+            reach, offsets = credits.load_credit_offsets(partition, catalog)
+            start = 0 if reach is None else reach.offset + 1
+            for record in credits.read(CREDITS, partition, start, reader.end(CREDITS, partition)):
+                index_credit(offsets, record)
+                reach = _reach(record)
+    except PermissionMissing as error:
+        log.warning("checkpoints.credits-unindexed", partition=partition, reason=str(error))
+        return None
+    return None if reach is None else (reach, store.save(pack_index(offsets)))
+
+
+def _reach(record: Record) -> Reach:
+    return Reach(record.offset, sha256(record.value or b"").digest())

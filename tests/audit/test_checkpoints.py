@@ -1,0 +1,316 @@
+"""Checkpoints on a real broker: a credit is proved from them, and a wrong one is found."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from contextlib import closing
+from datetime import date
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+from kafka import KafkaProducer
+from msgspec.structs import replace
+
+from cli.main import app
+from services.sla.audit.credit_proof import explain_from_checkpoints
+from services.sla.audit.credit_revisions import replay_records
+from services.sla.audit.explanation import explain_credit
+from services.sla.audit.quick_explanation import explain_progressively
+from services.sla.checkpoints import keeper, store, writer
+from services.sla.checkpoints.contents import credit_state, pack_checkpoint, pack_index
+from services.sla.checkpoints.store import CheckpointReader, Listed, open_store
+from services.sla.checkpoints.writer import update_checkpoints
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared.events import (
+    ClockAdvanced,
+    CreditGranted,
+    DowntimeCorrected,
+    MaintenanceAnnounced,
+    SubscriptionChanged,
+    TargetsObserved,
+    TicketOpened,
+    WorkLogged,
+)
+from shared.kafka import read_topic
+from shared.money import Amount
+from shared.range_reader import RangeReader, open_range_reader
+from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
+from shared.topics import CREDITS, JOURNAL, SLA_STATE, TOPIC_OF
+from tests.audit.example_journal import (
+    OUTAGE,
+    UPTIME,
+    changed,
+    credits,
+    emitted_events,
+    journal,
+    october_with_outages,
+    started,
+    terms,
+)
+from tests.waiting import eventually
+
+OUTAGE_END = parse_instant("2026-10-11T06:00:00.000Z")
+
+
+def history(days=100):
+    """October of three subscriptions, a ticket, and months later two corrections of the long outage."""
+    start = parse_instant("2026-10-01T12:00:00.000Z")
+    events = [
+        *october_with_outages(),
+        ("2026-09-30T22:00:00.000Z", started(account="A-0", subscription="S-0", targets=("shop", "mail"))),
+        ("2026-09-30T22:00:00.000Z", started(account="A-2", subscription="S-2", targets=("mail",))),
+        ("2026-09-30T22:00:00.000Z", replace(changed("2026-09-30T22:00:00.000Z", "up"), target="mail")),
+        ("2026-10-02T08:00:00.000Z", TicketOpened("A-1", "S-1", "T-1", "down", "account", start)),
+        ("2026-10-03T08:00:00.000Z", WorkLogged("A-1", "T-1", "1", 50, start)),
+        (
+            "2026-10-04T08:00:00.000Z",
+            MaintenanceAnnounced("shop", "M", OUTAGE_END, Instant(OUTAGE_END + HOUR), start),
+        ),
+        ("2026-10-05T08:00:00.000Z", replace(terms("exact"), effective_on=date(2026, 10, 15))),
+        ("2026-11-20T08:00:00.000Z", SubscriptionChanged("A-2", "S-2", date(2026, 10, 5), targets=("shop",))),
+    ]
+    for day in range(days):
+        at = Instant(start + day * DAY)
+        events.append((format_instant(at), TargetsObserved(("mail", "shop"), at)))
+        if day in (60, 90):
+            end = Instant(OUTAGE_END + day // 30 * DAY)
+            events.append(
+                (format_instant(at), DowntimeCorrected("shop", OUTAGE_END, end, "down", "late", "anna", at))
+            )
+    return sorted(events, key=lambda one: one[0])
+
+
+RECORDS = journal(history())
+
+
+@pytest.fixture(autouse=True)
+def short_intervals(monkeypatch):
+    monkeypatch.setattr(store, "INTERVAL", 10)
+
+
+def in_order(settings):
+    options = {"retries": 300, "max_in_flight_requests_per_connection": 1}
+    return closing(KafkaProducer(bootstrap_servers=settings.bootstrap, **options))
+
+
+def send(settings, topic, values, partition=0):
+    with in_order(settings) as producer:
+        for value in values:
+            producer.send(settings.topic(topic), value, b"A-1", partition=partition)
+        producer.flush()
+
+
+def record(settings, records, start=0, published=None):
+    """Writes `records` from offset `start` on to the journal, and publishes their events or `published`."""
+    with in_order(settings) as producer:
+        for one in records[start:]:
+            headers = [(name, text.encode()) for name, text in one.headers.items()]
+            producer.send(settings.topic(JOURNAL), one.value, partition=0, headers=headers)
+        for event, data in emitted_events(records) if published is None else published:
+            if event.journal.offset >= start:
+                producer.send(settings.topic(TOPIC_OF[type(event)]), data, partition=0)
+        producer.flush()
+
+
+def catalog_of(settings):
+    with open_range_reader(settings) as connection:
+        found = CheckpointReader(connection).find_catalog(0)
+    return found and found[1]
+
+
+def garant(*arguments):
+    result = CliRunner().invoke(app, arguments)
+    return result.exit_code, " ".join(result.stdout.split())
+
+
+def wrong_checkpoints():
+    found = CliRunner().invoke(app, ["verify", "--json", "--probe-days", "1"]).stdout.splitlines()
+    return [one["id"] for one in map(json.loads, found) if one["kind"] == "changed-checkpoint"]
+
+
+@pytest.fixture
+def installation(topics):
+    record(topics, RECORDS)
+    update_checkpoints(topics, 0)
+    return topics
+
+
+def test_every_credit_is_explained_from_checkpoints_as_by_the_full_replay(topics, monkeypatch, billing):
+    """The writer stops and goes on several times, also in the middle of an interval."""
+    monkeypatch.setattr(writer, "_INTERVALS_A_ROUND", 4)
+    for start, end in ((0, 23), (23, 25), (25, len(RECORDS))):
+        record(topics, RECORDS[:end], start)
+        update_checkpoints(topics, 0)
+    assert len(credits(RECORDS)) >= 5
+    for name, revisions in credits(RECORDS).items():
+        quick = explain_from_checkpoints(topics, name)
+        full = explain_credit(revisions, replay_records(RECORDS, revisions))
+        assert quick.replay_agrees
+        assert replace(quick, checkpoints=(), replayed_entries=full.replayed_entries) == full
+    assert wrong_checkpoints() == []
+    last_values = {one.key: one.value for one in read_topic(topics, SLA_STATE)}
+    listed = {f"{stored.key}/0".encode() for stored in catalog_of(topics).stored}
+    assert {key for key, value in last_values.items() if value} == {store.CATALOG_KEY, *listed}
+
+
+def test_the_command_says_what_was_checked(installation):
+    status, text = garant("explain", OUTAGE)
+    assert status == 0
+    assert "replay agrees, from checkpoints before offsets" in text
+    assert "Not checked: the journal before a checkpoint" in text
+    document = json.loads(garant("explain", OUTAGE, "--json")[1])
+    assert (document["replay_agrees"], len(document["checkpoints"])) == (True, 3)
+    status, text = garant("explain", OUTAGE, "--full-replay")
+    assert (status, "Not checked" in text) == (0, False)
+    assert f"Checkpoints on the way: {len(catalog_of(installation).checkpoints)}, each with the state" in text
+
+
+def test_what_is_read_does_not_grow_with_history(installation, monkeypatch):
+    read, counts = RangeReader.read, []
+
+    def counting(*arguments):
+        for one in read(*arguments):
+            counts[-1] += 1
+            yield one
+
+    def explain():
+        counts.append(0)
+        with monkeypatch.context() as patch:
+            patch.setattr(RangeReader, "read", counting)
+            explain_from_checkpoints(installation, OUTAGE)
+
+    explain()
+    record(installation, journal(history(500)), len(RECORDS))
+    send(installation, CREDITS, [credits(RECORDS)[UPTIME][0].data] * 300)
+    update_checkpoints(installation, 0)
+    explain()
+    assert counts[0] < len(RECORDS) / 2
+    assert counts[1] <= counts[0] + 8  # the catalog is followed by the deletions of what it replaced
+
+
+def test_without_a_checkpoint_the_whole_journal_is_replayed_and_that_is_said(topics):
+    record(topics, RECORDS[:60])
+    assert (
+        "from its beginning, because there is no checkpoint for this credit yet"
+        in garant("explain", OUTAGE)[1]
+    )
+    update_checkpoints(topics, 0)
+    record(topics, RECORDS, 60)
+    status, text = garant("explain", OUTAGE)
+    assert (status, "replay agrees: " in text) == (0, True)
+    assert "there is no checkpoint for revision 2 yet" in text
+
+
+@pytest.mark.parametrize("indexed", [False, True])
+def test_a_revision_that_the_journal_does_not_cause_is_found_in_any_partition(installation, indexed):
+    last = credits(RECORDS)[OUTAGE][-1].data
+    send(installation, CREDITS, [last.replace(b'"revision":3', b'"revision":4')], 0 if indexed else 1)
+    if indexed:
+        update_checkpoints(installation, 0)
+    status, text = garant("explain", OUTAGE)
+    assert (status, "REPLAY DISAGREES" in text) == (1, True)
+
+
+def test_a_credit_with_another_digest_disagrees(topics):
+    digest = credits(RECORDS)[OUTAGE][0].credit.journal.digest.encode()
+    record(
+        topics, RECORDS, 0, [(one, data.replace(digest, b"0" * 64)) for one, data in emitted_events(RECORDS)]
+    )
+    update_checkpoints(topics, 0)
+    assert garant("explain", OUTAGE)[0] == 1
+
+
+def forge(settings, position=15):
+    """Returns the events of a history in which the price was ten times as high from `position` on, and saves
+    a checkpoint that leads to them."""
+    projection, emitted = SlaProjection(History()), []
+    for one in RECORDS[:30]:
+        emitted += projection.apply(one.offset, one.value)
+        if one.offset == position:
+            projection.history.subscriptions["S-1"].prices.values[0] = Amount(1_200_000)
+            projection = SlaProjection(projection.history)
+            state = credit_state(projection.history)
+    after = [(event.journal.offset, data) for event, data in emitted if event.journal.offset > position]
+    with open_store(settings, 0) as saving:
+        listed = Listed(position, 29, saving.save(pack_checkpoint(state, after)))
+        saving.save_catalog(replace(catalog_of(settings), checkpoints=(listed,)))
+    return emitted
+
+
+def test_a_wrong_checkpoint_does_not_discredit_a_right_credit(topics):
+    record(topics, RECORDS[:30])
+    update_checkpoints(topics, 0)
+    forge(topics)
+    status, text = garant("explain", OUTAGE)
+    assert (status, "replay agrees: " in text) == (0, True)
+    assert "WRONG CHECKPOINT (15)" in text
+
+
+def test_a_wrong_credit_with_a_checkpoint_to_match_is_found_by_the_full_replay(topics, billing):
+    record(topics, RECORDS[:30], published=[])
+    update_checkpoints(topics, 0)
+    send(topics, CREDITS, [data for event, data in forge(topics) if isinstance(event, CreditGranted)])
+    assert "Not checked: the journal before a checkpoint" in garant("explain", OUTAGE)[1]
+    status, text = garant("explain", OUTAGE, "--full-replay")
+    assert (status, "REPLAY DISAGREES" in text, "WRONG CHECKPOINT" in text) == (1, True, True)
+    assert wrong_checkpoints() == ["changed-checkpoint:sla.journal/0/15"]
+
+
+def test_indexes_that_leave_something_out_are_found_by_verify(installation, billing):
+    catalog = catalog_of(installation)
+    with open_store(installation, 0) as saving:
+        empty = saving.save(pack_index({}))
+        saving.save_catalog(replace(catalog, target_events=empty, credits=(catalog.credits[0], empty)))
+    assert [one.rpartition("/")[2] for one in wrong_checkpoints()] == ["credits", "target-events"]
+
+
+@pytest.mark.parametrize("reason", ["of another version", "of another journal", "is damaged", "or gone"])
+def test_unusable_checkpoints_are_not_used_and_are_written_again(installation, reason):
+    catalog = catalog_of(installation)
+    with open_store(installation, 0) as saving:
+        if reason == "of another version":
+            saving.save_catalog(replace(catalog, version=(0, 0, 0)))
+        elif reason == "of another journal":
+            saving.save_catalog(replace(catalog, journal=replace(catalog.journal, sha256=b"other")))
+        elif reason == "is damaged":
+            saving._send(store.CATALOG_KEY, b"torn")
+        else:
+            (piece,) = catalog.target_events.pieces
+            moved = replace(catalog.target_events, pieces=(replace(piece, offset=10**6),))
+            saving.save_catalog(replace(catalog, target_events=moved))
+    status, text = garant("explain", OUTAGE)
+    assert (status, "replay agrees: " in text, reason in text) == (0, True, True)
+    update_checkpoints(installation, 0)
+    assert explain_from_checkpoints(installation, OUTAGE).replay_agrees
+
+
+def test_the_writer_is_due_after_a_credit_and_the_catalog_stays_near_the_end(installation):
+    assert keeper.find_due(installation, [0]) == []
+    send(installation, SLA_STATE, [b"a piece of a snapshot"] * 20)
+    assert keeper.find_due(installation, [0]) == []
+    assert list(read_topic(installation, SLA_STATE))[-1].key == store.CATALOG_KEY
+    send(installation, CREDITS, [credits(RECORDS)[OUTAGE][0].data])
+    assert keeper.find_due(installation, [0]) == [0]
+
+
+def test_the_service_gives_an_existing_history_its_checkpoints(topics, monkeypatch):
+    """With the real interval, because the writer and the console's replay are other processes."""
+    monkeypatch.setattr(store, "INTERVAL", 1_000)
+    monkeypatch.setattr(keeper, "_LOOK_EVERY_S", 0.05)
+    records = journal([*[("2026-09-01T00:00:00.000Z", ClockAdvanced())] * 1_200, *october_with_outages()])
+    record(topics, records)
+
+    async def keep():
+        partitions = {0: SimpleNamespace(position=len(records) - 1)}
+        task = asyncio.create_task(
+            keeper.keep_checkpoints(SimpleNamespace(lock=asyncio.Lock(), partitions=partitions), topics)
+        )
+        await asyncio.to_thread(eventually, lambda: catalog_of(topics))
+        task.cancel()
+
+    asyncio.run(keep())
+    first = next(explain_progressively(topics, OUTAGE)).explanation
+    assert (first.replay_agrees, first.checkpoints, first.replayed_entries) == (True, (1_000,), 204)
