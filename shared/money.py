@@ -34,6 +34,6 @@ def format_amount(hundredths: int) -> str:
 def round_half_up(exact: Fraction) -> Amount:
     """Rounds hundredths to whole ones. Halves are rounded away from zero, so that a credit and its correction
     are the same amount."""
-    doubled = abs(exact) * 2 + 1
-    whole = doubled.numerator // (2 * doubled.denominator)
-    return Amount(-whole if exact < 0 else whole)
+    numerator, denominator = exact.as_integer_ratio()
+    whole = (2 * abs(numerator) + denominator) // (2 * denominator)
+    return Amount(-whole if numerator < 0 else whole)

@@ -6,18 +6,22 @@ asked once for each cohort, and only then are its subscriptions looked at one by
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable
+from collections.abc import Hashable
 
+from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
+from services.sla.projections.timeline import NEVER
 
 
 class Cohort:
-    """Subscriptions with the same targets at all times, the same end, and the same last conclusions."""
+    """Subscriptions with the same targets at all times, and the same last conclusions."""
 
-    __slots__ = ("key", "members", "targets")
+    __slots__ = ("ended_at", "key", "members", "targets")
 
-    def __init__(self, key: Hashable, targets: tuple[str, ...]) -> None:
+    def __init__(self, key: Hashable, targets: tuple[str, ...], ended_at: int) -> None:
         self.key = key
+        self.ended_at = ended_at
+        """When the members' service windows ended (ms); NEVER until they have."""
         self.targets = targets
         """Every target that the members depend on at any time."""
         self.members: dict[str, SubscriptionHistory] = {}
@@ -36,24 +40,25 @@ class Cohorts:
         self._by_subscription: dict[str, Cohort] = {}
         self._by_target: dict[str, tuple[Cohort] | set[Cohort]] = {}
 
-    def depending_on(self, target: str) -> Collection[Cohort]:
-        """The cohorts that depend on `target` at any time, in no order."""
-        return self._by_target.get(target, ())
+    def depending_on(self, target: str, since: int = -NEVER) -> list[Cohort]:
+        """The cohorts that ever depend on `target`, in no order, without those that had ended by `since`."""
+        return [cohort for cohort in self._by_target.get(target, ()) if since < cohort.ended_at]
 
-    def place(self, subscription: SubscriptionHistory) -> Cohort:
-        """Puts a subscription that is new or may have changed into its cohort, and returns that."""
-        name, key = subscription.subscription, _key(subscription)
+    def place(self, view: SubscriptionView) -> None:
+        """Puts a subscription that is new or may have changed into its cohort."""
+        subscription, window_end = view.subscription, view.window_end
+        ended_at = window_end if window_end <= subscription.evaluated_at else NEVER
+        name, key = subscription.subscription, _key(subscription, ended_at)
         before = self._by_subscription.get(name)
         if before is not None:
             if before.key == key:
-                return before
+                return
             del before.members[name]
             if not before.members:
                 self._remove(before)
-        cohort = self._by_key.get(key) or self._add(Cohort(key, tuple(all_targets(subscription))))
+        cohort = self._by_key.get(key) or self._add(Cohort(key, tuple(all_targets(subscription)), ended_at))
         cohort.members[name] = subscription
         self._by_subscription[name] = cohort
-        return cohort
 
     def _add(self, cohort: Cohort) -> Cohort:
         self._by_key[cohort.key] = cohort
@@ -76,13 +81,13 @@ class Cohorts:
                 del self._by_target[target]
 
 
-def _key(subscription: SubscriptionHistory) -> Hashable:
+def _key(subscription: SubscriptionHistory, ended_at: int) -> Hashable:
     """All that `unaffected_until` and `changes_nothing` read of a subscription.
 
     Whatever else they come to read has to be added here, or one member would answer for others unlike it.
     """
     return (
-        subscription.ends_on,
+        ended_at,  # an end that is yet to come shows in `uptime_due` in time
         subscription.uptime_due,
         next(reversed(subscription.months), None),
         next(reversed(subscription.outage_credits), None),

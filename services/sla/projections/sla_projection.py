@@ -54,7 +54,7 @@ class SlaProjection:
         self._quiet = QuietTargets(history.targets)
         self._timers = Timers()
         for subscription in history.subscriptions.values():
-            self._cohorts.place(subscription)
+            self._cohorts.place(self._view(subscription))
             self._set_timer(subscription, UPTIME, subscription.uptime_due)
             self._set_timer(subscription, QUOTA, subscription.quota_due)
         for name, ticket in history.tickets.items():
@@ -159,10 +159,8 @@ class SlaProjection:
         now, changed_since = self.history.recorded_at, dict[Cohort, int]()
         for name in self._quiet.observe(names, through, now):
             target = self._timeline(name)
-            unaffected = {
-                cohort: unaffected_until(self._view(cohort.example), name, now)
-                for cohort in self._cohorts.depending_on(name)
-            }
+            cohorts = self._cohorts.depending_on(name, timeline.observation_reaches_back_to(target))
+            unaffected = {each: unaffected_until(self._view(each.example), name, now) for each in cohorts}
             since = timeline.extend_observation(target, through)
             self._store_timeline(name, target)
             until = min(unaffected.values(), default=NEVER)
@@ -214,14 +212,14 @@ class SlaProjection:
         """Updates the credits of cohorts, each from when its availability may have changed (ms)."""
         affected: dict[str, int] = {}
         for cohort, since in changed_since.items():
-            view = self._view(cohort.example)
-            if since < view.window_end and not changes_nothing(view, since):
+            if since < cohort.ended_at and not changes_nothing(self._view(cohort.example), since):
                 affected |= dict.fromkeys(cohort.members, since)
         history, emitted = self.history, list[EmittedEvent]()
         for subscription in _in_order(history.subscriptions[name] for name in affected):
-            since = affected[subscription.subscription]
-            emitted += credits.update_credits(self._view(subscription), since, history.recorded_at)
-            self._cohorts.place(subscription)
+            since, view = affected[subscription.subscription], self._view(subscription)
+            if since < view.window_end:
+                emitted += credits.update_credits(view, since, history.recorded_at)
+                self._cohorts.place(view)
         return emitted
 
     # Subscriptions, terms and tickets
@@ -325,7 +323,7 @@ class SlaProjection:
         subscription = view.subscription
         subscription.uptime_due = credits.next_due(view)
         self._set_timer(subscription, UPTIME, subscription.uptime_due)
-        self._cohorts.place(subscription)
+        self._cohorts.place(view)
 
     def _schedule_quota(self, subscription: SubscriptionHistory) -> None:
         subscription.quota_due = quota.next_due(subscription, self.history.terms.zone)

@@ -128,6 +128,11 @@ def extend_observation(timeline: Timeline, through: int) -> int:
     return _start_of_unmeasured(timeline, before) if extended else NEVER
 
 
+def observation_reaches_back_to(timeline: Timeline) -> int:
+    """The first instant at which the timeline may change when the target is observed further."""
+    return _start_of_unmeasured(timeline, timeline.observed_until)
+
+
 def steady_until(timeline: Timeline, now: int) -> int:
     """Until when (ms) further observation only adds time in the last state, as long as nothing is reported.
 
