@@ -10,8 +10,11 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from bench import (
+    billing_rest,
     disk,
+    explain,
     intake,
+    invoice_day,
     latency,
     mass_credits,
     memory,
@@ -120,6 +123,18 @@ def _shared_server(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield shared_server.measure(chosen.customers // 10)
 
 
+def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield from explain.measure(settings, chosen.years, chosen.customers)
+
+
+def _billing_rest(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield from billing_rest.measure(settings, chosen.customers)
+
+
+def _invoice_day(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield invoice_day.measure(settings, chosen.invoices)
+
+
 PARTS = {
     "throughput": Part(_throughput, (throughput.rows,), ("results", "rounds")),
     "kafka-streams": Part(_kafka_streams, (streams_comparison.rows,)),
@@ -129,8 +144,11 @@ PARTS = {
     "shared-server": Part(_shared_server, (shared_server.rows,), ("customers",)),
     "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
     "replay": Part(_replay, (year.rows,), ("years",)),
+    "explain": Part(_explain, (explain.rows,), ("years", "customers")),
     "agent": Part(_agent, (probe.rows,), ("seconds",)),
     "disk": Part(_disk, (disk.rows,)),
+    "billing-rest": Part(_billing_rest, (billing_rest.rows,), ("customers",)),
+    "invoice-day": Part(_invoice_day, (invoice_day.rows,), ("invoices",)),
     "support": Part(_support, (support.rows,), ("tickets",)),
     "intake": Part(_intake, (intake.rows,), ("emails",)),
     "tickets": Part(_tickets, (tickets.rows,)),
