@@ -10,6 +10,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Hashable, Mapping
 from datetime import date
 from enum import IntEnum
+from functools import lru_cache
 from itertools import pairwise
 from typing import Any, cast
 
@@ -199,8 +200,12 @@ def _availability_at(
     instant: int, states: list[list[TimelineSpan]], excluded: list[ExcludedSpans]
 ) -> Availability:
     """Down if any target is, else excluded if any target is, else unmeasured if any target is, else up."""
-    by_target = [spans[bisect_right(spans, instant, key=lambda s: s[0]) - 1][2] for spans in states]
-    in_maintenance = [bool(spans) and _covers(spans, instant) for spans in excluded]
+    by_target = tuple([spans[bisect_right(spans, (instant, NEVER + 1)) - 1][2] for spans in states])
+    return _combine_states(by_target, tuple([bool(spans) and _covers(spans, instant) for spans in excluded]))
+
+
+@lru_cache(maxsize=1_024)
+def _combine_states(by_target: tuple[TimelineState, ...], in_maintenance: tuple[bool, ...]) -> Availability:
     down = [state is TimelineState.DOWN for state in by_target]
     if any(is_down and not out for is_down, out in zip(down, in_maintenance, strict=True)):
         return Availability.DOWN

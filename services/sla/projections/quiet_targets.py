@@ -35,19 +35,20 @@ class QuietTargets:
 
     def remove(self, targets: Iterable[str]) -> None:
         """Removes those of the `targets` that are quiet: something has happened to them."""
-        self._names.difference_update(targets)
+        for target in self._names.intersection(targets):
+            self._names.remove(target)
+            self._timelines.separate(target)
 
     def observe(self, targets: Sequence[str], through: int, now: int) -> Sequence[str]:
         """Extends the observation of the `targets` that are quiet up to `through`. Returns the others."""
         while self._limits and self._limits[0][0] <= now:
-            self._names.discard(heapq.heappop(self._limits)[1])
+            self.remove([heapq.heappop(self._limits)[1]])
         if through > now:
             return targets
-        others: Sequence[str] = ()
-        quiet: Sequence[str] = targets
-        if not self._names.issuperset(targets):
-            quiet = tuple(filter(self._names.__contains__, targets))
-            others = tuple(filterfalse(self._names.__contains__, targets))
+        if self._timelines.extend_together(targets, through):
+            return ()  # only quiet targets are ever extended together
+        others = tuple(filterfalse(self._names.__contains__, targets))
+        quiet = tuple(filter(self._names.__contains__, targets)) if others else targets
         return others if self._timelines.extend_observation(quiet, through) else targets
 
 

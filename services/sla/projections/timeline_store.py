@@ -57,14 +57,10 @@ class TimelineStore(Mapping[str, Timeline]):
 
         Returns False and changes nothing if one of them was observed for longer before.
         """
-        if not targets:
-            return True
-        shared = self._observed[targets[0]]
-        if shared.through <= through and shared.targets == targets:
-            shared.through = int(through)
+        if self.extend_together(targets, through):
             return True
         before = set(map(self._observed.__getitem__, targets))
-        if max(each.through for each in before) > through:
+        if any(each.through > through for each in before):
             return False
         for each in before:
             each.targets = ()
@@ -72,13 +68,26 @@ class TimelineStore(Mapping[str, Timeline]):
         self._observed.update(dict.fromkeys(targets, shared))
         return True
 
+    def extend_together(self, targets: Sequence[str], through: int) -> bool:
+        """Like `extend_observation`, in one step. Returns False unless exactly these targets were extended
+        together the last time, and none of them was set or separated since."""
+        shared = self._observed.get(targets[0]) if targets else None
+        if shared is None or shared.through > through or shared.targets != targets:
+            return False
+        shared.through = int(through)
+        return True
+
+    def separate(self, target: str) -> None:
+        """Ends `extend_together` for the target and those that it was observed with."""
+        if (shared := self._observed.get(target)) is not None:
+            shared.targets = ()
+
     def __setitem__(self, target: str, timeline: Timeline) -> None:
         name = target if target in self._timelines else sys.intern(target)
         short = len(timeline.changed_at) <= MAX_PACKED
         plain = short and not timeline.corrections and not timeline.maintenance
         self._timelines[name] = _encoder.encode(timeline) if plain else timeline
-        if (before := self._observed.get(name)) is not None:
-            before.targets = ()
+        self.separate(name)
         self._observed[name] = _Observation(timeline.through)
 
     def __getitem__(self, target: str) -> Timeline:
