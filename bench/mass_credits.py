@@ -12,6 +12,7 @@ append of the first journal entry that causes a credit, until billing's database
 
 Meanwhile /live of both services is asked ten times a second, and four times a second the deadline of a ticket
 passes: its ResponseMissed is late by the time from the end of its grace until the record is published.
+The month's figures include the end of the SLA service's start, and its processor time all of that start.
 """
 
 from __future__ import annotations
