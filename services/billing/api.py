@@ -26,7 +26,7 @@ from services.billing.imports.api import import_routes, waiting_invoice_routes
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_email_api import invoice_email_routes
 from services.billing.invoice_preview import preview_invoice
-from services.billing.invoice_schedule import list_pending_invoices, next_term
+from services.billing.invoice_schedule import list_pending_invoices, next_term, scan_pending_invoices
 from services.billing.invoices import Invoice, list_invoices, read_invoice
 from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
 from services.billing.overview import overview_routes
@@ -259,8 +259,9 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
         waiting = []
         if body.subscription is None:
             with read_transaction(engine) as connection:
-                pending = list_pending_invoices(connection, rules, clock())
-            waiting = [one.subscription.id for one in pending if one.needs_approval and not one.final]
+                pending = scan_pending_invoices(connection, rules, clock())
+                to_approve = [one for one in pending if one.needs_approval and not one.final]
+            waiting = [one.subscription.id for one in sorted(to_approve, key=lambda one: one.place)]
 
         def is_chosen(subscription: str) -> bool:
             return subscription not in waiting and body.subscription in (None, subscription)
@@ -268,8 +269,8 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
         issued = issue_through(engine, body.through, rules, clock, is_chosen)
         metrics.INVOICES.inc(len(issued))
         with read_transaction(engine) as connection:
-            pending = list_pending_invoices(connection, rules, clock(), body.through)
-        blocked = {one.blocked_by for one in pending if one.blocked_by and is_chosen(one.subscription.id)}
+            pending = scan_pending_invoices(connection, rules, clock(), body.through)
+            blocked = {one.blocked_by for one in pending if one.blocked_by and is_chosen(one.subscription.id)}
         return responses.IssuedResponse(issued=issued, waiting=waiting, blocked=sorted(blocked))
 
     @routes.get("/drafts", responses=PAGED)

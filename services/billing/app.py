@@ -22,6 +22,7 @@ from services.billing.change_cache import ChangeCache
 from services.billing.connectors import open_connector
 from services.billing.connectors.connector import Connector
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
+from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.credit_notes import issue_credit_notes
 from services.billing.credit_transfers import plan_transfers, transfer_credits
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
@@ -176,20 +177,28 @@ def issue_and_update_gauges(
     cache, now = cache or ChangeCache(), clock()
     with read_transaction(engine) as connection:
         backlog = read_backlog(connection, rules, now, cache)
-        pending = list_pending_invoices(connection, rules, now, among=backlog.to_invoice)
         is_unconfirmed = is_restore_unconfirmed(connection)
     numbers: list[str] = []
+    blocked = to_approve = due = 0
+    for start in range(0, len(backlog.to_invoice), MAX_IN_QUERY):  # all at once would not fit in memory
+        with read_transaction(engine) as connection:
+            page = backlog.to_invoice[start : start + MAX_IN_QUERY]
+            pending = list_pending_invoices(connection, rules, now, among=page)
+        blocked += sum(is_unconfirmed or one.blocked_by is not None for one in pending)
+        to_approve += sum(one.needs_approval for one in pending)
+        due += sum(one.is_due(now) for one in pending)
+        if issue and not is_unconfirmed:
+            numbers += issue_due_invoices(engine, pending, rules, clock, beat)
     if is_unconfirmed:
         log.error("billing.invoice.blocked", reason=UNCONFIRMED)
     elif issue:
-        numbers = issue_due_invoices(engine, pending, rules, clock, beat)
         # A subscription's last invoice may have left credit over.
         numbers += issue_credit_notes(engine, rules, clock, beat, None if numbers else backlog.to_refund)
     metrics.INVOICES.inc(len(numbers))
-    metrics.INVOICES_BLOCKED.set(sum(is_unconfirmed or one.blocked_by is not None for one in pending))
-    metrics.SUBSCRIPTIONS_TO_APPROVE.set(sum(one.needs_approval for one in pending))
+    metrics.INVOICES_BLOCKED.set(blocked)
+    metrics.SUBSCRIPTIONS_TO_APPROVE.set(to_approve)
     with read_transaction(engine) as connection:
-        if numbers or any(one.is_due(now) for one in pending):
+        if numbers or due:
             backlog = read_backlog(connection, rules, clock(), cache)
         update_ledger_gauges(connection, clock(), figures=backlog.figures)
     return numbers

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import date
+from heapq import nsmallest
 from itertools import takewhile
 
 from msgspec import Struct, structs
@@ -125,8 +126,8 @@ def list_pending_invoices(
     else:
         pages = _read_maybe_uninvoiced(connection, through or today, account)
     found = _find_pending(connection, rules, through or today, pages, only_final)
-    places = {_place(one[0], one[1][0]): one for one in found}
-    chosen = [places[place] for place in sorted(places) if place > after][:limit]
+    later = (one for one in found if _place_of(one) > after)
+    chosen = sorted(later, key=_place_of) if limit is None else nsmallest(limit, later, key=_place_of)
     if not chosen:
         return []
     held = find_held_subscriptions(connection)
@@ -137,13 +138,26 @@ def list_pending_invoices(
     ]
 
 
+def scan_pending_invoices(
+    connection: Connection, rules: InvoicingRules, now: Instant, through: date | None = None
+) -> Iterator[PendingInvoice]:
+    """All of `list_pending_invoices`, in no particular order, with only a page of them in memory."""
+    if rules.credits_only:
+        return
+    today, held = local_date(now, rules.zone), find_held_subscriptions(connection)
+    for page in _read_maybe_uninvoiced(connection, through or today, None):
+        if found := list(_find_pending(connection, rules, through or today, [page])):
+            yield from _describe_pending(connection, rules, today, found, held)
+
+
 def list_pending_ids(connection: Connection, rules: InvoicingRules, today: date) -> list[str]:
-    """The subscriptions that have a pending invoice. Who they are does not depend on the time of day, on
-    closed months, the seller or the customers' details."""
+    """The subscriptions that have a pending invoice, in the order of `list_pending_invoices`. Who they are
+    does not depend on the time of day, on closed months, the seller or the customers' details."""
     if rules.credits_only:
         return []
     pages = _read_maybe_uninvoiced(connection, today, None)
-    return [subscription.id for subscription, _, _ in _find_pending(connection, rules, today, pages)]
+    ids = {_place_of(one): one[0].id for one in _find_pending(connection, rules, today, pages)}
+    return [ids[place] for place in sorted(ids)]
 
 
 def _find_pending(
@@ -207,6 +221,11 @@ def _as_final(invoice: PendingInvoice, final: FinalInvoice, rules: InvoicingRule
 
 def _place(subscription: Subscription, term: Term) -> str:
     return f"{term[0]}/{subscription.id}"
+
+
+def _place_of(uninvoiced: _Uninvoiced) -> str:
+    subscription, terms, _ = uninvoiced
+    return _place(subscription, terms[0])
 
 
 def list_uninvoiced_terms(

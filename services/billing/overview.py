@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 from datetime import date
+from itertools import islice
 from threading import Lock
 from typing import Literal
 
@@ -13,13 +14,14 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, select
 
+from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
-from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_invoices
+from services.billing.invoice_schedule import HELD, PendingInvoice, scan_pending_invoices
 from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.seller.store import NO_SELLER, current_seller
 from services.billing.subscription_state import Subscription
-from services.billing.subscriptions import read_subscriptions
+from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
 from services.billing.tables import customers
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
@@ -87,22 +89,25 @@ def overview_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
 
 def read_overview(connection: Connection, rules: InvoicingRules, now: Instant) -> Overview:
     """The overview as of `now`."""
-    subscriptions = read_subscriptions(connection)
+    ids = list_subscription_ids(connection)
+    subscriptions = (one for page in read_subscription_pages(connection, ids) for one in page.values())
     return Overview(
-        subscriptions=len(subscriptions),
-        targets=_count_dependents(subscriptions.values(), local_date(now, rules.zone)),
-        blocked=_group_blocked(connection, rules, list_pending_invoices(connection, rules, now)),
+        subscriptions=len(ids),
+        targets=_count_dependents(subscriptions, local_date(now, rules.zone)),
+        blocked=_group_blocked(connection, rules, scan_pending_invoices(connection, rules, now)),
         imported=_sum_imported(connection, rules),
     )
 
 
 def _sum_imported(connection: Connection, rules: InvoicingRules) -> ImportedInvoices:
-    waiting = [] if rules.credits_only else list(list_waiting_terms(connection))
-    sums = Counter[str]()
-    for one, total in zip(waiting, sum_waiting(connection, waiting, rules), strict=True):
-        sums[one.subscription.started.currency] += total
+    waiting = iter(()) if rules.credits_only else list_waiting_terms(connection)
+    sums, invoices = Counter[str](), 0
+    while page := list(islice(waiting, MAX_IN_QUERY)):
+        for one, total in zip(page, sum_waiting(connection, page, rules), strict=True):
+            sums[one.subscription.started.currency] += total
+            invoices += len(one.terms)
     return ImportedInvoices(
-        invoices=sum(len(one.terms) for one in waiting),
+        invoices=invoices,
         totals={currency: format_amount(Amount(sums[currency])) for currency in sorted(sums)},
     )
 
@@ -122,23 +127,27 @@ def _count_dependents(subscriptions: Iterable[Subscription], today: date) -> lis
 
 
 def _group_blocked(
-    connection: Connection, rules: InvoicingRules, pending: list[PendingInvoice]
+    connection: Connection, rules: InvoicingRules, pending: Iterable[PendingInvoice]
 ) -> list[BlockedInvoices]:
     """One entry for what a single action mends; where many accounts have the same reason, one for all."""
-    if pending and is_restore_unconfirmed(connection):
-        return [_describe("restored", UNCONFIRMED, pending)]
+    is_unconfirmed = is_restore_unconfirmed(connection)
+    blocked = [one for one in pending if is_unconfirmed or one.blocked_by is not None]
+    if not blocked:
+        return []
+    blocked.sort(key=lambda one: one.place)
+    if is_unconfirmed:
+        return [_describe("restored", UNCONFIRMED, blocked)]
     try:
         seller, seller_problem = current_seller(connection, rules), None
     except InvoiceBlocked as problem:
         seller, seller_problem = None, str(problem)
     with_address = set(connection.execute(select(customers.c.account)).scalars())
     groups: dict[tuple[Reason, str], dict[str, list[PendingInvoice]]] = {}
-    for one in pending:
-        if one.blocked_by is not None:
-            account, currency = one.subscription.payer
-            reason = _classify(one, seller, seller_problem, has_address=account in with_address)
-            by_account = groups.setdefault((reason, currency if reason == "no-iban" else ""), {})
-            by_account.setdefault(account, []).append(one)
+    for one in blocked:
+        account, currency = one.subscription.payer
+        reason = _classify(one, seller, seller_problem, has_address=account in with_address)
+        by_account = groups.setdefault((reason, currency if reason == "no-iban" else ""), {})
+        by_account.setdefault(account, []).append(one)
     entries = []
     for (reason, _), by_account in groups.items():
         parts = list(by_account.values())

@@ -5,8 +5,9 @@ from __future__ import annotations
 from msgspec import Struct, structs
 from sqlalchemy import Connection
 
+from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.customers import Parties, find_parties
-from services.billing.invoice_schedule import is_last_month_closed, list_pending_invoices
+from services.billing.invoice_schedule import is_last_month_closed, scan_pending_invoices
 from services.billing.parties import InvoicingRules, Seller
 from services.billing.settlements import list_unsettled
 from services.billing.subscriptions import read_subscription
@@ -30,24 +31,25 @@ def preview_seller(
     if rules.credits_only:
         return SellerPreview(0, 0, 0, 0)
     rules = structs.replace(rules, proposed_seller=seller)
-    pending = list_pending_invoices(connection, rules, now)
-    invoiced = [
-        one.subscription.payer
-        for one in pending
-        if one.blocked_by is None and not one.needs_approval
-        for _ in range(max(one.uninvoiced_terms, 1))
-    ]
+    invoiced, blocked = list[tuple[str, str]](), 0
+    for invoice in scan_pending_invoices(connection, rules, now):
+        if invoice.blocked_by is not None:
+            blocked += 1
+        elif not invoice.needs_approval:
+            invoiced += [invoice.subscription.payer] * max(invoice.uninvoiced_terms, 1)
     ended = (
         read_subscription(connection, one.subscription)
         for one in list_unsettled(connection)
         if any(credit.reason == "subscription-ended" for credit in one.credits)
     )
     refunded = [one.payer for one in ended if is_last_month_closed(connection, one)]
-    found = find_parties(connection, rules, {*invoiced, *refunded})
-    emails = {payer: one.customer.email for payer, one in found.items() if isinstance(one, Parties)}
+    payers, emails = list({*invoiced, *refunded}), dict[tuple[str, str], str]()
+    for start in range(0, len(payers), MAX_IN_QUERY):
+        found = find_parties(connection, rules, payers[start : start + MAX_IN_QUERY])
+        emails |= {payer: one.customer.email for payer, one in found.items() if isinstance(one, Parties)}
     return SellerPreview(
         invoices=len(invoiced),
         credit_notes=sum(payer in emails for payer in refunded),
         emails=sum(bool(emails.get(payer)) for payer in (*invoiced, *refunded)),
-        blocked=sum(one.blocked_by is not None for one in pending),
+        blocked=blocked,
     )
