@@ -14,8 +14,7 @@ if TYPE_CHECKING:
 _FOLDER = Path(__file__).parent
 _CACHE_AGE = 10
 """For so many compilations Typst keeps what it has computed."""
-_LONG_PDF_BYTES = 100_000
-"""A few pages, whose layout takes megabytes."""
+_malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
 
 # One document at a time, however many are asked for: each needs megabytes, and a compiler is not for two
 # threads. Always on the same thread, because malloc keeps freed memory for the thread that used it.
@@ -33,27 +32,35 @@ def typeset_invoice(inputs: dict[str, str]) -> bytes:
 
 
 def _typeset(inputs: dict[str, str]) -> bytes:
+    try:
+        return _compile(inputs, all_fonts=False)
+    except TypesettingFailed:  # Typst's own fonts have letters that ours lack, and take megabytes
+        return _compile(inputs, all_fonts=True)
+
+
+def _compile(inputs: dict[str, str], all_fonts: bool) -> bytes:
     import typst  # loaded with the first PDF
 
-    invoice, blank = _compilers()
+    invoice, blank = _compilers(all_fonts)
     try:
         pdf = invoice.compile(sys_inputs=inputs, pdf_standards="a-3b")
     except typst.TypstError as error:
         raise TypesettingFailed(str(error)) from None
     finally:
         _empty_cache(blank)
+        if _malloc_trim is not None:
+            _malloc_trim(0)  # glibc would keep the megabytes of the layout
     assert isinstance(pdf, bytes)  # noqa: S101
-    if len(pdf) > _LONG_PDF_BYTES and (trim := getattr(ctypes.CDLL(None), "malloc_trim", None)):
-        trim(0)  # glibc would not give them back by itself
     return pdf
 
 
 @cache
-def _compilers() -> tuple[typst.Compiler, typst.Compiler]:
-    """One for invoices, and one for blank pages. Typst's own fonts have letters that ours lack."""
+def _compilers(all_fonts: bool) -> tuple[typst.Compiler, typst.Compiler]:
+    """One for invoices, and one for blank pages."""
     import typst
 
-    fonts = typst.Fonts(include_system_fonts=False, font_paths=[_FOLDER / "fonts"])
+    ours = _FOLDER / "fonts"
+    fonts = typst.Fonts(include_system_fonts=False, include_embedded_fonts=all_fonts, font_paths=[ours])
     invoice = typst.Compiler(_FOLDER / "templates" / "invoice.typ", root=_FOLDER, font_paths=fonts)
     return invoice, typst.Compiler(root=_FOLDER, font_paths=fonts)
 
