@@ -7,8 +7,10 @@ https://kafka.apache.org/documentation/#recordbatch.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 from typing import TypeAlias
 
 import cramjam
@@ -20,7 +22,9 @@ _LENGTH, _AFTER_LENGTH, _MAGIC, _CODEC, _RECORDS = 8, 12, 16, 22, 61
 _GZIP = 1
 _GROUP_BYTES = 96 * 1024
 """So many bytes of batches are inflated at once."""
-_thread = ThreadPoolExecutor(1, "inflate")
+_MAX_INFLATED = 2 * 1024 * 1024
+"""A group ends once it inflates to so many bytes, and a batch that has more is left to the client. Gzip can
+grow a thousandfold."""
 
 
 def inflate_ahead(batches: Iterable[BatchBytes]) -> Iterator[BatchBytes]:
@@ -31,44 +35,54 @@ def inflate_ahead(batches: Iterable[BatchBytes]) -> Iterator[BatchBytes]:
     groups = _in_groups(batches)
     ready = _inflate(next(groups, []))
     for group in groups:
-        inflating = _thread.submit(_inflate, group)
+        inflating = _thread_of(os.getpid()).submit(_inflate, group)
         yield from ready
         ready = inflating.result()
     yield from ready
 
 
+@cache
+def _thread_of(_process: int) -> ThreadPoolExecutor:
+    """A forked process does not have its parent's thread, and would wait for it for ever."""
+    return ThreadPoolExecutor(1, "inflate")
+
+
 def _in_groups(batches: Iterable[BatchBytes]) -> Iterator[list[BatchBytes]]:
     group: list[BatchBytes] = []
-    size = 0
+    size = inflated = 0
     for batch in batches:
         group.append(batch)
         size += len(batch)
-        if size >= _GROUP_BYTES:
+        inflated += _size_to_inflate(batch)
+        if size >= _GROUP_BYTES or inflated >= _MAX_INFLATED:
             yield group
-            group, size = [], 0
+            group, size, inflated = [], 0, 0
     if group:
         yield group
 
 
+def _size_to_inflate(batch: BatchBytes) -> int:
+    """The size of a batch's records, with which a gzip member ends; 0 for a batch that is left as it is."""
+    if batch[_MAGIC] != 2 or batch[_CODEC] & 7 != _GZIP:
+        return 0
+    size = int.from_bytes(batch[-4:], "little")
+    return size if size <= _MAX_INFLATED else 0
+
+
 def _inflate(batches: Sequence[BatchBytes]) -> Sequence[BatchBytes]:
     """Leaves them as they are where anything is unusual: the Kafka client reads them, or says why not."""
-    members = {
-        index: batch[_RECORDS:]
-        for index, batch in enumerate(batches)
-        if batch[_MAGIC] == 2 and batch[_CODEC] & 7 == _GZIP
-    }
-    if not members:
+    sizes = {index: size for index, batch in enumerate(batches) if (size := _size_to_inflate(batch))}
+    if not sizes:
         return batches
+    members = b"".join(batches[index][_RECORDS:] for index in sizes)
+    room = bytearray(sum(sizes.values()))  # too small if a batch has several members
     try:
-        plain = memoryview(cramjam.gzip.decompress(b"".join(members.values())))
+        if cramjam.gzip.decompress_into(members, room) != len(room):
+            return batches
     except cramjam.DecompressionError:
         return batches
-    # A member ends with its size. If a batch has several members, the sizes do not add up.
-    sizes = [int.from_bytes(member[-4:], "little") for member in members.values()]
-    if sum(sizes) != len(plain):
-        return batches
-    inflated, start = list(batches), 0
-    for index, size in zip(members, sizes, strict=True):
+    inflated, plain, start = list(batches), memoryview(room), 0
+    for index, size in sizes.items():
         header = bytearray(batches[index][:_RECORDS])
         header[_LENGTH:_AFTER_LENGTH] = (_RECORDS - _AFTER_LENGTH + size).to_bytes(4, "big")
         header[_CODEC] -= _GZIP

@@ -28,6 +28,8 @@ MAX_BYTES = 1024 * 1024
 """A fetch takes no further records once their values have so many bytes."""
 _MAX_RECORDS = 1_000
 """Where the caller names no limit."""
+_MAX_HELD = 4 * MAX_BYTES
+"""A run ends once its batches have so many bytes: keys and headers can be far longer than values."""
 
 
 class RecordRun(Struct, frozen=True):
@@ -67,10 +69,7 @@ class RecordRun(Struct, frozen=True):
 
 class RunReader(TopicReader):
     """A reader whose batches hold a RecordRun for each partition in place of its records. A run ends where a
-    producer's batch does, so it may have more records than were asked for.
-
-    Make it before the consumer is moved to an offset.
-    """
+    producer's batch does, so it may have more records than were asked for."""
 
     def __init__(self, consumer: AIOKafkaConsumer) -> None:
         super().__init__(consumer)
@@ -85,6 +84,9 @@ class RunReader(TopicReader):
     async def _read(self, partition: TopicPartition, position: int | None, most: int | None) -> list[Any]:
         fetched = getattr(self.consumer._fetcher._records.get(partition), "_partition_records", None)
         if fetched is not None and not hasattr(fetched, "is_drained"):
+            if not isinstance(fetched._records, _MemoryRecordsPy):  # fetched before this reader was made
+                self.consumer.seek(partition, position)
+                return []
             fetched._records_iterator = _unpack_runs(fetched, most or _MAX_RECORDS)
             fetched.is_drained = False
         runs = await super()._read(partition, position, 1)
@@ -101,6 +103,7 @@ class _Unpacked:
         self.timestamps: list[int] = []
         self.values: list[bytes] = []
         self.size = 0
+        self.held = 0
         self._place: TopicPartition = fetched._tp
         self._start: int = fetched.next_fetch_offset
         self._decoder = type(fetched._records)  # shared.header_names may have chosen another
@@ -125,6 +128,7 @@ class _Unpacked:
             self.timestamps += [record.timestamp for record in records]
         self.values += values
         self.size += sum(map(len, values))
+        self.held += len(data)
         self._batches.append(data)
         self._ends.append(batch.next_offset)
 
@@ -156,29 +160,46 @@ class _Unpacked:
 
 def _unpack_runs(fetched: Any, most: int) -> Iterator[RecordRun]:
     """Yields what the broker has sent of a partition. The client takes `next_fetch_offset` for its position,
-    so that moves only with a run that is handed out, and at the end."""
+    so that moves only with a run that is handed out, and at the end.
+
+    The error of a batch is raised once all records before it are handed out, so that the position names it.
+    """
     end = fetched.next_fetch_offset
+    failure: Exception | None = None
 
     def committed_batches() -> Iterator[BatchBytes]:
-        nonlocal end
-        while (data := fetched._records._next_slice) is not None:
-            batch = fetched._records.next_batch()
-            if not batch.validate_crc():
-                raise CorruptRecordException("Invalid CRC")
-            if _is_committed_data(fetched, batch):
-                yield data
-            end = batch.next_offset  # compaction may have removed its last records
+        nonlocal end, failure
+        try:
+            while (data := fetched._records._next_slice) is not None:
+                batch = fetched._records.next_batch()
+                if not batch.validate_crc():
+                    raise CorruptRecordException("Invalid CRC")
+                if _is_committed_data(fetched, batch):
+                    yield data
+                end = batch.next_offset  # compaction may have removed its last records
+        except Exception as error:  # this runs ahead of what is handed out
+            failure = error
 
     unpacked = _Unpacked(fetched)
     for data in inflate_ahead(committed_batches()):
-        if len(unpacked.values) >= most or unpacked.size >= MAX_BYTES:
-            fetched.next_fetch_offset = unpacked.offsets[-1] + 1
-            yield unpacked.as_run()
+        if len(unpacked.values) >= most or unpacked.size >= MAX_BYTES or unpacked.held >= _MAX_HELD:
+            if unpacked.values:
+                fetched.next_fetch_offset = unpacked.offsets[-1] + 1
+                yield unpacked.as_run()
             unpacked = _Unpacked(fetched)
-        unpacked.add(data)
-    fetched.next_fetch_offset, fetched.is_drained = end, True
+        try:
+            unpacked.add(data)
+        except Exception as error:
+            failure = error
+            break
+    if failure is None:
+        fetched.next_fetch_offset, fetched.is_drained = end, True
+    elif unpacked.values:
+        fetched.next_fetch_offset = unpacked.offsets[-1] + 1
     if unpacked.values:
         yield unpacked.as_run()
+    if failure is not None:
+        raise failure
 
 
 def _is_committed_data(fetched: Any, batch: Any) -> bool:
