@@ -63,7 +63,7 @@ def find_differences(
 
     Events that follow from journal entries of the last `settle_s` seconds may be missing. `from_snapshot`
     compares only what follows from the entries after the SLA service's last snapshots. Changes nothing, and
-    needs some 100 bytes of memory for each emitted event. Raises JournalMissing, JournalCorrupted,
+    needs more memory the more events were emitted. Raises JournalMissing, JournalCorrupted,
     RecordsMissing, SnapshotContradicted, and the errors of the database.
     """
     settled_ms = int((time.time() - settle_s) * 1000)
