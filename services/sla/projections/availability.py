@@ -114,8 +114,12 @@ class SubscriptionView(Struct, frozen=True):
 
 def month_bounds(view: SubscriptionView, month: date) -> tuple[int, int]:
     """The first instant of the calendar month and of the next one (ms)."""
-    start = calendar.day_start(month, view.zone)
-    return start, calendar.day_start(calendar.next_month(month), view.zone)
+    return _month_bounds(month, view.terms.zone)
+
+
+@lru_cache(maxsize=4_096)
+def _month_bounds(month: date, zone: str) -> tuple[int, int]:
+    return calendar.day_start(month, zone), calendar.day_start(calendar.next_month(month), zone)
 
 
 def known_since(view: SubscriptionView) -> int:
@@ -151,6 +155,8 @@ def availability_between(view: SubscriptionView, start: int, end: int) -> list[S
 def target_periods(view: SubscriptionView, start: int, end: int) -> list[tuple[int, int, tuple[str, ...]]]:
     """Returns which targets the subscription depends on from when to when, within [start, end)."""
     changes = view.subscription.targets
+    if len(changes.days) == 1 and start < end:
+        return [(start, end, changes.values[0])]
     first = max(bisect_right(changes.days, calendar.local_date(start, view.zone)) - 1, 0)
     periods = []
     for index in range(first, len(changes.days)):

@@ -9,13 +9,15 @@ from __future__ import annotations
 import heapq
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
-from itertools import filterfalse
 
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.timeline import NEVER, Timeline, steady_until
-from services.sla.projections.timeline_store import TimelineStore
+from services.sla.projections.timeline_store import TargetGroup, TimelineStore
 from services.sla.projections.uptime import closed_until
 from shared import calendar
+
+_MAX_GROUPS = 256
+"""So many lists of targets are remembered. Most come again every hour, but a producer may vary them."""
 
 
 class QuietTargets:
@@ -26,6 +28,8 @@ class QuietTargets:
         self._names: set[str] = set()
         self._limits: list[tuple[int, str]] = []
         """A heap of when targets stop being quiet without an event (ms)."""
+        self._groups: dict[str, TargetGroup] = {}
+        """By their first target. Only quiet targets are in a group."""
 
     def add(self, target: str, until: int) -> None:
         """Adds a target that is quiet until an instant (ms)."""
@@ -43,13 +47,16 @@ class QuietTargets:
         """Extends the observation of the `targets` that are quiet up to `through`. Returns the others."""
         while self._limits and self._limits[0][0] <= now:
             self.remove([heapq.heappop(self._limits)[1]])
-        if through > now:
+        if through > now or not targets:
             return targets
-        if self._timelines.extend_together(targets, through):
-            return ()  # only quiet targets are ever extended together
-        others = tuple(filterfalse(self._names.__contains__, targets))
-        quiet = tuple(filter(self._names.__contains__, targets)) if others else targets
-        return others if self._timelines.extend_observation(quiet, through) else targets
+        group = self._groups.get(targets[0])
+        if group is None or group.targets != targets:
+            if len(self._groups) >= _MAX_GROUPS:
+                self._groups.clear()
+            group = self._groups[targets[0]] = TargetGroup.of(targets)
+        if not self._timelines.extend_group(group, group.apart & self._names, through):
+            return targets
+        return tuple(filter(group.apart.__contains__, targets)) if group.apart else ()
 
 
 def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:

@@ -205,7 +205,10 @@ def spans_between(
 
     `bridge_ms(instant)` is the longest unmeasured time that counts as down when it begins at `instant`.
     """
-    spans = join_equal(_clip(_bridge(_reported_spans(timeline, start, end), bridge_ms), start, end))
+    spans = _reported_spans(timeline, start, end)
+    if any(state is TimelineState.UNMEASURED for _, _, state in spans):
+        spans = join_equal(_bridge(spans, bridge_ms))
+    spans = _clip(spans, start, end)
     if timeline.corrected_until <= start:
         return spans
     ending_later = timeline.corrections[bisect_right(timeline.corrections, start, key=_ends_at) :]
@@ -247,10 +250,12 @@ def _bridge(spans: list[TimelineSpan], bridge_ms: Callable[[int], int]) -> list[
     return bridged
 
 
-def _clip(spans: list[TimelineSpan], start: int, end: int) -> Iterator[TimelineSpan]:
-    for begins, ends, state in spans:
-        if begins < end and ends > start:
-            yield max(begins, start), min(ends, end), state
+def _clip(spans: list[TimelineSpan], start: int, end: int) -> list[TimelineSpan]:
+    return [
+        (begins if begins > start else start, ends if ends < end else end, state)
+        for begins, ends, state in spans
+        if begins < end and ends > start and start < end
+    ]
 
 
 def _correct(spans: list[TimelineSpan], corrections: list[TimelineCorrection]) -> Iterator[TimelineSpan]:

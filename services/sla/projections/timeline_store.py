@@ -14,7 +14,7 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
-from services.sla.projections.timeline import Timeline
+from services.sla.projections.timeline import NEVER, Timeline
 
 MAX_PACKED: Final = 8
 """A timeline with more changes is stored decoded: to decode a long one for each event would be slow."""
@@ -24,8 +24,20 @@ class _Observation(Struct, eq=False, gc=False):
     """Up to when (ms) some targets were observed."""
 
     through: int
-    targets: Sequence[str] = ()
-    """Set only while exactly these targets share it: then it can be extended for all of them at once."""
+
+
+class TargetGroup(_Observation, eq=False, gc=False):
+    """Targets that are reported in one list, and can be observed further in one step."""
+
+    targets: Sequence[str]
+    """Empty once some of them have joined another group."""
+    apart: set[str]
+    """Those of the `targets` for which `through` does not hold."""
+
+    @classmethod
+    def of(cls, targets: Sequence[str]) -> TargetGroup:
+        """A group that none of its `targets` has joined yet."""
+        return cls(-NEVER, targets, set(targets))
 
 
 class TimelineStore(Mapping[str, Timeline]):
@@ -57,30 +69,29 @@ class TimelineStore(Mapping[str, Timeline]):
 
         Returns False and changes nothing if one of them was observed for longer before.
         """
-        if self.extend_together(targets, through):
-            return True
-        before = set(map(self._observed.__getitem__, targets))
-        if any(each.through > through for each in before):
-            return False
-        for each in before:
-            each.targets = ()
-        shared = _Observation(int(through), tuple(targets))
-        self._observed.update(dict.fromkeys(targets, shared))
-        return True
+        return self.extend_group(TargetGroup.of(targets), set(targets), through)
 
-    def extend_together(self, targets: Sequence[str], through: int) -> bool:
-        """Like `extend_observation`, in one step. Returns False unless exactly these targets were extended
-        together the last time, and none of them was set or separated since."""
-        shared = self._observed.get(targets[0]) if targets else None
-        if shared is None or shared.through > through or shared.targets != targets:
+    def extend_group(self, group: TargetGroup, joining: set[str], through: int) -> bool:
+        """Does the same for the targets that are in `group`, and for those that are `joining` it."""
+        if group.through > through:
             return False
-        shared.through = int(through)
+        if joining:
+            before = set(map(self._observed.__getitem__, joining))
+            if any(each.through > through for each in before):
+                return False
+            for each in before:
+                if isinstance(each, TargetGroup):
+                    each.targets = ()
+            self._observed.update(dict.fromkeys(joining, group))
+            group.apart -= joining
+        group.through = int(through)
         return True
 
     def separate(self, target: str) -> None:
-        """Ends `extend_together` for the target and those that it was observed with."""
-        if (shared := self._observed.get(target)) is not None:
-            shared.targets = ()
+        """Takes a target out of its group."""
+        if isinstance(group := self._observed.get(target), TargetGroup):
+            group.apart.add(target)
+            self._observed[target] = _Observation(group.through)
 
     def __setitem__(self, target: str, timeline: Timeline) -> None:
         name = target if target in self._timelines else sys.intern(target)

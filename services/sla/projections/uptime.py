@@ -32,6 +32,8 @@ from shared import calendar
 from shared.terms import Exact, Tiers
 from shared.time import HOUR
 
+_NO_TIME = dict.fromkeys(Availability, 0)
+
 
 def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms: str) -> MonthFigures:
     """Returns a month's uptime, computed from `spans`, which cover its part of the service window.
@@ -40,7 +42,7 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
     percentage, which is compared in whole numbers.
     """
     start, end = month_bounds(view, month)
-    totals = dict.fromkeys(Availability, 0)
+    totals = _NO_TIME.copy()
     for begins, ends, state in spans:
         if begins < end and ends > start:
             totals[state] += min(ends, end) - max(begins, start)
@@ -53,7 +55,8 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
     if measured_ms:
         up_ms = measured_ms - down_ms
         percent = format_percent(up_ms, measured_ms)
-        met = up_ms * 100 >= measured_ms * Fraction(view.terms_of(month).terms.uptime.target_percent)
+        numerator, denominator = view.terms_of(month).terms.uptime.target_percent.as_integer_ratio()
+        met = up_ms * 100 * denominator >= measured_ms * numerator
     return MonthFigures(window_ms, excluded_ms, unmeasured_ms, down_ms, percent, met, terms)
 
 

@@ -9,6 +9,9 @@ from random import Random
 import pytest
 
 from services.sla.projections import sla_projection
+from services.sla.projections.quiet_targets import QuietTargets
+from services.sla.projections.timeline import NEVER, Timeline
+from services.sla.projections.timeline_store import TimelineStore
 from shared import calendar, events
 from shared.events import Event
 from shared.terms import Exact
@@ -100,3 +103,23 @@ def test_the_same_events_follow_as_if_everything_was_computed_again(
     story = record(seed)
     monkeypatch.setattr(sla_projection, "unaffected_until", lambda *arguments: arguments[-1])
     assert story.emitted_bytes == record(seed).emitted_bytes
+
+
+def test_a_store_never_takes_an_observation_back() -> None:
+    store = TimelineStore()
+    store["app"], store["db"] = Timeline(through=5), Timeline(through=9)
+    assert not store.extend_observation(("app", "db"), 7)
+    assert store.extend_observation(("app",), 7)
+    assert [store[name].through for name in ("app", "db")] == [7, 9]
+
+
+def test_lists_of_targets_that_vary_are_not_all_remembered() -> None:
+    store, names = TimelineStore(), [f"t-{number}" for number in range(300)]
+    quiet = QuietTargets(store)
+    for name in names:
+        store[name] = Timeline()
+        quiet.add(name, NEVER)
+    for number in range(len(names)):
+        assert quiet.observe(tuple(names[number : number + 2]), number, 1_000) == ()
+    assert [store[name].through for name in names] == list(range(300))
+    assert len(quiet._groups) < 300
