@@ -203,10 +203,9 @@ class _Billing:
             "PORT": str(self._port),
             "INVOICED_BY": invoiced_by,
             "CSV_FILE": str(self._home / "credits.csv"),
-            **dict.fromkeys(("TOKEN", "SUPPORT_TOKEN", "STRIPE_KEY", "TRYTON_PASSWORD"), _TOKEN),
+            **dict.fromkeys(("TOKEN", "SUPPORT_TOKEN", "STRIPE_KEY"), _TOKEN),
             "WEBHOOK_SECRET": f"whsec_{_TOKEN}",
             **dict.fromkeys(("SUPPORT_URL", "STRIPE_URL", "WEBHOOK_URL"), others),
-            "TRYTON_URL": f"{others}/accounting",
         }
         environment = {
             **os.environ,
@@ -293,10 +292,10 @@ async def _publish_last_events(kafka: KafkaSettings, engine: Engine) -> None:
 
 def _hand_over_transfers(engine: Engine, invoiced_by: InvoicedBy, sheet: Path) -> None:
     """Lets the other system have the open credits. A file and a webhook have their turns spread over a
-    quarter of an hour; Stripe and Tryton are not asked about a credit before its invoice is due."""
+    quarter of an hour; Stripe is not asked about a credit before its invoice is due."""
     c, now = credit_transfers.c, wall_clock()
     is_open = c.next_attempt_at.is_not(None)
-    wait = c.number * 7_919 % CHECK_EVERY_MS + (DAY if invoiced_by in ("stripe", "tryton") else 0)
+    wait = c.number * 7_919 % CHECK_EVERY_MS + (DAY if invoiced_by == "stripe" else 0)
     values = {"written": c.amount, "system": invoiced_by, "checked_at": now, "next_attempt_at": now + wait}
     with write_transaction(engine) as connection:
         connection.execute(update(credit_transfers).where(is_open).values(values))
@@ -309,16 +308,10 @@ def _hand_over_transfers(engine: Engine, invoiced_by: InvoicedBy, sheet: Path) -
 
 
 class _NothingNew(BaseHTTPRequestHandler):
-    """Support, which has no bounced email, and Tryton, which has no new invoice."""
+    """Support, which has no bounced email. At rest nothing else is asked."""
 
     def do_GET(self) -> None:
-        self._answer(b"[]")
-
-    def do_POST(self) -> None:
-        is_login = b"login" in self.rfile.read(int(self.headers["Content-Length"]))
-        self._answer(b'{"result": [1, "session"]}' if is_login else b'{"result": []}')
-
-    def _answer(self, body: bytes) -> None:
+        body = b"[]"
         self.send_response_only(200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -341,7 +334,9 @@ def main() -> None:
     arguments.add_argument("--subscriptions", type=int, default=10_000)
     arguments.add_argument("--seconds", type=int, default=60)
     arguments.add_argument("--kinds", nargs="+", choices=KINDS, default=list(KINDS))
-    arguments.add_argument("--invoiced-by", choices=InvoicedBy.__args__, default="garant")  # type: ignore[attr-defined]
+    arguments.add_argument(
+        "--invoiced-by", choices=("garant", "api", "csv", "webhook", "stripe"), default="garant"
+    )
     chosen = vars(arguments.parse_args())
     with (
         tempfile.TemporaryDirectory() as home,

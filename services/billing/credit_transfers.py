@@ -319,7 +319,7 @@ def transfer_credits(
         is_unchanged = c.number == transfer.number, c.amount == transfer.amount
         told: dict[str, object] = {}
         try:
-            problem, awaited = _transfer_credit(engine, connector, line, is_ended, clock)
+            problem, awaited = _transfer_credit(engine, connector, line, transfer.system, is_ended, clock)
             if awaited and isinstance(connector, RationsReads):
                 due_at = connector.next_invoice_at(line, now) if awaited == "invoice" else None
                 wait_ms = wait_for_invoice(due_at, now)
@@ -385,12 +385,12 @@ def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) ->
 
 
 def _transfer_credit(
-    engine: Engine, connector: Connector, line: CreditLine, is_ended: bool, clock: Clock
+    engine: Engine, connector: Connector, line: CreditLine, system: str | None, is_ended: bool, clock: Clock
 ) -> tuple[str | None, Literal["invoice", "payout"] | None]:
     """Takes the next step. Returns what a person must do, and what the credit waits for where the other
-    system had it as it should already."""
+    system had it as it should already. `system` is the one that is noted as having it."""
     placed = _find_one(connector, line)
-    if placed is not None or line.amount:
+    if (placed is not None or line.amount) and system != getattr(connector, "name", None):
         _note_system(engine, connector, line)
     if placed is not None and placed.document is not None:
         amount = amount_to_book(engine, line, placed)

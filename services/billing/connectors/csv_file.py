@@ -52,6 +52,7 @@ class CsvConnector:
 
     def __init__(self, settings: CsvSettings) -> None:
         self._file = settings.file
+        self._parsed: tuple[bytes, Sheet] | None = None
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
         sheet = self._parse(self._read())
@@ -78,15 +79,16 @@ class CsvConnector:
     def _find_rows(self, sheet: Sheet, credit: CreditLine) -> list[SheetRow]:
         """The credit's rows. Raises CreditWaits where its row is garbled: a second one would be deducted,
         too."""
-        rows = [row for row in sheet.rows if sheet.cell(row, "reference") == credit.reference.strip()]
+        if rows := sheet.by_first_column.get(credit.reference.strip()):
+            return rows
         mention = re.compile(rf"(?<![\w.:-]){re.escape(credit.reference)}(?!\.?\d)", re.IGNORECASE)
-        for row in () if rows else sheet.rows:
+        for row in sheet.rows:
             if mention.search(row.text):
                 raise CreditWaits(
                     f"{self._file}, line {row.line}: the column reference must have {credit.reference} and "
                     "nothing else; correct that row"
                 )
-        return rows
+        return []
 
     def _write(self, credit: CreditLine, kind: str) -> None:
         before = self._read()
@@ -136,10 +138,14 @@ class CsvConnector:
             raise SystemUnreachable(f"{self._file} cannot be read: {error.strerror}") from error
 
     def _parse(self, data: bytes) -> Sheet:
-        try:
-            return parse_sheet(data, _COLUMNS)
-        except SheetUnreadable as error:
-            raise SystemUnreachable(f"{self._file} {error}") from error
+        """The file is read for each credit, but parsed only when it has changed."""
+        parsed = self._parsed
+        if parsed is None or parsed[0] != data:
+            try:
+                parsed = self._parsed = data, parse_sheet(data, _COLUMNS)
+            except SheetUnreadable as error:
+                raise SystemUnreachable(f"{self._file} {error}") from error
+        return parsed[1]
 
 
 def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:

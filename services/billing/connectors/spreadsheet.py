@@ -37,6 +37,8 @@ class Sheet(Struct, frozen=True):
     width: int
     delimiter: str
     encoding: str
+    by_first_column: dict[str, list[SheetRow]] = {}
+    """The rows by what they have in the first of our columns."""
 
     def cell(self, row: SheetRow, column: str) -> str:
         """What the row has in one of our columns, without what marks it as text for a spreadsheet."""
@@ -104,7 +106,10 @@ def parse_sheet(data: bytes, columns: Sequence[str]) -> Sheet:
     header, *rows = split_rows(lines, start, delimiter)
     places = {name: column.place for name, column in known.find(header.cells).items()}
     head = bom + "".join(lines[:start]) + header.text
-    return Sheet(head, rows, places, len(header.cells), delimiter, encoding)
+    sheet = Sheet(head, rows, places, len(header.cells), delimiter, encoding)
+    for row in rows:
+        sheet.by_first_column.setdefault(sheet.cell(row, columns[0]), []).append(row)
+    return sheet
 
 
 def parse_cell_amount(cell: str, currency: str) -> Amount:
