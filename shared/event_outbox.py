@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from itertools import groupby
 from typing import TypeVar
 
@@ -18,7 +18,7 @@ import structlog
 from aiokafka.errors import KafkaError, OutOfOrderSequenceNumber
 from msgspec import Struct
 from prometheus_client import Counter
-from sqlalchemy import Connection, Engine, Table, func, select, update
+from sqlalchemy import Connection, Engine, Executable, Table, func, select, update
 
 from shared.cloudevents import Origin, event_headers
 from shared.codec import decode_event, encode
@@ -120,19 +120,12 @@ class EventOutbox(Struct, frozen=True):
 
     def count_unsent(self, connection: Connection) -> tuple[int, int | None]:
         """How many events are not published yet, and when the oldest of them was recorded (ms)."""
-        waiting = select(func.count(), func.min(self.events.c.recorded_at)).join(self.outbox_table)
-        number, oldest = connection.execute(waiting.where(self.outbox_table.c.sent_at.is_(None))).one()
+        number, oldest = connection.execute(_count_unsent(self.events, self.outbox_table)).one()
         return number, oldest
 
     def read_unsent(self, connection: Connection) -> list[PendingEvent]:
         """The next events to publish, oldest first."""
-        rows = connection.execute(
-            select(self.events.c.sequence, self.events.c.recorded_at, self.events.c.event)
-            .join(self.outbox_table)
-            .where(self.outbox_table.c.sent_at.is_(None))
-            .order_by(self.outbox_table.c.sequence)
-            .limit(_MAX_EVENTS)
-        )
+        rows = connection.execute(_next_unsent(self.events, self.outbox_table))
         return [self._pending_event(row.sequence, row.recorded_at, row.event.encode()) for row in rows]
 
     def mark_sent(self, connection: Connection, sequences: list[int], clock: Clock) -> None:
@@ -152,6 +145,19 @@ class EventOutbox(Struct, frozen=True):
         trace = add_trace_header(headers, new_trace(f"{self.stream}/0/{sequence}", value))
         received_at = min(recorded_at, getattr(event, "received_at", recorded_at))
         return PendingEvent(sequence, key_of(event), value, headers, event, trace, received_at)
+
+
+@cache  # this and the next run all day, and building a statement takes longer than running it
+def _count_unsent(events: Table, outbox: Table) -> Executable:
+    return select(func.count(), func.min(events.c.recorded_at)).join(outbox).where(outbox.c.sent_at.is_(None))
+
+
+@cache
+def _next_unsent(events: Table, outbox: Table) -> Executable:
+    unsent = (
+        select(*events.c["sequence", "recorded_at", "event"]).join(outbox).where(outbox.c.sent_at.is_(None))
+    )
+    return unsent.order_by(outbox.c.sequence).limit(_MAX_EVENTS)
 
 
 async def publish_outbox(

@@ -36,7 +36,8 @@ from services.billing.restore_database import restore_at_start
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.settings import SUPPORT_TOKEN, TOKEN, BillingSettings
 from services.billing.startup_gate import StartupGate
-from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX
+from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX, invoice_emails
+from services.billing.work_poller import WorkPoller
 from shared.database import (
     TRANSFERRING_CREDITS,
     Clock,
@@ -107,18 +108,22 @@ async def _run(
     api.add_middleware(gate.guard)
     restore = partial(gate.open_after, partial(restore_at_start, kafka, engine, settings, clock))
 
+    poller = WorkPoller(engine)
     tasks = {
+        "poller": poller.run(),
         "consumer": connection.run(restore),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
         "invoices": _issue_invoices(settings, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }
     if settings.email_invoices:
-        beat = partial(heartbeat.beat, "invoice emails")
-        tasks["invoice emails"] = send_invoice_emails(engine, support, clock, beat)
+        beat, email = partial(heartbeat.beat, "invoice emails"), invoice_emails.c
+        wait = poller.watch(email.number, email.sent_at.is_(None), email.problem.is_(None))
+        tasks["invoice emails"] = send_invoice_emails(engine, support, clock, beat, wait)
     for name, outbox in (("outbox", EVENT_OUTBOX), ("credit events", CREDIT_OUTBOX)):
         beat = partial(heartbeat.beat, name)
-        tasks[name] = publish_outbox(connection, engine, outbox, metrics.PUBLISHED, clock, beat)
+        wait = poller.watch(outbox.outbox_table.c.sequence, outbox.outbox_table.c.sent_at.is_(None))
+        tasks[name] = publish_outbox(connection, engine, outbox, metrics.PUBLISHED, clock, beat, wait)
     if settings.rules.credits_only:
         beat = partial(heartbeat.beat, "credit transfers")
         tasks["credit transfers"] = _transfer_credits(settings, gate, engine, connector, clock, beat)

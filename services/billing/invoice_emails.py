@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import time
 from base64 import b64encode
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 import structlog
 from sqlalchemy import Connection, Engine, insert, select, union, update
@@ -36,7 +36,11 @@ _FOLLOW_EVERY_S = 30.0
 
 
 async def send_invoice_emails(
-    engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
+    engine: Engine,
+    support: SupportClient,
+    clock: Clock,
+    beat: Callable[[], None],
+    wait_for_emails: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(_CHECK_EVERY_S),
 ) -> None:
     """Hands over emails, and asks what became of them, until it is cancelled or the database fails. While
     support is away, they wait. On PostgreSQL one instance at a time does it."""
@@ -55,7 +59,7 @@ async def send_invoice_emails(
                 if str(error) != problem:
                     log.warning("billing.invoice-emails.waiting", reason=str(error))
                 problem = str(error)
-            await asyncio.sleep(_RETRY_S if problem else _CHECK_EVERY_S)
+            await (asyncio.sleep(_RETRY_S) if problem else wait_for_emails())
 
 
 async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:

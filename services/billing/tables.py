@@ -183,7 +183,6 @@ invoice_emails = Table(
     Column("problem", Text),
     Column("resent_at", _INSTANT),
     Column("resent_by", String(200)),
-    Index("invoice_emails_unsent", "sent_at", "number"),
     _partial_index("invoice_emails_waiting", "number", "sent_at IS NULL AND problem IS NULL"),
     _partial_index("invoice_emails_failed", "number", "problem <> 'no-address'"),
 )

@@ -20,6 +20,8 @@ def upgrade() -> None:
         "ledger_entries",
         ["subscription", "credit", "sequence", "cause", "amount", "revision", "total", "currency"],
     )
+    # It has every email without an address, too, and SQLite would prefer it to the ones below.
+    op.drop_index("invoice_emails_unsent", "invoice_emails")
     _create_partial("limit_checks_held", "limit_checks", "entry", "hold_reason IS NOT NULL")
     _create_partial(
         "invoice_emails_waiting", "invoice_emails", "number", "sent_at IS NULL AND problem IS NULL"

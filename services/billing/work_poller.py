@@ -1,0 +1,81 @@
+"""Asks the database once a second whether any task has work, in one statement for all of them.
+
+A task that looked for itself would need the event loop, a thread and a transaction each time, which is most
+of what billing would use at rest.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import closing, suppress
+from functools import partial
+from typing import Any
+
+from sqlalchemy import ColumnElement, Engine, func, select
+from sqlalchemy.exc import SQLAlchemyError
+
+from shared.database import WriteWatch
+
+_POLL_EVERY_S = 1.0
+_LONGEST_WAIT_S = 10.0
+"""After so long a task looks for itself, and so tells the liveness check that it is there."""
+
+
+class WorkPoller:
+    """Wakes tasks when there are rows for them, whoever has written those."""
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._questions: list[ColumnElement[bool]] = []
+        self._watches: list[WriteWatch] = []
+
+    def watch(
+        self, key: ColumnElement[Any], *conditions: ColumnElement[bool]
+    ) -> Callable[[], Awaitable[None]]:
+        """A function that waits until a row meets the `conditions`, or this process has written anything. It
+        may return without a reason. An index must lead to the lowest such `key`. Call it before `run`."""
+        # For EXISTS PostgreSQL would read the whole table, in the hope of an early match.
+        self._questions.append(select(func.min(key)).where(*conditions).scalar_subquery().is_not(None))
+        self._watches.append(WriteWatch(self._engine))
+        return partial(self._watches[-1].wait, _LONGEST_WAIT_S)
+
+    async def run(self) -> None:
+        """Polls until it is cancelled."""
+        stop = threading.Event()
+        threading.Thread(target=self._poll, args=(stop,), name="work poller", daemon=True).start()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            stop.set()
+
+    def _poll(self, stop: threading.Event) -> None:
+        dialect = self._engine.dialect
+        statement = str(
+            select(*self._questions).compile(dialect=dialect, compile_kwargs={"literal_binds": True})
+        )
+        while not stop.wait(_POLL_EVERY_S):
+            with (
+                suppress(SQLAlchemyError, dialect.loaded_dbapi.Error),
+                closing(self._connect()) as connection,
+            ):
+                while not stop.is_set():
+                    self._wake(connection.execute(statement).fetchall()[0])
+                    stop.wait(_POLL_EVERY_S)
+            # Each task finds out for itself whether the database has failed, and says so.
+            self._wake([True] * len(self._watches))
+
+    def _connect(self) -> Any:
+        """A connection of the driver that takes no place in the pool, and begins no transactions."""
+        pooled = self._engine.raw_connection()
+        connection: Any = pooled.driver_connection
+        pooled.detach()
+        if self._engine.dialect.name == "postgresql":
+            connection.autocommit = True
+        return connection
+
+    def _wake(self, has_work: Sequence[object]) -> None:
+        for watch, answer in zip(self._watches, has_work, strict=True):
+            if answer:
+                watch.notify()
