@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from typing import Any
 
-from sqlalchemy import ColumnElement, Connection, ScalarSelect, case, func, or_, select
+from sqlalchemy import ColumnElement, Connection, Row, ScalarSelect, case, func, or_, select, text
 
 from services.billing.credit_balances import PRICE, LedgerEntry
 from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
@@ -68,16 +69,23 @@ _last_total = case(
 )
 _is_incomplete = or_(_sum.first != 1, _sum.last != _sum.revisions, _sum.granted != _last_total)
 _first = ledger_entries.alias("first_entry")
-OPEN_CREDITS = (
+_OPEN_CREDITS = (
     select(
         *(_sum.subscription, _first.c.account, _first.c.currency),
         or_(_sum.open < 0, _is_incomplete).label("is_doubtful"),
     )
     .join_from(_sums, _first, _first.c.sequence == _sum.number)
     .where(or_(_sum.open != 0, _is_incomplete))
+    .distinct()
 )
-"""The query for the `subscription`, `account` and `currency` of each credit that is open or incomplete. One
-`is_doubtful` if it is incomplete or below zero."""
+
+
+def list_open_credits(connection: Connection) -> Sequence[Row[Any]]:
+    """The `subscription`, `account` and `currency` of the credits that are open or incomplete, and whether
+    one `is_doubtful`: incomplete, or below zero. Credits that are alike in these have one row."""
+    if connection.dialect.name == "postgresql":
+        connection.execute(text("SET LOCAL jit = off"))  # compiling this takes longer than running it
+    return connection.execute(_OPEN_CREDITS).all()
 
 
 def read_ledgers(connection: Connection, subscriptions: Sequence[str]) -> defaultdict[str, list[LedgerEntry]]:

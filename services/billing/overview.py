@@ -14,9 +14,10 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, select
 
+from services.billing.change_cache import ChangeCache
 from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
-from services.billing.invoice_schedule import HELD, PendingInvoice, scan_pending_invoices
+from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
 from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.seller.store import NO_SELLER, current_seller
@@ -63,10 +64,15 @@ class Overview(BaseModel):
     imported: ImportedInvoices
 
 
+_Counted = tuple[int, list[Dependents], list[str]]
+"""How many subscriptions there are, their targets, and those with a pending invoice."""
+
+
 def overview_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
     """The route."""
     routes, lock = APIRouter(tags=["subscriptions"]), Lock()
     kept: dict[int, Overview] = {}
+    cache = ChangeCache[_Counted]()
 
     @routes.get("/overview")
     def show() -> Overview:
@@ -78,7 +84,7 @@ def overview_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
                 if 0 <= now - read_at < KEPT_MS:
                     return overview
             with read_transaction(engine) as connection:
-                overview = read_overview(connection, rules, now)
+                overview = read_overview(connection, rules, now, cache)
             kept.clear()
             if overview.subscriptions > MANY_SUBSCRIPTIONS:
                 kept[now] = overview
@@ -87,14 +93,24 @@ def overview_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
     return routes
 
 
-def read_overview(connection: Connection, rules: InvoicingRules, now: Instant) -> Overview:
-    """The overview as of `now`."""
-    ids = list_subscription_ids(connection)
-    subscriptions = (one for page in read_subscription_pages(connection, ids) for one in page.values())
+def read_overview(
+    connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[_Counted] | None = None
+) -> Overview:
+    """The overview as of `now`. `cache` is that of earlier calls."""
+    today = local_date(now, rules.zone)
+
+    def count() -> _Counted:
+        ids = list_subscription_ids(connection)
+        subscriptions = (one for page in read_subscription_pages(connection, ids) for one in page.values())
+        return len(ids), _count_dependents(subscriptions, today), list_pending_ids(connection, rules, today)
+
+    number, targets, to_invoice = (cache or ChangeCache()).read(connection, now, today, count)
+    pages = (to_invoice[start : start + MAX_IN_QUERY] for start in range(0, len(to_invoice), MAX_IN_QUERY))
+    pending = (one for page in pages for one in list_pending_invoices(connection, rules, now, among=page))
     return Overview(
-        subscriptions=len(ids),
-        targets=_count_dependents(subscriptions, local_date(now, rules.zone)),
-        blocked=_group_blocked(connection, rules, scan_pending_invoices(connection, rules, now)),
+        subscriptions=number,
+        targets=targets,
+        blocked=_group_blocked(connection, rules, pending),
         imported=_sum_imported(connection, rules),
     )
 

@@ -21,7 +21,7 @@ from services.billing.credit_balances import (
 )
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
-from services.billing.credit_sums import HELD_CREDITS, OPEN_CREDITS, read_ledgers
+from services.billing.credit_sums import HELD_CREDITS, list_open_credits, read_ledgers
 from services.billing.imports.holds import read_holds
 from services.billing.invoice_draft import PriceChange
 from services.billing.invoice_schedule import read_uninvoiced_terms
@@ -56,7 +56,7 @@ def list_unsettled(
 ) -> Iterator[Unsettled]:
     """Each subscription after `after` that has something to settle, in the order of their ids, also those
     that were never started but have credits. With `credits_only` another system issues the invoices."""
-    open_credits = connection.execute(OPEN_CREDITS.distinct()).all()
+    open_credits = list_open_credits(connection)
     with_credit = {one.subscription for one in open_credits}
     every_id = sorted(id for id in _find_candidates(connection, open_credits, credits_only) if id > after)
     for start in range(0, len(every_id), MAX_IN_QUERY):
