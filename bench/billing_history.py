@@ -54,7 +54,7 @@ from shared.time import Instant
 ORIGINALS = 100
 """How many subscriptions billing writes itself."""
 _MONTHS = 12
-_CREDIT_CHANCE = 0.51
+_CREDIT_CHANCE = 0.535
 """Of a credit in a month: it gives 13 ledger entries for each subscription."""
 _TAG = "K0000-"
 """The part of every id and invoice number that each copy replaces with its own."""

@@ -4,7 +4,7 @@
 in the same minute. It is asked for /live, /ready and /metrics as often as the chart does, and a stand-in for
 support says that no email has bounced. What counts is the processor time of billing and of all processes of
 the database server, from after the first round on. The gauges must agree with a plain reading of the whole
-ledger. Then come half a minute in which a subscription is cancelled, and the requests of the console's pages.
+ledger. Then come 40 s in which a subscription is cancelled, and the requests of the console's pages.
 """
 
 from __future__ import annotations
@@ -63,6 +63,8 @@ KINDS = {"sqlite": "SQLite", "postgresql": "PostgreSQL"}
 GOAL_PERCENT, LIMIT_MIB = 1.0, 256
 _ASKED_EVERY_S = {"/live": 10, "/ready": 3, "/metrics": 15}
 _ROUND_S = 30
+_CHANGE_S = 40
+"""Long enough for the round that notices a change."""
 _START_S = 300
 _TOKEN = uuid.uuid4().hex
 _ACCOUNT, _SUBSCRIPTION = "A-K0000-005", "S-K0000-005"
@@ -106,7 +108,7 @@ def measure(
             one.check()
             end = msgspec.json.encode({"ends_on": _TODAY + timedelta(days=90)})
             one.ask(f"/subscriptions/{_SUBSCRIPTION}/cancellation", end)
-        after_change = _watch(every, _ROUND_S)
+        after_change = _watch(every, _CHANGE_S)
         return [
             {
                 "part": PART,
@@ -140,7 +142,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
             f"{percent} %{server}",
             percent <= GOAL_PERCENT,
         ),
-        Row("The same in a round of 30 s with a change", "", f"{line['percent_after_change']} %", None),
+        Row("The same in 40 s with a change", "", f"{line['percent_after_change']} %", None),
         Row("The requests of its slowest console page", "", f"{slowest} ms of processor time ({page})", None),
         Row(
             "Its memory",
