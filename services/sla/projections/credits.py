@@ -10,7 +10,7 @@ from datetime import date
 from functools import lru_cache
 from typing import Any, Literal
 
-from msgspec.structs import astuple
+from msgspec.structs import asdict
 
 from services.sla.projections.availability import SubscriptionView, month_bounds
 from services.sla.projections.credit_amounts import CreditAmount, DownSpan
@@ -66,8 +66,8 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
         figures, shortfall = findings.of_month(view, month)
         if figures != closed.figures:
             closed.revision, closed.figures = closed.revision + 1, figures
-            fields = subscription.account, subscription.subscription, month_name(month), closed.revision
-            months.append(MonthClosed(*fields, *astuple(figures), journal=POSITION_PENDING))
+            ids = subscription.account, subscription.subscription, month_name(month)
+            months.append(MonthClosed(*ids, closed.revision, **asdict(figures), journal=POSITION_PENDING))
         if shortfall or month in subscription.uptime_credits:
             amount = shortfall_credit(view, month, shortfall) if shortfall else _no_credit(figures.terms)
             credits += _revise_credit(subscription, "uptime", month, month_name(month), amount)

@@ -83,7 +83,7 @@ def uptime_credit(
 ) -> CreditAmount | None:
     """The credit for a closed month below the promise; None where the promise was kept."""
     shortfall = month_shortfall(view, month, figures, spans, long_outages)
-    return shortfall and shortfall_credit(view, month, shortfall)
+    return shortfall_credit(view, month, shortfall) if shortfall else None
 
 
 def month_shortfall(
