@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 import os
 import random
+import re
 import subprocess
 import time
 import urllib.request
@@ -74,13 +75,13 @@ def measure(settings: KafkaSettings, outages: int, mean_gap_s: float = 0.07) -> 
     ensure_topics(settings)
     events, confirming = history(outages, time.time_ns() // 1_000_000 - HOUR)
     asyncio.run(publish_events(settings, events, "/garant/bench"))
-    with service(settings):
-        return asyncio.run(_measure(settings, confirming, mean_gap_s))
+    with service(settings) as port:
+        return asyncio.run(_measure(settings, port, confirming, mean_gap_s))
 
 
 @contextlib.contextmanager
-def service(settings: KafkaSettings) -> Iterator[None]:
-    """`garant run sla` as a process, ready; stopped at the end."""
+def service(settings: KafkaSettings) -> Iterator[int]:
+    """The port of `garant run sla` as a process, ready; stopped at the end."""
     port = free_port()
     env = {
         **os.environ,
@@ -99,7 +100,7 @@ def service(settings: KafkaSettings) -> Iterator[None]:
             if process.poll() is not None or time.monotonic() > deadline:
                 raise RuntimeError("garant run sla did not become ready; run it by hand to see why")
             time.sleep(0.1)
-        yield
+        yield port
     finally:
         process.terminate()
         process.wait()
@@ -111,6 +112,12 @@ def _ready(port: int) -> bool:
             return bool(answer.status == 200)
     except OSError:
         return False
+
+
+def _has_caught_up(port: int) -> bool:
+    with urllib.request.urlopen(f"http://{HOST}:{port}/metrics", timeout=ARRIVED_S) as answer:
+        lags = re.findall(r"^garant_sla_\w+_lag_records\{.*\} (\S+)$", answer.read().decode(), re.MULTILINE)
+    return bool(lags) and not any(map(float, lags))
 
 
 class Arrivals:
@@ -133,7 +140,7 @@ class Arrivals:
 
 
 async def _measure(
-    settings: KafkaSettings, confirming: list[ProbeResult], mean_gap_s: float
+    settings: KafkaSettings, port: int, confirming: list[ProbeResult], mean_gap_s: float
 ) -> dict[str, Any]:
     arrivals, chance = Arrivals(), random.Random(1)
     consumer = AIOKafkaConsumer(
@@ -154,7 +161,8 @@ async def _measure(
             lambda: watching.done() or len(arrivals.down) == len(confirming),
             "the service processed the history",
         )
-        await asyncio.sleep(3)  # the SLA projection takes it too
+        await _until(lambda: _has_caught_up(port), "the SLA projection took the history, too")
+        await asyncio.sleep(3)  # for what it has published to arrive
         assert not arrivals.credits, "an outage that still lasts earns nothing before its month closes"
         arrivals.states.clear()
         appended: dict[str, int] = {}
