@@ -170,8 +170,7 @@ def book_credits(
     """
     results: list[BookingResult] = []
     with write_transaction(engine) as connection:
-        lock_names(connection, (one.credit.subscription for one in received))
-        lock_bookings(connection)
+        lock_bookings(connection, [one.credit.subscription for one in received])
         now = clock()
         restored = set(connection.scalars(_RESTORED, {"credits": [one.credit.credit for one in received]}))
         for is_restored, group in groupby(received, lambda one: one.credit.credit in restored):
@@ -300,15 +299,16 @@ def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str |
     return None
 
 
-def lock_bookings(connection: Connection) -> None:
+def lock_bookings(connection: Connection, subscriptions: Sequence[str] = ()) -> None:
     """Makes all other bookings wait until this transaction ends, so that what is granted in a day is counted
-    correctly.
+    correctly. Locks the `subscriptions` first.
 
     To rule out deadlocks, a transaction takes this lock after those of subscriptions, never before. A process
-    that stops in the middle of a booking loses its connection, and so the lock.
+    that stops in the middle of a booking loses its connection, and so all these locks.
     """
     if connection.dialect.name == "postgresql":
         connection.execute(text(f"SET LOCAL idle_in_transaction_session_timeout = {_LOCK_IDLE_MS}"))
+    lock_names(connection, subscriptions)
     lock_name(connection, "\0credits of the day")  # no subscription's id holds this character
 
 
