@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 from msgspec import json
-from sqlalchemy import ColumnElement, Connection, Row, and_, or_, select
+from sqlalchemy import ColumnElement, Connection, Row, and_, func, or_, select
 
 from services.billing.credit_balances import (
     CreditBalance,
@@ -52,11 +52,14 @@ def find_credits(
 
 
 def _has_status(status: CreditStatus) -> ColumnElement[bool]:
-    """The condition that is `CreditBalance.status` in SQL, for the credit of a ledger entry."""
-    c, held = ledger_entries.c, HELD_CREDITS.c
+    """The condition that is `CreditBalance.status` in SQL, for the first ledger entry of a credit."""
+    c, held, entry = ledger_entries.c, HELD_CREDITS.c, ledger_entries.alias().c
+    of_held = entry.subscription == held.subscription, entry.credit == held.credit
+    first_entry = select(func.min(entry.sequence)).where(*of_held).correlate(HELD_CREDITS).scalar_subquery()
     is_held, open_amount = c.credit.in_(select(held.credit)), sum_open(c.subscription, c.credit)
     conditions: dict[CreditStatus, ColumnElement[bool]] = {
-        "held": and_(c.subscription.in_(select(held.subscription)), is_held),
+        # With a list of subscriptions and one of credits, the database would try every pair.
+        "held": c.sequence.in_(select(first_entry).select_from(HELD_CREDITS)),
         "open": and_(open_amount != 0, ~is_held),
         "deducted": open_amount == 0,
     }
