@@ -11,6 +11,11 @@ from cli.commands.options import author_option, json_option, required_key_option
 from cli.commands.output import print_json, print_rows
 from cli.commands.typed_values import AMOUNT
 from shared.api_client import BILLING, quote_path
+from shared.errors import OperatorError
+from shared.money import format_amount, parse_amount
+
+_RELEASED_AT_ONCE = 500
+"""The most that billing takes in one request."""
 
 app = click.Group(help="View, release and settle credits.")
 
@@ -59,6 +64,49 @@ def release_credit(credit: str, key: str, reason: str, author: str, amount: str 
     credits = BILLING.post(f"/subscriptions/{_subscription_of(credit)}/releases", body)
     left = next(row["open"] for row in credits if row["credit"] == credit)
     click.echo(f"released: {credit} (open: {left})")
+
+
+@app.command("release-all")
+@required_key_option
+@click.option("--reason", required=True, help="Reason for approval.")
+@author_option
+@click.option("--match", default="", help="Only credits with this in their id, such as uptime/2026-11.")
+@click.option("--currency", help="Only credits in this currency.")
+@click.option("--amount", type=AMOUNT, help="The total on hold. Without it the total is only shown.")
+def release_all_credits(
+    key: str, reason: str, author: str, match: str, currency: str | None, amount: str | None
+) -> None:
+    """Release many held credits at once, such as those of one outage.
+
+    Nothing is released unless --amount is exactly their total.
+    """
+    held = [
+        row
+        for row in BILLING.get_all("/held")
+        if match in row["credit"] and (currency is None or currency.upper() == row["currency"])
+    ]
+    if not held:
+        click.echo("nothing to release; see `garant credit held`")
+        return
+    currencies = sorted({row["currency"] for row in held})
+    if len(currencies) > 1:
+        raise OperatorError(f"credits in {', '.join(currencies)} are held; choose one with --currency")
+    total = sum(parse_amount(row["amount"]) for row in held)
+    if amount is None or parse_amount(amount) != total:
+        raise OperatorError(
+            f"nothing was released. Credits on hold: {len(held)}, in total {currencies[0]} "
+            f"{format_amount(total)}; to release them, repeat with --amount {format_amount(total)}"
+        )
+    released = 0
+    for start in range(0, len(held), _RELEASED_AT_ONCE):
+        credits = {row["credit"]: row["amount"] for row in held[start : start + _RELEASED_AT_ONCE]}
+        body = {"release": key, "credits": credits, "author": author, "reason": reason}
+        released += len(BILLING.post("/releases", body)["credits"])
+    click.echo(f"released: {released} of {len(held)}")
+    if released < len(held):
+        raise OperatorError(
+            "the others have changed meanwhile, or this key released them before; see `garant credit held`"
+        )
 
 
 @app.command("settle")

@@ -8,6 +8,7 @@ from typing import Annotated, Literal
 from msgspec import UNSET
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, StringConstraints, model_validator
 
+from services.billing.credit_ledger import MAX_IN_QUERY
 from shared.events import MAX_TARGETS, SubscriptionCancelled, SubscriptionChanged, SubscriptionStarted
 from shared.http import AnyId, Text
 from shared.money import parse_amount
@@ -27,6 +28,7 @@ Targets = Annotated[list[Id], Field(max_length=MAX_TARGETS), AfterValidator(_che
 Money = Annotated[str, StringConstraints(pattern=r"^[0-9]{1,12}(\.[0-9]{1,2})?$")]
 SignedMoney = Annotated[str, StringConstraints(pattern=r"^-?[0-9]{1,12}(\.[0-9]{1,2})?$")]
 Reason = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=3)]
+_Author = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=1, max_length=200)]
 
 Day = Annotated[date, Field(ge=date(FIRST_YEAR, 1, 1), le=date(LAST_YEAR, 12, 31))]
 """A local date. The limits catch typing errors, which would lead to invoices for centuries."""
@@ -162,9 +164,23 @@ class ReleaseCredit(RequestBody):
 
     release: Id
     credit: AnyId
-    author: Annotated[Text, StringConstraints(strip_whitespace=True, min_length=1, max_length=200)]
+    author: _Author
     reason: Reason
     amount: Money | None = None
+
+
+class ReleaseCredits(RequestBody):
+    """Releases several held credits: who decided that (`author`), and why.
+
+    `release` is an id that the caller chooses; the same id releases a credit once.
+    """
+
+    release: Id
+    credits: dict[AnyId, Money] = Field(
+        max_length=MAX_IN_QUERY, description="The amount that is held of each credit, by the credit's id"
+    )
+    author: _Author
+    reason: Reason
 
 
 class SubscriptionQuery(PageById):

@@ -18,7 +18,7 @@ from services.billing.credit_ledger import read_entries
 from services.billing.credit_links import create_link, end_link, find_link, read_link
 from services.billing.credit_transfers import ask_before_payout, list_transfers, read_problem, read_references
 from services.billing.find_credits import find_credits, list_releases, read_credit, read_last_revisions
-from services.billing.held_credits import HeldCredit, list_held_credits, release_credit
+from services.billing.held_credits import HeldCredit, list_held_credits, release_credit, release_credits
 from services.billing.quarantine import list_quarantined, resolve_quarantined
 from services.billing.quota_warnings import list_warnings
 from services.billing.settlements import list_unsettled, settle_credit
@@ -53,6 +53,10 @@ class ReleaseResponse(BaseModel):
     author: str
     reason: str
     released_at: responses.Time
+
+
+class ReleasedResponse(BaseModel):
+    credits: list[str] = Field(description="The ids of the credits that this request has released")
 
 
 class LinkResponse(BaseModel):
@@ -247,6 +251,14 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
         with read_transaction(engine) as connection:
             rest = list_held_credits(connection, page.after, page.limit + 1)
         return list(cut(rest, page, lambda one: one.entry))
+
+    @routes.post("/releases")
+    def release_several(body: requests.ReleaseCredits) -> ReleasedResponse:
+        """Releases held credits of any subscriptions. Passes over those of which nothing, or another amount
+        than the one given, is held by now."""
+        amounts = {credit: parse_amount(amount) for credit, amount in body.credits.items()}
+        released = release_credits(engine, amounts, body.release, body.author, body.reason, clock)
+        return ReleasedResponse(credits=released)
 
     @routes.get("/unsettled", responses=PAGED, response_model=responses.UnsettledResponse)
     def unsettled(page: Annotated[PageById, Query()], cut: CutPage) -> dict[str, Any]:

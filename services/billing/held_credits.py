@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import date
+from hashlib import sha256
 
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import Connection, Engine, case, cast, insert, select
 
 from services.billing.credit_balances import compute_balances
+from services.billing.credit_events import publish_all_approved
 from services.billing.credit_ledger import CHECK_OF_ENTRY, publish_credit, read_entries
 from services.billing.credit_limits import HoldReason
 from services.billing.credit_sums import HELD_CREDITS
+from services.billing.find_credits import credit_subscription
 from services.billing.tables import ledger_entries, limit_checks, releases
-from shared.database import Clock, lock_name, write_transaction
+from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.money import Amount, format_amount
 from shared.time import Instant, format_instant
@@ -115,6 +120,47 @@ def release_credit(
         )
         publish_credit(connection, subscription, credit, clock)
         return True
+
+
+def release_credits(
+    engine: Engine, amounts: Mapping[str, Amount], key: str, author: str, reason: str, clock: Clock
+) -> list[str]:
+    """Releases up to MAX_IN_QUERY credits in one transaction, each like `release_credit`; `amounts` is what
+    the `author` expects of each. Returns those that it released.
+
+    It passes over a credit that is unknown, of which nothing or another amount is held, or that the same
+    `key` released before.
+    """
+    subscriptions = list({credit_subscription(one) for one in amounts})
+    # A key counts once in a subscription, which may have several of the credits.
+    keys = {one: f"{key}/{sha256(one.encode()).hexdigest()[:16]}" for one in amounts}
+    with write_transaction(engine) as connection:
+        lock_names(connection, subscriptions)
+        c, now = releases.c, clock()
+        used = set(connection.scalars(select(c.release_key).where(c.subscription.in_(subscriptions))))
+        entries = [one for one in read_entries(connection, *subscriptions) if one.credit in amounts]
+        last_held = {one.credit: one.sequence for one in entries if one.held}
+        released = [
+            one
+            for one in compute_balances(entries)
+            if one.held and one.open == amounts[one.credit] and keys[one.credit] not in used
+        ]
+        rows = [
+            {
+                "subscription": one.subscription,
+                "credit": one.credit,
+                "through_entry": last_held[one.credit],
+                "amount": one.open,
+                "release_key": keys[one.credit],
+                "author": author,
+                "reason": reason,
+                "released_at": now,
+            }
+            for one in released
+        ]
+        insert_all(connection, releases, rows)
+        publish_all_approved(connection, [replace(one, held_amount=Amount(0)) for one in released], clock)
+    return [one.credit for one in released]
 
 
 def _why_not_held(connection: Connection, subscription: str, credit: str) -> str:

@@ -10,6 +10,8 @@ from typing import Any
 from shared.api_client import RequestRefused, ServiceClient
 from shared.tokens import TokenMissing
 
+_NAMES_AT_ONCE = 100
+"""Their accounts are in the address of the request, whose length is limited."""
 _FOUND_MOST = 200
 """How many companies are looked for by name."""
 
@@ -32,9 +34,10 @@ class Customers:
         """Reads the names of several accounts at once."""
         with self._reads:
             unknown = sorted(set(accounts) - self._names.keys())
-            if unknown:
-                self._names |= {account: account for account in unknown}
-                self._call("/customers", account=unknown, limit=len(unknown))
+            self._names |= {account: account for account in unknown}
+            for start in range(0, len(unknown), _NAMES_AT_ONCE):
+                some = unknown[start : start + _NAMES_AT_ONCE]
+                self._call("/customers", account=some, limit=len(some))
 
     def search(self, text: str, after: str = "", limit: int = 8) -> list[dict[str, Any]]:
         """The first `limit` customers after the account `after` that have `text` in their name, account,

@@ -15,6 +15,8 @@ from sqlalchemy import select
 from services.billing.closed_months import store_closed_months
 from services.billing.credit_ledger import ReceivedCredit, book_credits
 from services.billing.credit_limits import CreditLimits
+from services.billing.find_credits import find_credits
+from services.billing.held_credits import release_credits
 from services.billing.metrics import PUBLISHED
 from services.billing.tables import (
     CREDIT_OUTBOX,
@@ -25,6 +27,7 @@ from services.billing.tables import (
     limit_checks,
     positions,
     quarantine,
+    releases,
 )
 from shared import event_outbox
 from shared.codec import encode
@@ -159,6 +162,65 @@ def test_instances_that_book_the_same_credits_in_other_orders_book_each_once_wit
             one for some in pool.map(lambda batch: book_together(billing, batch), batches) for one in some
         ]
     assert sorted(results) == ["booked"] * 12 + ["held"] * 38 + ["repeat"] * 150
+
+
+@pytest.mark.parametrize("kind", ["postgresql"])
+def test_a_booking_that_hangs_holds_no_lock_without_a_time_limit(billing):
+    with recorded_statements(billing.engine) as statements:
+        book_together(billing, [credit("1.00")])
+    first = next(str(one) for one in statements if "advisory" in str(one) or "idle_in" in str(one))
+    assert "idle_in_transaction_session_timeout" in first
+
+
+@ON_BOTH
+def test_credits_released_together_leave_the_same_tables_as_one_by_one(billing, kind, tmp_path):
+    (tmp_path / "other").mkdir()
+    with billing_database(kind, tmp_path / "other") as engine:
+        single = Billing(engine, billing.clock)
+        for each in (billing, single):
+            book_together(each, random_credits(Random(2), 50))
+        held = {one.credit: one.amount for one in sorted(billing.held(), key=lambda one: one.credit)}
+        released = release_credits(billing.engine, held, "R", "anna", "looked at it", billing.clock)
+        assert sorted(released) == list(held)
+        assert len({one.partition("/")[0] for one in held}) < len(held)
+        for one in released:
+            single.release(one, key=one)
+        assert billing.held() == []
+        assert read_rows(billing, credit_events) == read_rows(single, credit_events)
+        together, each = (
+            [row[:5] + row[6:] for row in read_rows(one, releases)] for one in (billing, single)
+        )
+        assert together == each
+
+
+def test_a_release_of_many_passes_over_what_has_changed_or_was_released_under_its_key(billing):
+    def release(amounts):
+        return release_credits(billing.engine, amounts, "R", "anna", "looked at it", billing.clock)
+
+    held, changed, passed = credits = [
+        credit(amount, subscription=f"S-{n}") for n, amount in enumerate(["95.00", "96.00", "1.00"])
+    ]
+    book_together(billing, credits)
+    seen = {held.credit: 9_500, changed.credit: 9_100, passed.credit: 100, "S-9/uptime/2025-11": 1}
+    assert release(seen) == [held.credit]
+    book_together(billing, [credit("95.00", total="190.00", revision=2, subscription="S-0")])
+    assert release({held.credit: 19_000}) == []
+    assert billing.held_amounts() == {changed.credit: "96.00", held.credit: "190.00"}
+
+
+def test_the_work_of_listing_held_credits_grows_no_faster_than_their_number(billing):
+    def count_steps(connection):
+        steps, sqlite = [], connection.connection.driver_connection
+        sqlite.set_progress_handler(lambda: steps.append(1), 100)
+        assert len(find_credits(connection, "held", limit=10)) == 10
+        sqlite.set_progress_handler(None, 0)
+        return len(steps)
+
+    credits = [credit("95.00", subscription=f"S-{n}") for n in range(500)]
+    book_together(billing, credits[:100])
+    few = billing.read(count_steps)
+    book_together(billing, credits[100:])
+    assert billing.read(count_steps) < 6 * few
 
 
 async def test_the_outbox_sends_neighbours_together_and_nothing_before_what_has_failed(

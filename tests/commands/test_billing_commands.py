@@ -111,6 +111,22 @@ def test_a_credit_beyond_a_limit_waits_until_it_is_released(engine: Engine) -> N
     assert "-20000.00" in garant("invoice next S-1")
 
 
+def test_many_held_credits_are_released_by_their_total(engine: Engine, monkeypatch) -> None:
+    monkeypatch.setattr("cli.commands.credit._RELEASED_AT_ONCE", 2)
+    for number in range(3):
+        book(engine, credit("20000.00", subscription=f"S-{number}"), CLOCK)
+    book(engine, credit("30000.00", period="2025-10"), CLOCK)
+    book(engine, credit("40000.00", subscription="S-9", currency="EUR"), CLOCK)
+    release = "credit release-all --match uptime/2025-11 --key R-1 --by anna --reason outage"
+    assert "CHF, EUR are held; choose one with --currency" in refusal(release)
+    release += " --currency chf"
+    for seen in ("", " --amount 20000.00"):
+        assert "on hold: 3, in total CHF 60000.00" in refusal(release + seen)
+    assert garant(f"{release} --amount 60000.00") == "released: 3 of 3\n"
+    assert "nothing to release" in garant(f"{release} --amount 60000.00")
+    assert [one["amount"] for one in garant_json("credit held")] == ["30000.00", "40000.00"]
+
+
 def test_what_no_invoice_settles_is_settled_by_hand(engine: Engine) -> None:
     garant("subscription start S-1", *SOLD, "1200.00")
     garant("subscription cancel S-1 2026-01-01")

@@ -101,6 +101,18 @@ def test_a_held_credit_is_understood_and_released_by_mouse(page: Page, grant_cre
     assert release["author"] == "bruno"
 
 
+def test_the_held_credits_of_the_list_are_released_together(page: Page, grant_credit: GrantCredit) -> None:
+    credits = [grant_credit(HELD) for _ in range(2)]
+    page.goto("/credits?status=held&q=muster-")
+    page.locator("#release-all summary").click()
+    page.get_by_label("Reason for approval").fill("The data centre had no power.")
+    page.get_by_role("button", name="Release CHF").click()
+    expect(page.get_by_text("credits released.")).to_be_visible()
+    for one in credits:
+        (release,) = BILLING.get(f"/credits/{one['credit']}")["releases"]
+        assert release["author"] == "bruno"
+
+
 def test_a_page_that_is_reloaded_in_place_while_a_credit_is_being_proved_stays_whole(
     page: Page, grant_credit: GrantCredit
 ) -> None:

@@ -10,13 +10,14 @@ from fastapi.responses import Response
 
 from services.console.people import Role
 from services.console.screen import Match
-from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
+from services.console.screens.credits.screen import SCREEN, address_of, read_reason
 from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused, ServiceAway
 from shared.money import format_amount, parse_amount
 
 STATUSES = ("held", "open", "deducted")
 _SHOWN_MOST = 50
+_HELD_MOST = 500
+"""One outage may hold a credit of every customer. Billing releases so many in one request."""
 _SHOWN = "credit:"
 """The beginning of the fields that hold the credits of the list with their amounts."""
 
@@ -27,19 +28,20 @@ def show(
 ) -> Response:
     """The credits, the newest first: all, or those that are held, open or deducted."""
     search, status = q.strip()[:200], status if status in STATUSES else ""
+    most = _HELD_MOST if status == "held" else _SHOWN_MOST
     credits = request.billing.get(
         "/credits",
         status=status or None,
         search=search or None,
         account=account or None,
         after=before,
-        limit=_SHOWN_MOST + 1,
+        limit=most + 1,
     )
     request.customers.read_names(one["account"] for one in credits)
     filters = {name: value for name, value in (("q", search), ("account", account)) if value}
     more = ""
-    if len(credits) > _SHOWN_MOST:
-        credits = credits[:_SHOWN_MOST]
+    if len(credits) > most:
+        credits = credits[:most]
         more = urlencode({**filters, "status": status, "before": credits[-1]["number"]})
     return request.render(
         "list.html",
@@ -64,15 +66,8 @@ def release_all(request: StaffRequest) -> Response:
     shown = {name.removeprefix(_SHOWN): open for name, open in form.values.items() if name.startswith(_SHOWN)}
     if form.errors:
         return show(request, "held", form.values.get("q", ""), form.values.get("account", ""))
-    released = 0
-    for number, (credit, amount) in enumerate(shown.items()):
-        try:
-            release_credit(request, credit, amount, reason, f"{form.key}-{number}")
-            released += 1
-        except ServiceAway:
-            raise
-        except RequestRefused:
-            continue  # it stays in the list, unless somebody else has released it
+    body = {"release": f"console-{form.key}", "credits": shown, "author": request.person.id, "reason": reason}
+    released = len(request.billing.post("/releases", body)["credits"])
     request.announce("credits")
     return request.redirect("/credits?status=held", request.locale.count("released", released))
 
