@@ -158,7 +158,7 @@ def measure(
             "GARANT_BILLING_DATABASE_URL": engine.url.render_as_string(hide_password=False),
             "GARANT_BILLING_CREDIT_LIMIT_PER_DAY": f"{1_000 * subscriptions}.00",
         }
-        _import(engine, customers)
+        _import(engine, customers, settings.account_partitions)
         services = {"billing": stack.enter_context(_running("billing", environment, home))}
         _wait(services, lambda: _count(engine, outbox, outbox.c.sent_at.is_not(None)) == subscriptions)
         _publish(settings, _month_with_outage(month))
@@ -180,7 +180,7 @@ def measure(
         yield about | {"what": "outage"} | figures
 
 
-def _import(engine: Engine, customers: list[Customer]) -> None:
+def _import(engine: Engine, customers: list[Customer], partitions: int) -> None:
     """Their first term was invoiced elsewhere, so no invoice is due."""
     rows = [
         ImportRow.model_validate(
@@ -192,9 +192,8 @@ def _import(engine: Engine, customers: list[Customer]) -> None:
     ]
     for start in range(0, len(rows), MAX_IN_QUERY):
         with write_transaction(engine) as connection:
-            import_rows(
-                connection, rows[start : start + MAX_IN_QUERY], local_date(wall_clock(), ZONE), wall_clock
-            )
+            today = local_date(wall_clock(), ZONE)
+            import_rows(connection, rows[start : start + MAX_IN_QUERY], today, wall_clock, partitions)
 
 
 def _state(state: State, at: int) -> TargetStateChanged:

@@ -71,9 +71,10 @@ def build_api(
     live: Check,
     ready: Check,
     connector: Connector | None = None,
+    partitions: int = 1,
 ) -> FastAPI:
     """Builds the application. `live` and `ready` return what is wrong, for /live and /ready. `connector`
-    leads to the system that issues the invoices."""
+    leads to the system that issues the invoices. `partitions` is how many subscription.events has."""
     api = new_api("Garant billing")
     add_health(api, live, ready, metrics.REGISTRY)
     guard_bodies(api, TOKEN, token)
@@ -90,7 +91,7 @@ def build_api(
         vat_routes(engine, rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only),
         restore_routes(engine, rules, clock),
-        import_routes(engine, rules, clock),
+        import_routes(engine, rules, clock, partitions),
         waiting_invoice_routes(engine, rules, clock),
         seller_routes(engine, rules, clock),
         overview_routes(engine, rules, clock),

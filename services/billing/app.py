@@ -99,6 +99,7 @@ async def _run(
         heartbeat.stuck,
         lambda: connection.problems(subscriber),
         connector,
+        partitions=kafka.partitions(EVENT_OUTBOX.topic),
     )
     api.include_router(
         limit_preview_routes(engine, settings.limits, clock), dependencies=guarded(TOKEN, token)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
+from datetime import date
 from itertools import groupby
 from random import Random
 
@@ -17,9 +18,12 @@ from services.billing.credit_ledger import ReceivedCredit, book_credits
 from services.billing.credit_limits import CreditLimits
 from services.billing.find_credits import find_credits
 from services.billing.held_credits import release_credits
+from services.billing.imports.messages import ImportRow
+from services.billing.imports.store_rows import import_rows
 from services.billing.metrics import PUBLISHED
 from services.billing.tables import (
     CREDIT_OUTBOX,
+    EVENT_OUTBOX,
     closed_months,
     credit_events,
     credit_outbox,
@@ -32,6 +36,7 @@ from services.billing.tables import (
 from shared import event_outbox
 from shared.codec import encode
 from shared.consumer_offsets import read_offsets
+from shared.database import write_transaction
 from shared.kafka import read_topic, send_record
 from shared.money import Amount
 from shared.ordered_producer import append_records, partition_of
@@ -221,6 +226,19 @@ def test_the_work_of_listing_held_credits_grows_no_faster_than_their_number(bill
     few = billing.read(count_steps)
     book_together(billing, credits[100:])
     assert billing.read(count_steps) < 6 * few
+
+
+def test_the_events_of_an_import_are_neighbours_by_partition_and_in_order_for_each_account(billing):
+    sold = {"price": "1200.00", "currency": "CHF", "term": "year", "deployment": "cloud", "language": "fr"}
+    sold |= {"targets": ["T-1"], "starts_on": "2025-01-01"}
+    rows = [ImportRow(subscription=f"S-{n}", account=f"A-{n % 20}", **sold) for n in range(40)]
+    with write_transaction(billing.engine) as connection:
+        import_rows(connection, rows, date(2025, 6, 1), billing.clock, 6)
+    pending = billing.read(EVENT_OUTBOX.read_unsent)
+    assert len(list(groupby(partition_of(one.key, 6) for one in pending))) <= 6
+    for n in range(20):
+        of_account = [one.event.subscription for one in pending if one.event.account == f"A-{n}"]
+        assert of_account == [f"S-{n}", f"S-{n + 20}"]
 
 
 async def test_the_outbox_sends_neighbours_together_and_nothing_before_what_has_failed(

@@ -31,8 +31,8 @@ from shared.http import AnyId
 from shared.paging import PAGED, CutPage
 
 
-def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """The routes for imports."""
+def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partitions: int = 1) -> APIRouter:
+    """The routes for imports. `partitions` is how many subscription.events has."""
     routes = APIRouter(tags=["imports"])
 
     @routes.post("/imports/check", response_model=messages.CheckedResponse)
@@ -54,7 +54,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
         """Starts, changes and ends subscriptions, and stores billing details, in one transaction. A row is
         applied wholly or not at all. The same request again changes nothing."""
         with write_transaction(engine) as connection:
-            plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock)
+            plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock, partitions)
             contacts = list_contacts(plan)
             handover = queue_handover(connection, contacts, clock) if contacts else None
         return {"rows": to_builtins(plan.results), "handover": handover, "contacts": contacts}

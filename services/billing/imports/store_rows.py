@@ -13,10 +13,18 @@ from services.billing.imports.messages import ImportRow
 from services.billing.imports.plan_rows import ImportPlan, plan_import
 from services.billing.tables import EVENT_OUTBOX, import_holds, invoice_starts, subscriptions
 from shared.database import Clock, insert_all, lock_names
+from shared.ordered_producer import partition_of
+from shared.topics import key_of
 
 
-def import_rows(connection: Connection, rows: Sequence[ImportRow], today: date, clock: Clock) -> ImportPlan:
-    """Stores the rows that are not refused, without their contacts. Returns what was done."""
+def import_rows(
+    connection: Connection, rows: Sequence[ImportRow], today: date, clock: Clock, partitions: int = 1
+) -> ImportPlan:
+    """Stores the rows that are not refused, without their contacts. Returns what was done.
+
+    The outbox sends only neighbours of one partition together, so the events are ordered by which of their
+    topic's `partitions` they go to. Those of one account keep their order.
+    """
     lock_names(connection, (row.subscription for row in rows))
     plan = plan_import(connection, rows, today)
     new = [one for one in plan.rows if one.result.is_new]
@@ -35,6 +43,7 @@ def import_rows(connection: Connection, rows: Sequence[ImportRow], today: date, 
     insert_all(connection, import_holds, holds)
     insert_all(connection, invoice_starts, starts)
     events = [(event, {"subscription": event.subscription}) for one in plan.rows for event in one.events]
+    events.sort(key=lambda one: partition_of(key_of(one[0]) or b"", partitions))
     EVENT_OUTBOX.add_all(connection, events, clock)
     put_customers(connection, plan.customers, clock)
     return plan
