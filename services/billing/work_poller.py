@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import Future
 from contextlib import closing, suppress
 from functools import partial
 from typing import Any
@@ -42,11 +43,20 @@ class WorkPoller:
         return partial(self._watches[-1].wait, _LONGEST_WAIT_S)
 
     async def run(self) -> None:
-        """Polls until it is cancelled."""
-        stop = threading.Event()
-        threading.Thread(target=self._poll, args=(stop,), name="work poller", daemon=True).start()
+        """Polls until it is cancelled. It outlasts failures of the database, and raises any other."""
+        stop, ended = threading.Event(), Future[None]()
+        ended.set_running_or_notify_cancel()
+
+        def poll() -> None:
+            try:
+                self._poll(stop)
+            except Exception as error:
+                ended.set_exception(error)
+
+        # A daemon, so that a database which does not answer cannot keep the process from ending.
+        threading.Thread(target=poll, name="work poller", daemon=True).start()
         try:
-            await asyncio.Event().wait()
+            await asyncio.wrap_future(ended)
         finally:
             stop.set()
 
