@@ -17,6 +17,7 @@ from services.billing.factur_x_metadata import declare_factur_x
 from services.billing.invoice_document import encode_document
 from services.billing.invoice_pdf import render_factur_x, render_pdf
 from services.billing.parties import read_seller
+from shared.errors import InvalidRequest
 from tests.billing.invoice_kinds import SELLER, write_every_kind
 
 _RENDER_MANY = """
@@ -62,7 +63,12 @@ def test_documents_that_are_asked_for_at_once_are_not_mixed_up(kinds):
 
 
 @pytest.mark.parametrize(
-    "name", ["Beispiel AG", "1 0 obj <</Type/Catalog </rdf:RDF> 0000000009 00000 n trailer %%EOF"]
+    "name",
+    [
+        "Beispiel AG",
+        "1 0 obj <</Type/Catalog </rdf:RDF> 0000000009 00000 n trailer %%EOF",
+        "Söhne & <Co> \"A\" 'B' &amp; ]]> <!-- (\\ endstream",
+    ],
 )
 def test_the_metadata_names_the_attachment_and_every_object_is_where_the_table_says(kinds, name):
     seller = kinds["credits"].seller
@@ -73,6 +79,7 @@ def test_the_metadata_names_the_attachment_and_every_object_is_where_the_table_s
     assert [one.text for one in xmp.iter("{urn:factur-x:pdfa:CrossIndustryDocument:invoice:1p0#}*")] == [
         *("factur-x.xml", "INVOICE", "1.0", "EN 16931")
     ]
+    assert xmp.findtext(".//{*}creator//{*}li") == name
     assert (reader.metadata.author, reader.page_mode) == (name, "/UseAttachments")
     table = pdf[int(pdf.split()[-2]) :]
     offsets = re.findall(rb"^(\d{10}) 00000 n", table, re.MULTILINE)
@@ -91,3 +98,10 @@ def test_a_pdf_of_another_structure_is_refused(pdf):
 def test_a_letter_that_only_the_fonts_of_typst_have_is_printed(kinds):
     pdf = render_pdf(structs.replace(kinds["without-qr-bill"], customer_reference="PO ∀ 1"))
     assert "∀" in PdfReader(BytesIO(pdf)).pages[0].extract_text()
+
+
+def test_a_document_that_cannot_be_set_does_not_hold_up_the_next(kinds):
+    with pytest.raises(InvalidRequest, match="cannot be a PDF"):
+        render_pdf(structs.replace(kinds["without-qr-bill"], customer_reference="注文 1"))
+    pdf = render_pdf(structs.replace(kinds["without-qr-bill"], customer_reference="PO 2"))
+    assert "PO 2" in PdfReader(BytesIO(pdf)).pages[0].extract_text()
