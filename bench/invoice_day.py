@@ -234,7 +234,7 @@ def _service(
                 time.sleep(0.2)
             yield psutil.Process(process.pid), api
         finally:
-            process.kill()  # after a failure, billing would first issue the invoices that are left
+            process.kill()
 
 
 def _answers(api: httpx.Client) -> bool:

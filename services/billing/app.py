@@ -34,6 +34,7 @@ from services.billing.limit_preview_api import limit_preview_routes
 from services.billing.parties import InvoicingRules
 from services.billing.restore_database import restore_at_start
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
+from services.billing.rounds import run_round
 from services.billing.settings import SUPPORT_TOKEN, TOKEN, BillingSettings
 from services.billing.startup_gate import StartupGate
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX, invoice_emails
@@ -140,12 +141,11 @@ async def _issue_invoices(
 ) -> None:
     await gate.wait(beat)
     cache = ChangeCache[Backlog]()
+    issue = partial(
+        issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, cache=cache
+    )
     while True:
-        numbers = await asyncio.to_thread(
-            issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, beat, cache
-        )
-        for number in numbers:
-            log.info("billing.invoice.issued", invoice=number)
+        await run_round(issue, beat)
         beat()
         await asyncio.sleep(settings.issue_every_s)
 
@@ -163,9 +163,9 @@ async def _transfer_credits(
     async with leadership(engine, TRANSFERRING_CREDITS, settings.issue_every_s, beat):
         cache = ChangeCache[list[str]]()
         while True:
-            await asyncio.to_thread(plan_transfers, engine, clock, cache)
+            await run_round(partial(plan_transfers, engine, clock, cache), beat)
             if connector is not None:
-                await asyncio.to_thread(transfer_credits, engine, connector, settings.zone, clock, beat)
+                await run_round(partial(transfer_credits, engine, connector, settings.zone, clock), beat)
             beat()
             await asyncio.sleep(settings.issue_every_s)
 

@@ -70,8 +70,10 @@ def issue_credit_notes(
     numbers = []
     for subscription in ready:
         beat()
-        numbers.append(_issue_for_ended(engine, subscription, rules, clock))
-    return [number for number in numbers if number]
+        if number := _issue_for_ended(engine, subscription, rules, clock):
+            log.info("billing.invoice.issued", invoice=number)
+            numbers.append(number)
+    return numbers
 
 
 def is_to_refund(unsettled: Unsettled) -> bool:

@@ -156,12 +156,17 @@ def read_references(connection: Connection, subscriptions: Collection[str]) -> d
     return dict(connection.execute(query.where(c.subscription.in_(subscriptions))).all())
 
 
-def plan_transfers(engine: Engine, clock: Clock, cache: ChangeCache[list[str]] | None = None) -> None:
+def plan_transfers(
+    engine: Engine,
+    clock: Clock,
+    cache: ChangeCache[list[str]] | None = None,
+    beat: Callable[[], None] = lambda: None,
+) -> None:
     """Decides how much of each credit the other system should deduct.
 
     Where a credit was lowered after it had been deducted, the difference is taken back from other open
     credits of the subscription, so no customer ever pays more than without credits. `cache` is that of
-    earlier rounds.
+    earlier rounds. Calls `beat` before each subscription, for the liveness check.
     """
     with read_transaction(engine) as connection:
         planned = connection.scalar(_PLANNED)
@@ -169,6 +174,7 @@ def plan_transfers(engine: Engine, clock: Clock, cache: ChangeCache[list[str]] |
             connection, clock(), planned, partial(_list_unplanned, connection)
         )
     for subscription in unplanned:
+        beat()
         with write_transaction(engine) as connection:
             lock_name(connection, subscription)
             balances = _offset_credits(connection, subscription, clock())

@@ -63,10 +63,13 @@ def issue_due_invoices(
         if one.is_due(now):
             beat()
             if one.final is None:
-                numbers.append(_issue_next(engine, one.subscription.id, one.term[0], rules, clock))
+                number = _issue_next(engine, one.subscription.id, one.term[0], rules, clock)
             else:
-                numbers.append(_issue_final_if_unchanged(engine, one, rules, clock))
-    return [number for number in numbers if number]
+                number = _issue_final_if_unchanged(engine, one, rules, clock)
+            if number:
+                log.info("billing.invoice.issued", invoice=number)
+                numbers.append(number)
+    return numbers
 
 
 def issue_through(

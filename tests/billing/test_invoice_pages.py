@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
+import threading
+from functools import partial
+
 import pytest
+from structlog.testing import capture_logs
 
 from services.billing import app, metrics, overview, subscriptions
 from services.billing.invoice_schedule import list_pending_invoices, scan_pending_invoices
 from services.billing.invoices import list_invoices
 from services.billing.issue_invoices import issue_due_invoices
+from services.billing.rounds import run_round
 from tests.billing.helper import RULES
 from tests.billing.seller import move_to, rules_with_seller
+from tests.waiting import WITHIN_S
 
 BY_TERM = ["S-5", "S-3", "S-4", "S-1", "S-2"]
 
@@ -55,3 +62,25 @@ def test_a_scan_and_a_short_list_agree_with_the_whole_list(due):
     assert [one.subscription.id for one in whole] == BY_TERM
     assert sorted(scanned, key=lambda one: one.place) == whole
     assert due.read(list_pending_invoices, RULES, due.clock(), after=whole[0].place, limit=3) == whole[1:4]
+
+
+def test_a_cancelled_round_ends_after_the_invoice_in_hand_and_the_next_one_goes_on(due):
+    in_hand, cancelled = threading.Event(), threading.Event()
+
+    def beat():
+        in_hand.set()
+        cancelled.wait(WITHIN_S)
+
+    async def cancel():
+        issue = partial(app.issue_and_update_gauges, due.engine, RULES, due.clock)
+        task = asyncio.create_task(run_round(issue, beat))
+        await asyncio.to_thread(in_hand.wait, WITHIN_S)
+        task.cancel()
+        await asyncio.wait({task})
+        cancelled.set()
+
+    with capture_logs() as logs:
+        asyncio.run(cancel())  # which waits for the thread, as the service does
+    assert [one["invoice"] for one in logs if one["event"] == "billing.invoice.issued"] == ["2026-000001"]
+    assert len(app.issue_and_update_gauges(due.engine, RULES, due.clock)) == 4
+    assert [one.subscription for one in due.read(list_invoices)] == BY_TERM
