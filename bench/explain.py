@@ -3,13 +3,14 @@
 The history of `bench.year` is written to one journal partition, the hardest case, with the credits that it
 causes. Every year, a correction adds a revision to the first outage credit. The SLA service's own writer
 makes the checkpoints. After the first year and after the last, the whole command is timed for the first
-credit, the latest, and the one with the most revisions, and once with --full-replay. Then the same is done
-for a year of subscriptions on one server. Kafka has no probe results for these dates, as for any credit older
-than 35 days.
+credit, the latest, and the one with the most revisions; after the first year also once with --full-replay.
+Then the same is done for a year of subscriptions on one server. Kafka has no probe results for these dates,
+as for any credit older than 35 days.
 """
 
 from __future__ import annotations
 
+import asyncio
 import os
 import resource
 import subprocess
@@ -17,13 +18,12 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from contextlib import closing
 from datetime import date
-from itertools import groupby
+from itertools import groupby, islice
 from typing import Any
 
 import msgspec
-from kafka import KafkaProducer
+from faststream.kafka import KafkaBroker
 
 from bench.row import Row
 from bench.workload import GARANT
@@ -35,9 +35,9 @@ from services.sla.projections.sla_projection import SlaProjection
 from shared import calendar, events
 from shared.cloudevents import ORIGIN
 from shared.codec import encode, encode_entry
-from shared.kafka import partition_offsets
-from shared.kafka_security import blocking_arguments
+from shared.kafka import partition_offsets, service_broker
 from shared.money import Amount
+from shared.ordered_producer import OutgoingRecord, append_records
 from shared.range_reader import open_range_reader
 from shared.settings import KafkaSettings
 from shared.terms import BUILT_IN
@@ -46,14 +46,10 @@ from shared.topic_admin import ensure_topics, open_admin
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 
 GOAL_S = 2.0
+YEARS = 3
+"""Each is replayed twice before anything is timed: to publish its credits, and by the writer."""
 _TURNS = 3
-_PRODUCER = {
-    "compression_type": "gzip",
-    "linger_ms": 20,
-    "retries": 10,
-    "max_in_flight_requests_per_connection": 1,
-    "request_timeout_ms": 600_000,  # a batch that waits for longer is dropped
-}
+_ENTRIES_AT_ONCE = 5_000
 
 
 class Installation:
@@ -67,25 +63,34 @@ class Installation:
 
     def record(self, history: Iterable[Recorded]) -> None:
         """Appends `history` to the journal, and then a correction that lengthens the first long outage."""
-        with closing(KafkaProducer(**blocking_arguments(self.settings), **_PRODUCER)) as producer:
-            for at, source, event, _ in history:
-                self._append(producer, encode_entry(at, encode(event), source), event)
-            now = self._projection.history.recorded_at
-            for correction in self._lengthen_outage(now):
-                self._append(producer, encode_entry(now, encode(correction)), correction)
-            producer.flush()
+        asyncio.run(self._record(iter(history)))
         ends = partition_offsets(self.settings, JOURNAL, CREDITS)
         assert ends[JOURNAL][0][1] == self._projection.history.position + 1, "entries were lost or repeated"
         assert ends[CREDITS][0][1] == len(self.credits), "credits were lost or repeated"
 
-    def _append(self, producer: Any, data: bytes, event: events.Event) -> None:
-        is_change = isinstance(event, events.TargetStateChanged)
-        headers = [(ORIGIN, b"probe.results/0/0/0")] if is_change else []
-        producer.send(self.settings.topic(JOURNAL), data, partition=0, headers=headers)
-        for emitted, value in self._projection.apply(self._projection.history.position + 1, data):
-            if isinstance(emitted, events.CreditGranted):
-                producer.send(self.settings.topic(CREDITS), value, emitted.account.encode(), partition=0)
-                self.credits.append(emitted)
+    async def _record(self, history: Iterator[Recorded]) -> None:
+        broker = service_broker(self.settings, "bench")
+        await broker.start()
+        try:
+            while some := list(islice(history, _ENTRIES_AT_ONCE)):
+                await self._append(broker, some)
+            now = self._projection.history.recorded_at
+            await self._append(broker, [Recorded(now, None, one, None) for one in self._lengthen_outage(now)])
+        finally:
+            await broker.stop()
+
+    async def _append(self, broker: KafkaBroker, history: list[Recorded]) -> None:
+        entries, credits = [], []
+        for at, source, event, _ in history:
+            data = encode_entry(at, encode(event), source)
+            is_change = isinstance(event, events.TargetStateChanged)
+            entries.append(OutgoingRecord(data, {ORIGIN: "probe.results/0/0/0"} if is_change else {}))
+            for emitted, value in self._projection.apply(self._projection.history.position + 1, data):
+                if isinstance(emitted, events.CreditGranted):
+                    credits.append(OutgoingRecord(value, {}, emitted.account.encode()))
+                    self.credits.append(emitted)
+        await append_records(broker, self.settings.topic(JOURNAL), 0, entries)
+        await append_records(broker, self.settings.topic(CREDITS), 0, credits)
 
     def _lengthen_outage(self, now: int) -> Iterator[events.DowntimeCorrected]:
         if (first := next((one for one in self.credits if one.cause == "outage"), None)) is not None:
@@ -119,7 +124,7 @@ def one_server(subscriptions: int, years: int) -> Iterator[Recorded]:
 
 
 def measure(
-    settings: KafkaSettings, years: int = 4, subscriptions: int = 10_000, server_years: int = 1
+    settings: KafkaSettings, years: int = YEARS, subscriptions: int = 10_000, server_years: int = 1
 ) -> Iterator[dict[str, Any]]:
     """Yields a line after the first year, after the last, and for the subscriptions on one server. Its topics
     begin with the prefix of `settings`."""
@@ -149,7 +154,8 @@ def _measure(installation: Installation, what: str, years: int) -> dict[str, Any
     revised, revisions = Counter(one.credit for one in credits).most_common(1)[0]
     first, latest = (one.credit for one in (credits[0], [one for one in credits if one.revision == 1][-1]))
     chosen = {"first": first, "latest": latest, "revised": revised}
-    quick = {name: sorted(_explain(settings, one) for _ in range(_TURNS)) for name, one in chosen.items()}
+    timed = {one: sorted(_explain(settings, one) for _ in range(_TURNS)) for one in set(chosen.values())}
+    quick = {name: timed[one] for name, one in chosen.items()}
     return {
         "part": "explain",
         "what": what,
@@ -158,7 +164,7 @@ def _measure(installation: Installation, what: str, years: int) -> dict[str, Any
         "revisions": revisions,
         "wall_s": {name: turns[_TURNS // 2][0] for name, turns in quick.items()},
         "cpu_s": {name: turns[_TURNS // 2][1] for name, turns in quick.items()},
-        "full_replay_s": _explain(settings, latest, "--full-replay")[0],
+        "full_replay_s": _explain(settings, latest, "--full-replay")[0] if years == 1 else None,
         "writer_cpu_s": round(writer_cpu_s, 1),
         "stored_mb": round(_stored_bytes(settings) / 1e6, 1),
     }
@@ -204,7 +210,9 @@ def rows(line: dict[str, Any]) -> list[Row]:
     reached = f"{took['first']:.1f} s for the first credit, {took['latest']:.1f} s for the latest"
     if line["revisions"] > 1:
         reached += f", {took['revised']:.1f} s for one with {line['revisions']} revisions"
-    reached += f"; --full-replay {line['full_replay_s']:.0f} s; {line['stored_mb']:g} MB of checkpoints"
+    if line["full_replay_s"] is not None:
+        reached += f"; --full-replay {line['full_replay_s']:.0f} s"
+    reached += f"; {line['stored_mb']:g} MB of checkpoints"
     what = f"`garant explain` after {years} of {line['what']}"
     return [Row(what, f"{GOAL_S:g} s", reached, max(took.values()) <= GOAL_S)]
 

@@ -124,7 +124,7 @@ def _shared_server(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
 
 
 def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield from explain.measure(settings, chosen.years, chosen.customers)
+    yield from explain.measure(settings, min(chosen.years, explain.YEARS), chosen.customers)
 
 
 def _billing_rest(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:

@@ -51,7 +51,10 @@ app = LazyGroup(
             "explain": ("cli.audit.explain:explain", "Explain and verify a credit."),
             "replay": ("cli.audit.replay:replay", "Replay a history and print the resulting events."),
             "verify": ("cli.audit.verify:verify", "Compare topics and ledger with a replay."),
-            "journal": ("cli.audit.journal:app", "Add skipped events to the journal."),
+            "journal": (
+                "cli.audit.journal:app",
+                "Add skipped events to the journal, or replace its checkpoints.",
+            ),
             "what-if": ("cli.audit.what_if:what_if", "Show what other terms would have changed."),
         },
         "Platform": {

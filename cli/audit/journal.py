@@ -1,4 +1,4 @@
-"""`garant journal`: adds to the journal what it has skipped."""
+"""`garant journal`: adds to the journal what it has skipped, and replaces its checkpoints."""
 
 from __future__ import annotations
 
@@ -6,8 +6,10 @@ import asyncio
 
 import click
 from aiokafka.errors import KafkaError
+from kafka.errors import KafkaError as BlockingKafkaError
 
 from cli.local.find_broker import connect_kafka
+from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.journal_repair import AddedEntry, apply_repair, plan_repair
 from services.sla.journal_writer import now_ms
 from services.sla.projections.sla_projection import JournalCorrupted
@@ -21,7 +23,7 @@ _SETTLE_MS = 30_000
 
 @click.group()
 def app() -> None:
-    """Add skipped events to the journal."""
+    """Add skipped events to the journal, or replace its checkpoints."""
 
 
 @app.command()
@@ -57,6 +59,26 @@ def repair(dry_run: bool, as_json: bool) -> None:
             "see that it runs.",
             err=as_json,
         )
+
+
+@app.command("rewrite-checkpoints")
+def rewrite_checkpoints() -> None:
+    """Replace all checkpoints, by a replay of the journal.
+
+    The journal, the snapshots and what was published stay as they are. The services can keep running, and the
+    command can be repeated. It needs the Kafka permissions of the SLA service.
+    """
+    settings = connect_kafka()
+    try:
+        for partition in range(settings.partitions(JOURNAL)):
+            update_checkpoints(settings, partition, rewrite=True)
+    except JournalCorrupted as error:
+        raise OperatorError(str(error)) from error
+    except PERMISSION_ERRORS as error:
+        raise explain_error(settings, error) from error
+    except BlockingKafkaError as error:
+        raise OperatorError(f"Kafka did not accept a checkpoint ({error}). Run this again.") from error
+    click.echo("The checkpoints are replaced. `garant verify` compares them with the journal.")
 
 
 def _fields(added: AddedEntry) -> dict[str, object]:

@@ -12,7 +12,7 @@ import gc
 import os
 import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Generic, NoReturn, Protocol, TypeVar
 
 import structlog
@@ -148,6 +148,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         self._open_store = open_store
         self._stores: dict[int, StateStore] = {}
         self._save_every_s = save_every_s
+        self._to_save_again: set[int] = set()
         self._saved_at = time.monotonic()
         self._instance = instance
         self._pass_holes = pass_holes
@@ -339,6 +340,10 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             await asyncio.wait({self._restoring})
             self._restoring = None
 
+    def save_again(self, numbers: Iterable[int]) -> None:
+        """Has these partitions saved at the next turn, even if they have not changed."""
+        self._to_save_again.update(numbers)
+
     async def _save_if_due(self) -> None:
         if time.monotonic() - self._saved_at >= self._save_every_s:
             await self._save_changed()
@@ -348,8 +353,9 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
         changed = {
             number: partition
             for number, partition in self.partitions.items()
-            if partition.position != self._stores[number].position
+            if partition.position != self._stores[number].position or number in self._to_save_again
         }
+        self._to_save_again.clear()
         if changed:
             await self.check_membership()
         await asyncio.gather(

@@ -23,12 +23,14 @@ from services.sla.checkpoints.contents import credit_state, pack_checkpoint, pac
 from services.sla.checkpoints.store import CheckpointReader, Listed, open_store
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.history import History
-from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
+from shared.codec import encode, encode_entry
 from shared.events import (
     ClockAdvanced,
     CreditGranted,
     DowntimeCorrected,
     MaintenanceAnnounced,
+    Source,
     SubscriptionChanged,
     TargetsObserved,
     TicketOpened,
@@ -240,13 +242,18 @@ def forge(settings, position=15):
     return emitted
 
 
-def test_a_wrong_checkpoint_does_not_discredit_a_right_credit(topics):
+def test_a_wrong_checkpoint_does_not_discredit_a_right_credit_and_can_be_replaced(topics):
     record(topics, RECORDS[:30])
     update_checkpoints(topics, 0)
     forge(topics)
     status, text = garant("explain", OUTAGE)
     assert (status, "replay agrees: " in text) == (0, True)
     assert "WRONG CHECKPOINT (15)" in text
+    send(topics, SLA_STATE, [b"a piece of a snapshot"])
+    assert garant("journal", "rewrite-checkpoints")[0] == 0
+    assert "WRONG" not in garant("explain", OUTAGE, "--full-replay")[1]
+    assert explain_from_checkpoints(topics, OUTAGE).replay_agrees
+    assert {one.key: one.value for one in read_topic(topics, SLA_STATE)}[b"A-1"] == b"a piece of a snapshot"
 
 
 def test_a_wrong_credit_with_a_checkpoint_to_match_is_found_by_the_full_replay(topics, billing):
@@ -287,6 +294,35 @@ def test_unusable_checkpoints_are_not_used_and_are_written_again(installation, r
     assert explain_from_checkpoints(installation, OUTAGE).replay_agrees
 
 
+def test_a_repaired_journal_is_explained_from_checkpoints_and_raises_no_alarm(installation, billing):
+    """The repair adds a record from before those that were applied. Two people repair at once."""
+    at, records = RECORDS[-1].timestamp_ms, list(RECORDS)
+    late = DowntimeCorrected("shop", OUTAGE_END, Instant(OUTAGE_END + 5 * DAY), "down", "late", "anna", at)
+    for event, source in (
+        (ClockAdvanced(), Source("uptime.changes", 0, 9)),
+        *[(late, Source("uptime.changes", 0, 3, repair=1))] * 2,
+    ):
+        value = encode_entry(at, encode(event), source)
+        records.append(RECORDS[-1]._replace(offset=len(records), value=value))
+    record(installation, records, len(RECORDS))
+    update_checkpoints(installation, 0)
+    revisions = credits(records)[OUTAGE]
+    quick = explain_from_checkpoints(installation, OUTAGE)
+    full = explain_credit(revisions, replay_records(records, revisions))
+    assert len(revisions) == 4
+    assert replace(quick, checkpoints=(), replayed_entries=full.replayed_entries) == full
+    assert wrong_checkpoints() == []
+
+
+def test_a_writer_that_fails_leaves_nothing_behind(topics):
+    record(topics, RECORDS[:60])
+    send(topics, JOURNAL, [b"no entry"])
+    with pytest.raises(JournalCorrupted):
+        update_checkpoints(topics, 0)
+    last_values = {one.key: one.value for one in read_topic(topics, SLA_STATE)}
+    assert set(last_values.values()) == {None}
+
+
 def test_the_writer_is_due_after_a_credit_and_the_catalog_stays_near_the_end(installation):
     assert keeper.find_due(installation, [0]) == []
     send(installation, SLA_STATE, [b"a piece of a snapshot"] * 20)
@@ -300,17 +336,19 @@ def test_the_service_gives_an_existing_history_its_checkpoints(topics, monkeypat
     """With the real interval, because the writer and the console's replay are other processes."""
     monkeypatch.setattr(store, "INTERVAL", 1_000)
     monkeypatch.setattr(keeper, "_LOOK_EVERY_S", 0.05)
+    monkeypatch.setattr(keeper, "spare_bytes", lambda: keeper._LEAST_BYTES)
     records = journal([*[("2026-09-01T00:00:00.000Z", ClockAdvanced())] * 1_200, *october_with_outages()])
     record(topics, records)
+    to_save = set()
 
     async def keep():
         partitions = {0: SimpleNamespace(position=len(records) - 1)}
-        task = asyncio.create_task(
-            keeper.keep_checkpoints(SimpleNamespace(lock=asyncio.Lock(), partitions=partitions), topics)
-        )
+        ownership = SimpleNamespace(lock=asyncio.Lock(), partitions=partitions, save_again=to_save.update)
+        task = asyncio.create_task(keeper.keep_checkpoints(ownership, topics))
         await asyncio.to_thread(eventually, lambda: catalog_of(topics))
         task.cancel()
 
     asyncio.run(keep())
+    assert to_save == {0}
     first = next(explain_progressively(topics, OUTAGE)).explanation
     assert (first.replay_agrees, first.checkpoints, first.replayed_entries) == (True, (1_000,), 204)

@@ -8,6 +8,7 @@ from collections import deque
 from functools import partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple
+from unittest.mock import AsyncMock
 
 import pytest
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
@@ -117,6 +118,20 @@ async def test_the_rest_of_a_batch_is_dropped_once_partitions_have_changed_hands
     batch: Any = tuple(SimpleNamespace(offset=offset) for offset in range(30))
     await worker.ownership.handle_batch(batch)
     assert worker.applied == list(range(14))
+
+
+async def test_an_unchanged_partition_is_saved_once_more_on_request(kafka_settings, monkeypatch):
+    worker, saved = ExampleWorker(kafka_settings), AsyncMock()
+    ownership, worker.save = worker.ownership, saved
+    ownership.partitions[0] = ownership._stores[0] = Position(5)
+    ownership.check_membership = AsyncMock()
+    monkeypatch.setattr("services.sla.partition_ownership.commit_offsets", AsyncMock())
+    await ownership._save_changed()
+    assert saved.await_count == 0
+    ownership.save_again([0, 1])
+    await ownership._save_changed()
+    await ownership._save_changed()
+    assert saved.await_count == 1
 
 
 async def test_health_checks_and_heartbeats_are_answered_while_one_entry_is_applied(

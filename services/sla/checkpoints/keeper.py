@@ -9,14 +9,18 @@ from __future__ import annotations
 import asyncio
 import os
 import pickle
+import resource
+import signal
 import sys
 import threading
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import structlog
 
 from services.sla.checkpoints import store as stores
+from services.sla.checkpoints.memory import spare_bytes
 from services.sla.checkpoints.store import CheckpointReader, CheckpointUnusable, open_store
 from services.sla.checkpoints.writer import update_checkpoints
 from shared import logs
@@ -30,7 +34,11 @@ if TYPE_CHECKING:
 log = structlog.get_logger()
 
 _LOOK_EVERY_S = 5.0
-_RETRY_AFTER_S = 300.0
+_FIRST_RETRY_S, _LONGEST_RETRY_S = 300.0, 6 * 3_600.0
+"""The pause doubles with each failure: a writer that is killed leaves pieces behind, each time."""
+_NICE = 10
+_LEAST_BYTES = 128 * 2**20
+"""With less memory to spare, the writer is not started."""
 _INTERVALS_BEHIND = 10
 """How far the writer may fall behind while there is no new credit."""
 _RECORDS_BEHIND = 8
@@ -40,6 +48,7 @@ _RECORDS_BEHIND = 8
 async def keep_checkpoints(ownership: PartitionOwnership[Any], settings: KafkaSettings) -> None:
     """Runs until it is cancelled. Errors are logged, and it tries again."""
     seen: dict[int, int] = {}
+    pause_s = _FIRST_RETRY_S
     while True:
         await asyncio.sleep(_LOOK_EVERY_S)
         async with ownership.lock:  # so the credits of all that is applied are published
@@ -47,11 +56,13 @@ async def keep_checkpoints(ownership: PartitionOwnership[Any], settings: KafkaSe
         moved = [number for number, at in positions.items() if stores.INTERVAL <= at + 1 != seen.get(number)]
         try:
             if moved and (due := await asyncio.to_thread(find_due, settings, moved)):
-                await _run_writer(settings, due)
+                await _write_behind_snapshots(ownership, settings, due)
+                pause_s = _FIRST_RETRY_S
             seen = {number: at + 1 for number, at in positions.items()}
         except Exception as error:
-            log.warning("checkpoints.failed", error=repr(error), next=f"tries again in {_RETRY_AFTER_S:g} s")
-            await asyncio.sleep(_RETRY_AFTER_S)
+            log.warning("checkpoints.failed", error=repr(error), next=f"tries again in {pause_s:g} s")
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, _LONGEST_RETRY_S)
 
 
 def find_due(settings: KafkaSettings, partitions: Iterable[int]) -> list[int]:
@@ -79,24 +90,49 @@ def _keep_current(reader: CheckpointReader, partition: int) -> bool:
     return True
 
 
+async def _write_behind_snapshots(
+    ownership: PartitionOwnership[Any], settings: KafkaSettings, partitions: list[int]
+) -> None:
+    """A restart, of any release, reads backwards through all that follows the last snapshot. So the service
+    saves another, even where the journal stands still."""
+    writing = asyncio.create_task(_run_writer(settings, partitions))
+    try:
+        while not writing.done():
+            ownership.save_again(partitions)
+            await asyncio.wait({writing}, timeout=_LOOK_EVERY_S)
+        writing.result()
+    finally:
+        writing.cancel()
+        ownership.save_again(partitions)
+
+
 async def _run_writer(settings: KafkaSettings, partitions: list[int]) -> None:
+    spare = spare_bytes()
+    if spare is not None and spare < _LEAST_BYTES:
+        raise MemoryError("the container's memory limit leaves no room for the writer of checkpoints")
     # -P: nothing is imported from the working directory.
     writer = await asyncio.create_subprocess_exec(
         sys.executable, "-P", "-m", __name__, stdin=asyncio.subprocess.PIPE
     )
     assert writer.stdin is not None  # noqa: S101 - it is a pipe
     try:
-        writer.stdin.write(pickle.dumps((settings, partitions)))
+        with suppress(OSError):  # from here, so that it holds for the writer's imports too
+            os.setpriority(os.PRIO_PROCESS, writer.pid, os.getpriority(os.PRIO_PROCESS, 0) + _NICE)
+        writer.stdin.write(pickle.dumps((settings, partitions, spare)))
         if status := await writer.wait():
-            raise ChildProcessError(f"the writer of checkpoints ended with status {status}")
+            room = "" if spare is None else f"; the container's limit left it {spare // 2**20} MiB"
+            raise ChildProcessError(f"the writer of checkpoints ended with status {status}{room}")
     finally:
         writer.stdin.close()
 
 
 def _write_for_service() -> None:
-    os.nice(10)
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C reaches this process too
     logs.configure()
-    settings, partitions = pickle.load(sys.stdin.buffer)  # noqa: S301 - from the process that started this one
+    settings, partitions, spare = pickle.load(sys.stdin.buffer)  # noqa: S301 - from the service
+    if spare is not None:
+        resource.setrlimit(resource.RLIMIT_DATA, (spare, spare))
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a library may crash where it gets no memory
     threading.Thread(target=_end_with_service, daemon=True).start()
     failed = False
     for partition in partitions:

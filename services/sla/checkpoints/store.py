@@ -17,6 +17,7 @@ from uuid import uuid4
 
 import msgspec
 from kafka import KafkaProducer
+from kafka.errors import KafkaError
 from msgspec import Struct
 
 from services.sla.checkpoints.contents import CreditOffsets, Shards, unpack_credit_offsets
@@ -129,9 +130,11 @@ class CheckpointReader:
         return None
 
     def check_catalog(self, partition: int, catalog: Catalog) -> None:
-        """Raises CheckpointUnusable if a catalog is of another version, or evidently of another journal."""
+        """Raises CheckpointUnusable if a catalog is damaged, of another version, or of another journal."""
         if catalog.version != VERSION:
             raise CheckpointUnusable("the checkpoints are of another version")
+        if any(one.position < -1 for one in catalog.checkpoints):  # no replay would come by to compare it
+            raise CheckpointUnusable("the catalog of checkpoints is damaged")
         if not self.has(JOURNAL, partition, catalog.journal):
             raise CheckpointUnusable("the checkpoints are of another journal")
 
@@ -174,22 +177,27 @@ class CheckpointStore:
         self._topic = settings.topic(SLA_STATE)
         self._producer = producer
         self._partition = partition
+        self.unlisted: set[Stored] = set()
+        """What was saved since the last catalog was sent."""
 
     def save(self, value: Any) -> Stored:
         """Writes `value` in pieces. It counts once a catalog lists it."""
         key, data = f"checkpoint/{uuid4().hex[:16]}", msgspec.msgpack.encode(value)
         pieces = [data[start : start + PIECE_BYTES] for start in range(0, len(data), PIECE_BYTES)]
-        return Stored(
+        stored = Stored(
             key,
             tuple(
                 Piece(self._send(f"{key}/{number}".encode(), piece), sha256(piece).digest())
                 for number, piece in enumerate(pieces)
             ),
         )
+        self.unlisted.add(stored)
+        return stored
 
     def save_catalog(self, catalog: Catalog) -> None:
         """Makes `catalog` the one that counts."""
         data = msgspec.msgpack.encode(catalog)
+        self.unlisted.clear()  # first: a catalog that is not acknowledged may be written all the same
         self._send(CATALOG_KEY, sha256(data).digest() + data)
 
     def delete(self, unlisted: Iterable[Stored]) -> None:
@@ -208,7 +216,14 @@ class CheckpointStore:
 
 @contextmanager
 def open_store(settings: KafkaSettings, partition: int) -> Iterator[CheckpointStore]:
-    """Opens a connection to write the checkpoints of a partition. Raises KafkaError."""
+    """Opens a connection to write the checkpoints of a partition. After an error, it deletes what no
+    catalog lists. Raises KafkaError."""
     options = {"acks": "all", "retries": 10, "max_request_size": MAX_RECORD_BYTES}
     with closing(KafkaProducer(**blocking_arguments(settings), **options)) as producer:
-        yield CheckpointStore(settings, producer, partition)
+        store = CheckpointStore(settings, producer, partition)
+        try:
+            yield store
+        except Exception:
+            with suppress(KafkaError):
+                store.delete(store.unlisted)
+            raise

@@ -53,9 +53,9 @@ _INTERVALS_A_ROUND = 100
 _history = state_decoder(History)
 
 
-def update_checkpoints(settings: KafkaSettings, partition: int) -> None:
-    """Writes what is missing up to the present end of a journal partition. Raises JournalCorrupted,
-    OperatorError and KafkaError."""
+def update_checkpoints(settings: KafkaSettings, partition: int, rewrite: bool = False) -> None:
+    """Writes what is missing up to the present end of a journal partition; with `rewrite`, replaces all that
+    is there. Raises JournalCorrupted, OperatorError and KafkaError."""
     caught_up = False
     while not caught_up:
         with open_range_reader(settings) as connection:
@@ -63,7 +63,8 @@ def update_checkpoints(settings: KafkaSettings, partition: int) -> None:
             if reader.end(JOURNAL, partition) < stores.INTERVAL:
                 return
             with open_store(settings, partition) as store:
-                caught_up = _write_round(reader, store, partition)
+                caught_up = _write_round(reader, store, partition, rewrite)
+        rewrite = False
 
 
 class _Intervals:
@@ -98,15 +99,16 @@ class _Intervals:
             self.listed.append(Listed(self.position, events[-1][0], self._store.save(checkpoint)))
 
 
-def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: int) -> bool:
+def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: int, rewrite: bool) -> bool:
     """Returns whether the end of the journal was reached."""
     old, usable = None, None
     history, target_events = History(partition=partition), TargetEvents()
     try:
         if (found := reader.find_catalog(partition)) is not None:
             old = found[1]
-            history, target_events = _resume(reader, partition, old)
-            usable = old
+            if not rewrite:
+                history, target_events = _resume(reader, partition, old)
+                usable = old
     except CheckpointUnusable as error:
         log.warning("checkpoints.unusable", partition=partition, reason=str(error), what="writing all again")
     indexed = -1 if usable is None else usable.journal.offset
