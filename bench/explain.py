@@ -2,15 +2,16 @@
 
 The history of `bench.year` is written to one journal partition, the hardest case, with the credits that it
 causes. Every year, a correction adds a revision to the first outage credit. The SLA service's own writer
-makes the checkpoints. After the first year and after the last, the whole command is timed for the first
-credit, the latest, and the one with the most revisions; after the first year also once with --full-replay.
-Then the same is done for a year of subscriptions on one server. Kafka has no probe results for these dates,
-as for any credit older than 35 days.
+follows in a second process, and has ended before anything is timed. After the first year and after the last,
+the whole command is timed for the first credit, the latest, and the one with the most revisions; after the
+first year also once with --full-replay. Then the same is done for a year of subscriptions on one server.
+Kafka has no probe results for these dates, as for any credit older than 35 days.
 """
 
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 import resource
 import subprocess
@@ -18,8 +19,10 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from concurrent.futures import Executor, Future, ProcessPoolExecutor
 from datetime import date
 from itertools import groupby, islice
+from multiprocessing import get_context
 from typing import Any
 
 import msgspec
@@ -32,7 +35,7 @@ from services.sla.checkpoints.store import CheckpointReader
 from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared import calendar, events
+from shared import calendar, events, logs
 from shared.cloudevents import ORIGIN
 from shared.codec import encode, encode_entry
 from shared.kafka import partition_offsets, service_broker
@@ -55,11 +58,13 @@ _ENTRIES_AT_ONCE = 5_000
 class Installation:
     """The journal and the credits, as the SLA service leaves them."""
 
-    def __init__(self, settings: KafkaSettings) -> None:
+    def __init__(self, settings: KafkaSettings, writer: Executor) -> None:
         ensure_topics(settings)
         self.settings = settings
         self.credits: list[events.Credit] = []
         self._projection = SlaProjection(History())
+        self._writer = writer
+        self._writings: list[Future[float]] = []
 
     def record(self, history: Iterable[Recorded]) -> None:
         """Appends `history` to the journal, and then a correction that lengthens the first long outage."""
@@ -68,12 +73,19 @@ class Installation:
         assert ends[JOURNAL][0][1] == self._projection.history.position + 1, "entries were lost or repeated"
         assert ends[CREDITS][0][1] == len(self.credits), "credits were lost or repeated"
 
+    def finish_checkpoints(self) -> float:
+        """Waits until the writer has caught up. Returns its processor time so far."""
+        self._writings.append(self._writer.submit(_write_checkpoints, self.settings))
+        return sum(one.result() for one in self._writings)
+
     async def _record(self, history: Iterator[Recorded]) -> None:
         broker = service_broker(self.settings, "bench")
         await broker.start()
         try:
             while some := list(islice(history, _ENTRIES_AT_ONCE)):
                 await self._append(broker, some)
+                if not self._writings or self._writings[-1].done():
+                    self._writings.append(self._writer.submit(_write_checkpoints, self.settings))
             now = self._projection.history.recorded_at
             await self._append(broker, [Recorded(now, None, one, None) for one in self._lengthen_outage(now)])
         finally:
@@ -98,6 +110,13 @@ class Installation:
             end = parse_instant(last.calculation["ends_at"])
             target = self._projection.history.subscriptions[first.subscription].targets.values[0][0]
             yield events.DowntimeCorrected(target, end, Instant(end + DAY), "down", "", "anna", Instant(now))
+
+
+def _write_checkpoints(settings: KafkaSettings) -> float:
+    logs.configure(logging.WARNING)
+    began = time.process_time()
+    update_checkpoints(settings, 0)
+    return time.process_time() - began
 
 
 def one_server(subscriptions: int, years: int) -> Iterator[Recorded]:
@@ -128,18 +147,19 @@ def measure(
 ) -> Iterator[dict[str, Any]]:
     """Yields a line after the first year, after the last, and for the subscriptions on one server. Its topics
     begin with the prefix of `settings`."""
-    installation = Installation(_alone(settings, "year-"))
-    by_year = groupby(
-        Vendor().history(years), key=lambda one: calendar.local_date(one.at, BUILT_IN.zone).year
-    )
-    for number, (_, history) in enumerate(by_year, 1):
-        installation.record(history)
-        if number in (1, years):
-            yield _measure(installation, "1,000 targets", number)
-    if subscriptions:
-        installation = Installation(_alone(settings, "server-"))
-        installation.record(one_server(subscriptions, server_years))
-        yield _measure(installation, f"{subscriptions:,} subscriptions on one server", server_years)
+    with ProcessPoolExecutor(1, get_context("spawn")) as writer:
+        installation = Installation(_alone(settings, "year-"), writer)
+        by_year = groupby(
+            Vendor().history(years), key=lambda one: calendar.local_date(one.at, BUILT_IN.zone).year
+        )
+        for number, (_, history) in enumerate(by_year, 1):
+            installation.record(history)
+            if number in (1, years):
+                yield _measure(installation, "1,000 targets", number)
+        if subscriptions:
+            installation = Installation(_alone(settings, "server-"), writer)
+            installation.record(one_server(subscriptions, server_years))
+            yield _measure(installation, f"{subscriptions:,} subscriptions on one server", server_years)
 
 
 def _alone(settings: KafkaSettings, name: str) -> KafkaSettings:
@@ -148,9 +168,7 @@ def _alone(settings: KafkaSettings, name: str) -> KafkaSettings:
 
 def _measure(installation: Installation, what: str, years: int) -> dict[str, Any]:
     settings, credits = installation.settings, installation.credits
-    began = time.process_time()
-    update_checkpoints(settings, 0)
-    writer_cpu_s = time.process_time() - began
+    writer_cpu_s = installation.finish_checkpoints()
     revised, revisions = Counter(one.credit for one in credits).most_common(1)[0]
     first, latest = (one.credit for one in (credits[0], [one for one in credits if one.revision == 1][-1]))
     chosen = {"first": first, "latest": latest, "revised": revised}

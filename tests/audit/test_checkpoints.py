@@ -314,6 +314,12 @@ def test_a_repaired_journal_is_explained_from_checkpoints_and_raises_no_alarm(in
     assert wrong_checkpoints() == []
 
 
+def test_a_checkpoint_that_no_replay_could_compare_is_refused():
+    catalog = SimpleNamespace(version=store.VERSION, checkpoints=[SimpleNamespace(position=-2)])
+    with pytest.raises(store.CheckpointUnusable, match="damaged"):
+        CheckpointReader.check_catalog(None, 0, catalog)
+
+
 def test_a_writer_that_fails_leaves_nothing_behind(topics):
     record(topics, RECORDS[:60])
     send(topics, JOURNAL, [b"no entry"])
