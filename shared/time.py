@@ -3,7 +3,7 @@ wire."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from functools import lru_cache
 
 SECOND = 1_000
@@ -33,25 +33,26 @@ def plausible_instant(ms: int) -> Instant:
     return Instant(min(max(ms, 0), _LAST))
 
 
-_EPOCH, _MILLISECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(milliseconds=1)
-_BEFORE_FIRST, _AFTER_LAST = str(FIRST_YEAR), str(LAST_YEAR + 1)
-_from_iso = datetime.fromisoformat
+_MAX_HOURS = 65_536
+_hours: dict[str, int] = {}
+"""When the hours begin (ms) that instants were parsed in, by their text up to the minutes."""
 
 
-@lru_cache(maxsize=1_024)
 def parse_instant(text: str) -> Instant:
     """Parses an instant.
 
     Raises ValueError for any other form than `YYYY-MM-DDTHH:MM:SS[.mmm]Z`, since it would be written again in
     other bytes, and for an implausible year.
     """
-    is_usual = len(text) == 24 and text[4:20:3] == "--T::." and text[23] == "Z" and text.isascii()
-    if is_usual and _BEFORE_FIRST < text < _AFTER_LAST:
-        try:
-            return Instant((_from_iso(text) - _EPOCH) // _MILLISECOND)
-        except ValueError:
-            pass
-    return _parse(text)  # also says what is wrong
+    try:
+        return Instant(_hours[text[:14]] + _SECONDS[text[14:20]] + _MILLISECONDS[text[20:]])
+    except KeyError:
+        pass
+    instant = _parse(text)
+    if len(_hours) >= _MAX_HOURS:
+        _hours.clear()
+    _hours[format_instant(instant)[:14]] = instant - instant % HOUR
+    return instant
 
 
 def _parse(text: str) -> Instant:
@@ -74,6 +75,8 @@ _SIXTY = [f"{number:02d}" for number in range(60)]
 _SECOND_TEXTS = tuple(f"{minute}:{second}." for minute in _SIXTY for second in _SIXTY)
 """The seconds of an hour, as they are written."""
 _MILLISECOND_TEXTS = tuple(f"{number:03d}Z" for number in range(SECOND))
+_SECONDS = {text: number * SECOND for number, text in enumerate(_SECOND_TEXTS)}
+_MILLISECONDS = {text: number for number, text in enumerate(_MILLISECOND_TEXTS)}
 
 
 def format_instant(ms: int) -> str:

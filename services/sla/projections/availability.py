@@ -99,6 +99,12 @@ class SubscriptionView(Struct, frozen=True):
         terms = self.terms_of(calendar.month_of(calendar.local_date(start, self.zone)))
         return (start, end, terms.number, *target_periods(self, start, end))
 
+    def timeline(self, target: str) -> Timeline:
+        """What is known about a target. Do not change it."""
+        if (found := self.cache.get(target)) is None:  # a store decodes it each time
+            found = self.cache[target] = self.targets.get(target, _NO_TIMELINE)
+        return found
+
     def first_day(self, month: date) -> date:
         """The first local date of the month that lies in the service window."""
         return max(month, self.subscription.starts_on)
@@ -124,14 +130,12 @@ def _month_bounds(month: date, zone: str) -> tuple[int, int]:
 
 def known_since(view: SubscriptionView) -> int:
     """The first instant at which anything is known about the subscription's targets (ms), or NEVER."""
-    timelines = (view.targets.get(name, _NO_TIMELINE) for name in all_targets(view.subscription))
-    return min((timeline.known_since for timeline in timelines), default=NEVER)
+    return min([NEVER, *[view.timeline(name).known_since for name in all_targets(view.subscription)]])
 
 
 def known_until(view: SubscriptionView) -> int:
     """The last instant at which anything is known about the subscription's targets (ms), or -NEVER."""
-    timelines = (view.targets.get(name, _NO_TIMELINE) for name in all_targets(view.subscription))
-    return max((timeline.known_until for timeline in timelines), default=-NEVER)
+    return max([-NEVER, *[view.timeline(name).known_until for name in all_targets(view.subscription)]])
 
 
 def availability_between(view: SubscriptionView, start: int, end: int) -> list[Span]:
@@ -189,7 +193,7 @@ def _combine_targets(
     if not names:
         return [(start, end, Availability.NO_TARGET)]
     excluded_of = excluded_of or (lambda each: excluded_time(each, start, end, view.zone, view.terms_of))
-    timelines = [view.targets.get(name, _NO_TIMELINE) for name in names]
+    timelines = [view.timeline(name) for name in names]
     states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]
     excluded = [excluded_of(timeline) if timeline.maintenance else [] for timeline in timelines]
     if len(names) == 1 and not excluded[0]:

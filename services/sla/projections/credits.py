@@ -78,7 +78,8 @@ def _update_outage_credits(
     view: SubscriptionView, start: int, long_outages: list[list[DownSpan]]
 ) -> list[Credit]:
     """Updates the credits of the outages from `start` on (ms)."""
-    subscription, credits = view.subscription, list[Credit]()
+    subscription = view.subscription
+    credits: list[Credit] = []
     if not long_outages and not subscription.outage_credits:
         return credits
     outages = {down_spans[0][0]: outage_credit(view, down_spans) for down_spans in long_outages}

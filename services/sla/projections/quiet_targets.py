@@ -11,7 +11,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 
 from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.timeline import NEVER, Timeline, steady_until
+from services.sla.projections.timeline import NEVER, steady_until
 from services.sla.projections.timeline_store import TargetGroup, TimelineStore
 from services.sla.projections.uptime import closed_until
 from shared import calendar
@@ -50,13 +50,14 @@ class QuietTargets:
         if through > now or not targets:
             return targets
         group = self._groups.get(targets[0])
-        if group is None or group.targets != targets:
+        if group is None or (group.targets is not targets and group.targets != targets):
             if len(self._groups) >= _MAX_GROUPS:
                 self._groups.clear()
             group = self._groups[targets[0]] = TargetGroup.of(targets)
-        if not self._timelines.extend_group(group, group.apart & self._names, through):
+        apart = group.apart
+        if not self._timelines.extend_group(group, apart and apart & self._names, through):
             return targets
-        return tuple(filter(group.apart.__contains__, targets)) if group.apart else ()
+        return tuple(filter(apart.__contains__, targets)) if apart else ()
 
 
 def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
@@ -65,7 +66,7 @@ def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
     Returns `now` where they may change at once. They can, for example, when an outage has ended and its end
     was not observed yet.
     """
-    timeline = view.targets.get(target) or Timeline()
+    timeline = view.timeline(target)
     until = steady_until(timeline, now)
     if until <= now:
         return now
@@ -83,5 +84,5 @@ def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
     if others and target in targets.values[index]:
         if timeline.states[-1] == "down":
             return now  # further downtime can join outages of the others
-        until = min(until, *(steady_until(view.targets[name], now) for name in others))
+        until = min(until, *(steady_until(view.timeline(name), now) for name in others))
     return min(until, view.subscription.uptime_due or NEVER)

@@ -99,10 +99,11 @@ class SlaProjection:
         if entry.recorded_at > history.recorded_at:
             history.recorded_at = entry.recorded_at
         history.digest = extend_digest(history.digest, data)
-        emitted = self._run_due_timers() if self._timers.any_due(history.recorded_at) else []
+        timers, now = self._timers, history.recorded_at
+        emitted = self._run_due_timers() if timers.none_before <= now else []
         if entry.source is None or self._is_new(entry.source):
             emitted += self._apply_event(entry)
-            if self._timers.any_due(history.recorded_at):
+            if timers.none_before <= now:
                 emitted += self._run_due_timers()
         return self._encode_events(offset, emitted) if emitted else []
 
@@ -156,7 +157,8 @@ class SlaProjection:
     def _observe_targets(self, names: Sequence[str], through: int) -> Sequence[EmittedEvent]:
         """Extends the observation of all these targets, and only then updates what depends on any of them."""
         self._shared = {}  # the timelines of quiet targets change, too
-        now, changed_since = self.history.recorded_at, dict[Cohort, int]()
+        now = self.history.recorded_at
+        changed_since: dict[Cohort, int] = {}
         for name in self._quiet.observe(names, through, now):
             target = self._timeline(name)
             cohorts = self._cohorts.depending_on(name, timeline.observation_reaches_back_to(target))
@@ -214,6 +216,8 @@ class SlaProjection:
         for cohort, since in changed_since.items():
             if since < cohort.ended_at and not changes_nothing(self._view(cohort.example), since):
                 affected |= dict.fromkeys(cohort.members, since)
+        if not affected:
+            return ()
         history, emitted = self.history, list[EmittedEvent]()
         for subscription in _in_order(history.subscriptions[name] for name in affected):
             since, view = affected[subscription.subscription], self._view(subscription)

@@ -14,7 +14,8 @@ SortKey = Callable[[K, V], Any]
 def insert_sorted(items: dict[K, V], key: K, value: V, sort_key: SortKey[K, V]) -> None:
     """Sets `items[key]` and keeps `items` in ascending order of `sort_key(key, value)`."""
     items.pop(key, None)
-    new, later = sort_key(key, value), list[tuple[K, V]]()
+    new = sort_key(key, value)
+    later: list[tuple[K, V]] = []
     while items and sort_key(last := next(reversed(items)), items[last]) > new:
         later.append(items.popitem())
     items[key] = value

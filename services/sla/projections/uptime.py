@@ -181,6 +181,8 @@ def _find_next_close(view: SubscriptionView) -> tuple[int, date] | None:
         if _has_targets(view, max(start, view.window_start), min(end, view.window_end)):
             due = closes_at(view, month)
             earliest = min(earliest, (due, month)) if earliest else (due, month)
+            if month_bounds(view, following)[1] > earliest[0]:
+                return earliest
         elif (day := _next_day_with_targets(view, following)) is not None:
             following = calendar.month_of(day)
         else:
@@ -197,6 +199,12 @@ def _first_open(months: dict[date, ClosedMonth], month: date) -> date:
 
     A binary search: a subscription that began fifty years ago closes six hundred months one after another.
     """
+    if (
+        months
+        and next(iter(months)) == month
+        and _number(month) + len(months) > _number(next(reversed(months)))
+    ):
+        return calendar.add_months(month, len(months))  # there is no gap
     closed = list(months)
     later = closed[bisect_left(closed, month) :]
     gap = bisect_right(range(len(later)), _number(month), key=lambda count: _number(later[count]) - count)
