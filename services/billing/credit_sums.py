@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, ScalarSelect, case, func, or_, select, text
 
@@ -80,7 +79,7 @@ _OPEN_CREDITS = (
 )
 
 
-def list_open_credits(connection: Connection) -> Sequence[Row[Any]]:
+def list_open_credits(connection: Connection) -> Sequence[Row[str, str, str, bool]]:
     """The `subscription`, `account` and `currency` of the credits that are open or incomplete, and whether
     one `is_doubtful`: incomplete, or below zero. Credits that are alike in these have one row."""
     if connection.dialect.name == "postgresql":

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
 
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, Row, select, update
@@ -75,7 +74,9 @@ def list_unsettled(
                 yield Unsettled(id, credits, after_end[id])
 
 
-def _find_candidates(connection: Connection, credits: Sequence[Row[Any]], credits_only: bool) -> set[str]:
+def _find_candidates(
+    connection: Connection, credits: Sequence[Row[str, str, str, bool]], credits_only: bool
+) -> set[str]:
     """The subscriptions that may have something to settle. The others run on, and their next invoice can
     deduct all their open `credits`."""
     ids = {*connection.scalars(select_with_event(SubscriptionCancelled))}

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from services.sla.projections import sla_projection
 from services.sla.projections.availability import SubscriptionView, availability_between
 from services.sla.projections.uptime import uptime_credit
 from services.sla.sla_snapshots import Snapshot, decode_snapshot
@@ -36,7 +39,9 @@ def watched_since_november(*subscriptions):
     return story
 
 
-def test_each_subscription_is_credited_at_its_own_price_from_its_own_first_day():
+@pytest.mark.parametrize("remembered", [0, 4_096])
+def test_each_subscription_is_credited_at_its_own_price_from_its_own_first_day(remembered, monkeypatch):
+    monkeypatch.setattr(sla_projection, "_MAX_SHARED", remembered)
     story = watched_since_november(
         started("S-1", price="365.00"),
         started("S-2", price="730.00"),
