@@ -156,7 +156,9 @@ def test_on_a_full_disk_billing_ends_and_books_each_credit_once_there_is_room(
 
     def booked() -> list[str]:
         with engine.connect() as connection:
-            return list(connection.scalars(select(ledger_entries.c.credit)))
+            return list(
+                connection.scalars(select(ledger_entries.c.credit).order_by(ledger_entries.c.sequence))
+            )
 
     def read_log() -> str:
         return log.read_text()[-3_000:]
