@@ -33,7 +33,7 @@ def plausible_instant(ms: int) -> Instant:
     return Instant(min(max(ms, 0), _LAST))
 
 
-_MAX_HOURS = 65_536
+_MAX_HOURS = 4_096
 _hours: dict[str, int] = {}
 """When the hours begin (ms) that instants were parsed in, by their text up to the minutes."""
 
