@@ -31,6 +31,7 @@ from aiokafka import AIOKafkaProducer
 from prometheus_client.parser import text_string_to_metric_families
 from rich.console import Console
 from sqlalchemy import Engine, func, select, text, update
+from structlog.testing import capture_logs
 
 from bench.billing_history import ORIGINALS, copy_originals, write_originals
 from bench.row import Row
@@ -94,7 +95,8 @@ def measure(
     """A line for each kind of database. `seconds` should be whole rounds of 30 s."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        write_originals(folder / "originals.db", BillingSettings(invoiced_by=invoiced_by))
+        with capture_logs():  # billing would log among the results
+            write_originals(folder / "originals.db", BillingSettings(invoiced_by=invoiced_by))
         others = stack.enter_context(_other_services())
         every = [_Billing(stack, settings, kind, folder, subscriptions // ORIGINALS) for kind in kinds]
         for one in every:
