@@ -181,8 +181,6 @@ def _find_next_close(view: SubscriptionView) -> tuple[int, date] | None:
         if _has_targets(view, max(start, view.window_start), min(end, view.window_end)):
             due = closes_at(view, month)
             earliest = min(earliest, (due, month)) if earliest else (due, month)
-            if month_bounds(view, following)[1] > earliest[0]:
-                return earliest
         elif (day := _next_day_with_targets(view, following)) is not None:
             following = calendar.month_of(day)
         else:
