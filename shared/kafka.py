@@ -127,6 +127,9 @@ def service_broker(
 _FETCH_WAIT_MS, _IDLE_FETCH_WAIT_MS = 100, 500
 """How long the broker waits for a record before it answers a fetch with none: at first, and once none comes.
 Until then, other requests of the same consumer wait, too, such as those with which a service starts."""
+_FETCHER_TIMEOUT_MS = 1_000
+"""How often the client's fetching task wakes without a cause. An answer, a seek or a rebalance wakes it at
+once. With the default, these wake-ups are the most frequent ones of an idle service."""
 
 BatchHandler: TypeAlias = "Callable[[Batch, Any], Awaitable[None]]"
 
@@ -164,6 +167,7 @@ def subscribe_batches(
         batch=True,
         ack_policy=AckPolicy.MANUAL,
         no_reply=True,
+        consumer_timeout_ms=_FETCHER_TIMEOUT_MS,
         **{**READER_OPTIONS, "fetch_max_wait_ms": _FETCH_WAIT_MS, **options},
     )
 
