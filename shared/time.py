@@ -3,7 +3,7 @@ wire."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 
 SECOND = 1_000
@@ -15,7 +15,9 @@ DAY = 24 * HOUR
 FIRST_YEAR, LAST_YEAR = 1970, 2099
 """A date outside of these years is a typing error."""
 
-_EPOCH_ORDINAL = datetime(1970, 1, 1, tzinfo=UTC).toordinal()
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_EPOCH_ORDINAL = _EPOCH.toordinal()
+_MILLISECOND = timedelta(milliseconds=1)
 
 
 class Instant(int):
@@ -33,26 +35,20 @@ def plausible_instant(ms: int) -> Instant:
     return Instant(min(max(ms, 0), _LAST))
 
 
-_MAX_HOURS = 4_096
-_hours: dict[str, int] = {}
-"""When the hours begin (ms) that instants were parsed in, by their text up to the minutes."""
-
-
 def parse_instant(text: str) -> Instant:
     """Parses an instant.
 
     Raises ValueError for any other form than `YYYY-MM-DDTHH:MM:SS[.mmm]Z`, since it would be written again in
     other bytes, and for an implausible year.
     """
-    try:
-        return Instant(_hours[text[:14]] + _SECONDS[text[14:20]] + _MILLISECONDS[text[20:]])
-    except KeyError:
-        pass
-    instant = _parse(text)
-    if len(_hours) >= _MAX_HOURS:
-        _hours.clear()
-    _hours[format_instant(instant)[:14]] = instant - instant % HOUR
-    return instant
+    if len(text) == 24 and text[4:20:3] == "--T::." and text[23] == "Z":
+        try:
+            ms = (datetime.fromisoformat(text) - _EPOCH) // _MILLISECOND
+        except ValueError:
+            return _parse(text)  # it says what is wrong
+        if 0 <= ms <= _LAST:
+            return Instant(ms)
+    return _parse(text)
 
 
 def _parse(text: str) -> Instant:
@@ -75,8 +71,6 @@ _SIXTY = [f"{number:02d}" for number in range(60)]
 _SECOND_TEXTS = tuple(f"{minute}:{second}." for minute in _SIXTY for second in _SIXTY)
 """The seconds of an hour, as they are written."""
 _MILLISECOND_TEXTS = tuple(f"{number:03d}Z" for number in range(SECOND))
-_SECONDS = {text: number * SECOND for number, text in enumerate(_SECOND_TEXTS)}
-_MILLISECONDS = {text: number for number, text in enumerate(_MILLISECOND_TEXTS)}
 
 
 def format_instant(ms: int) -> str:
