@@ -117,6 +117,7 @@ def _rare_collections() -> Iterator[None]:
     try:
         yield
     finally:
+        gc.freeze()  # or it would do so now, and once more when the process ends
         gc.set_threshold(*thresholds)
 
 
