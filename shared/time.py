@@ -78,7 +78,7 @@ def format_instant(ms: int) -> str:
     return f"{_hour_text(ms // HOUR)}{_SECOND_TEXTS[ms % HOUR // SECOND]}{_MILLISECOND_TEXTS[ms % SECOND]}"
 
 
-@lru_cache(maxsize=65_536)
+@lru_cache(maxsize=16_384)  # more than the thirteen months of a status page
 def _hour_text(number: int) -> str:
     """The text of an hour (counted since the epoch), up to the colon before the minutes."""
     days, hour = divmod(number, DAY // HOUR)
