@@ -16,7 +16,7 @@ from sqlalchemy import BigInteger, Column, Connection, Engine, MetaData, String,
 from shared.database import read_transaction, upsert_all, write_transaction
 from shared.kafka import Batch, BatchHandler, check_next_offsets, commit_offsets, subscribe_batches
 from shared.service_runner import KafkaConnection
-from shared.topic_reader import next_offsets_of
+from shared.topic_reader import FOLLOWER_WAIT_MS, next_offsets_of
 from shared.topics import Topic
 
 
@@ -100,6 +100,7 @@ def consume_topics(
         list(names),
         handle_batch,
         fail,
+        idle_wait_ms=FOLLOWER_WAIT_MS,
         group_id=kafka.group(connection.service),
         listener=listener,
         max_records=max_records,

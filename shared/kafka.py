@@ -125,8 +125,9 @@ def service_broker(
 
 
 _FETCH_WAIT_MS, _IDLE_FETCH_WAIT_MS = 100, 500
-"""How long the broker waits for a record before it answers a fetch with none: at first, and once none comes.
-Until then, other requests of the same consumer wait, too, such as those with which a service starts."""
+"""How long the broker waits for a record before it answers a fetch with none: at first or in a backlog,
+and once none comes. Until then, other requests of the same consumer wait, too, such as those with which a
+service starts."""
 _FETCHER_TIMEOUT_MS = 1_000
 """How often the client's fetching task wakes without a cause. An answer, a seek or a rebalance wakes it at
 once. With the default, these wake-ups are the most frequent ones of an idle service."""
@@ -142,6 +143,7 @@ def subscribe_batches(
     on_refusal: Callable[[Exception], object],
     *,
     reader_type: type[TopicReader] = TopicReader,
+    idle_wait_ms: int = _IDLE_FETCH_WAIT_MS,
     **options: Any,
 ) -> Any:
     """Makes `broker` call `handle(records, consumer)` with batches of raw records; returns the subscriber.
@@ -150,7 +152,7 @@ def subscribe_batches(
     framework would drop the exception. A batch may be empty: see `next_offsets_of`. Nothing is read of a
     partition before the caller has moved the consumer there. `on_refusal` gets the error once the broker no
     longer allows us to read, or records are gone or unreadable; no batch follows. `reader_type` makes the
-    batches.
+    batches. While no records come, the consumer's other requests may have to wait for `idle_wait_ms`.
     """
     from faststream import AckPolicy
     from faststream.kafka.message import KafkaAckableMessage
@@ -211,8 +213,10 @@ def subscribe_batches(
             raise
         if batch.next_offsets:
             fetched.append(batch)
+            if len(batch) == subscriber.max_records:  # a backlog: its handler may ask the broker each time
+                consumer._fetcher._fetch_max_wait_ms = _FETCH_WAIT_MS
         elif had_partitions:
-            consumer._fetcher._fetch_max_wait_ms = _IDLE_FETCH_WAIT_MS
+            consumer._fetcher._fetch_max_wait_ms = idle_wait_ms
         return fetched
 
     cast("Any", subscriber).get_msg = fetch_or_report
