@@ -61,7 +61,8 @@ from shared.topics import Topic
 
 log = structlog.get_logger()
 
-_UPDATE_GAUGES_EVERY_S = 5.0
+_UPDATE_GAUGES_EVERY_S = 15.0
+"""As often as the chart has Prometheus read them."""
 
 
 async def serve(
