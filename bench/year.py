@@ -298,7 +298,7 @@ def measure(years: int) -> Iterator[dict[str, Any]]:
         }
 
 
-def measure_replay(rounds: int = 3) -> dict[str, Any]:
+def measure_replay(rounds: int = 7) -> dict[str, Any]:
     """What `garant replay` takes for a year, and the floor: the medians of so many `rounds`, in turn."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "year.jsonl"
