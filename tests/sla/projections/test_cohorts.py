@@ -14,6 +14,7 @@ from shared.time import HOUR
 from tests.sla.story import (
     Story,
     announced,
+    cancelled,
     changed,
     close_month,
     corrected,
@@ -110,3 +111,11 @@ def test_the_uptime_credit_of_one_subscription_can_be_asked_for():
     [(month, closed)] = view.subscription.months.items()
     spans = availability_between(view, instant("2026-11-01 00:00"), instant("2026-12-01 00:00"))
     assert uptime_credit(view, month, closed.figures, spans, []).total == 329
+
+
+def test_a_correction_after_one_member_s_last_day_counts_for_the_others_alone() -> None:
+    story = Story().at("2026-11-01 00:00")
+    story.record(started("S-1"), started("S-2"), cancelled("2026-12-10", "S-1"))
+    story.record(state("2026-11-01 00:00", "up"), observed("2026-12-31 00:00"))
+    emitted = story.record(corrected("2026-12-15 00:00", "2026-12-17 00:00", "down"))
+    assert [(one.subscription, one.cause) for one in emitted] == [("S-2", "outage")]

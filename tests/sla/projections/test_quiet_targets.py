@@ -21,9 +21,12 @@ from tests.sla.story import (
     announced,
     cancelled,
     changed,
+    close_month,
     corrected,
     instant,
     maintenance_cancelled,
+    months,
+    observed,
     published,
     started,
     state,
@@ -103,6 +106,17 @@ def test_the_same_events_follow_as_if_everything_was_computed_again(
     story = record(seed)
     monkeypatch.setattr(sla_projection, "unaffected_until", lambda *arguments: arguments[-1])
     assert story.emitted_bytes == record(seed).emitted_bytes
+
+
+def test_a_target_that_was_unmeasured_when_its_subscription_ended_becomes_quiet() -> None:
+    story = Story().at("2026-11-01 00:00")
+    story.record(started(), cancelled("2026-11-20"), state("2026-11-01 00:00", "up"))
+    story.at("2026-11-19 00:00").record(state("2026-11-19 00:00", "unmeasured"))
+    for day in ("2026-11-21 00:00", "2026-11-22 00:00"):
+        assert story.at(day).record(observed(day)) == []
+    assert story.projection._quiet.observe(("app",), story.now, story.now) == ()
+    (month,) = months(close_month(story))
+    assert (month.window_ms, month.unmeasured_ms, month.down_ms) == (19 * DAY, DAY, 0)
 
 
 def test_a_store_never_takes_an_observation_back() -> None:

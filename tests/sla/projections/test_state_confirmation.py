@@ -34,6 +34,15 @@ def test_an_outage_is_dated_at_the_first_failing_slot_and_ends_at_the_first_good
     assert story.slots("u", start=6) == [(5, "up")]
 
 
+@pytest.mark.parametrize(
+    ("slots", "state"), [("u", "unmeasured"), ("uud", "up"), ("uudd", "down"), ("uu?", "unmeasured")]
+)
+def test_a_target_is_unmeasured_unless_its_confirmed_state_is_being_measured(slots, state) -> None:
+    story = UptimeStory(declared())
+    story.slots(slots)
+    assert story.states["app"].status.state == state
+
+
 def test_flapping_is_confirmed_neither_way() -> None:
     story = UptimeStory(declared())
     story.slots("uu")
