@@ -43,7 +43,9 @@ for _client in (KafkaAdminClient, KafkaConsumer, KafkaProducer):  # two seconds 
     _client.DEFAULT_CONFIG["api_version_auto_timeout_ms"] = 30_000
 KafkaProducer.DEFAULT_CONFIG["retries"] = 300  # a new topic has no leader for a while
 
-settings.register_profile("busy machine", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile(
+    "busy machine", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True
+)
 settings.load_profile("busy machine")
 
 if worker := os.environ.get("PYTEST_XDIST_WORKER"):  # no two of them choose the same port
