@@ -6,7 +6,16 @@ import re
 
 import httpx
 
-from tests.cluster.installed import SUMMARY, Installation
+from services.sla.checkpoints.store import INTERVAL
+from shared.codec import encode
+from shared.events import MaintenanceAnnounced
+from shared.time import Instant
+from tests.cluster.installed import DEMO, SUMMARY, Installation
+
+PUBLISH = (
+    "import sys; from cli.publish import publish_lines as p; p([sys.argv[1].encode()] * int(sys.argv[2]))"
+)
+LONG_AGO = Instant(0)
 
 
 def test_an_outage_is_on_the_page_deducted_from_the_next_invoice_and_proven(trial: Installation) -> None:
@@ -31,6 +40,14 @@ def test_an_outage_is_on_the_page_deducted_from_the_next_invoice_and_proven(tria
 
     trial.until(deducted, f"{credit} is deducted from the next invoice")
     assert "replay agrees" in trial.garant("explain", credit, within_s=300).out
+
+    # A journal this long gets checkpoints, from a second process within the pod's limits.
+    filler = MaintenanceAnnounced("unused", "M-1", LONG_AGO, LONG_AGO, LONG_AGO)
+    trial.kube.python(DEMO, PUBLISH, encode(filler).decode(), str(INTERVAL))
+    trial.until(
+        lambda: "replay agrees, from" in trial.garant("explain", credit).out,
+        f"{credit} is explained from a checkpoint",
+    )
 
 
 def test_a_mail_is_acknowledged_with_its_deadline_and_work_on_it_leads_to_a_warning(
