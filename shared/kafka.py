@@ -169,8 +169,12 @@ def subscribe_batches(
         batch=True,
         ack_policy=AckPolicy.MANUAL,
         no_reply=True,
-        consumer_timeout_ms=_FETCHER_TIMEOUT_MS,
-        **{**READER_OPTIONS, "fetch_max_wait_ms": _FETCH_WAIT_MS, **options},
+        **{
+            **READER_OPTIONS,
+            "fetch_max_wait_ms": _FETCH_WAIT_MS,
+            "consumer_timeout_ms": _FETCHER_TIMEOUT_MS,
+            **options,
+        },
     )
 
     # The framework's own parser decodes every header, which is slow, and it drops a batch where that fails.
