@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 import click
 from aiokafka.errors import KafkaError
@@ -16,6 +18,7 @@ from services.sla.projections.sla_projection import JournalCorrupted
 from shared.codec import encode
 from shared.errors import OperatorError
 from shared.kafka_permissions import PERMISSION_ERRORS, explain_error
+from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 
 _SETTLE_MS = 30_000
@@ -38,13 +41,10 @@ def repair(dry_run: bool, as_json: bool) -> None:
     """
     settings = connect_kafka()
     try:
-        plan = plan_repair(settings, now_ms() - _SETTLE_MS)
-        if plan.added and not dry_run:
-            asyncio.run(apply_repair(settings, plan, now_ms()))
-    except JournalCorrupted as error:
-        raise OperatorError(str(error)) from error
-    except PERMISSION_ERRORS as error:
-        raise explain_error(settings, error) from error
+        with _explaining_errors(settings):
+            plan = plan_repair(settings, now_ms() - _SETTLE_MS)
+            if plan.added and not dry_run:
+                asyncio.run(apply_repair(settings, plan, now_ms()))
     except KafkaError as error:
         raise OperatorError(f"Kafka did not accept all entries ({error}). Run this command again.") from error
     for one in plan.added:
@@ -70,15 +70,23 @@ def rewrite_checkpoints() -> None:
     """
     settings = connect_kafka()
     try:
-        for partition in range(settings.partitions(JOURNAL)):
-            update_checkpoints(settings, partition, rewrite=True)
+        with _explaining_errors(settings):
+            for partition in range(settings.partitions(JOURNAL)):
+                update_checkpoints(settings, partition, rewrite=True)
+    except BlockingKafkaError as error:
+        raise OperatorError(f"Kafka did not accept a checkpoint ({error}). Run this again.") from error
+    click.echo("The checkpoints are replaced. `garant verify` compares them with the journal.")
+
+
+@contextmanager
+def _explaining_errors(settings: KafkaSettings) -> Iterator[None]:
+    """Raises OperatorError for a corrupted journal and for a missing permission."""
+    try:
+        yield
     except JournalCorrupted as error:
         raise OperatorError(str(error)) from error
     except PERMISSION_ERRORS as error:
         raise explain_error(settings, error) from error
-    except BlockingKafkaError as error:
-        raise OperatorError(f"Kafka did not accept a checkpoint ({error}). Run this again.") from error
-    click.echo("The checkpoints are replaced. `garant verify` compares them with the journal.")
 
 
 def _fields(added: AddedEntry) -> dict[str, object]:
