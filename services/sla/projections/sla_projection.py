@@ -100,10 +100,10 @@ class SlaProjection:
             history.recorded_at = entry.recorded_at
         history.digest = extend_digest(history.digest, data)
         timers, now = self._timers, history.recorded_at
-        emitted = self._run_due_timers() if timers.none_before <= now else []
+        emitted = self._run_due_timers() if timers.any_due(now) else []
         if entry.source is None or self._is_new(entry.source):
             emitted += self._apply_event(entry)
-            if timers.none_before <= now:
+            if timers.any_due(now):
                 emitted += self._run_due_timers()
         return self._encode_events(offset, emitted) if emitted else []
 

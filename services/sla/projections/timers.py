@@ -9,8 +9,6 @@ from __future__ import annotations
 import heapq
 from typing import NamedTuple
 
-from services.sla.projections.timeline import NEVER
-
 UPTIME, DEADLINE, QUOTA = 0, 1, 2
 """The kinds of timers."""
 
@@ -37,14 +35,11 @@ class Timers:
         # A replaced or cancelled timer stays in the heap and is skipped: `_current` says which ones count.
         self._heap: list[Timer] = []
         self._current: tuple[dict[str, int], ...] = ({}, {}, {})
-        self.none_before = NEVER
-        """No timer is due before this instant (ms). It is cheaper to ask than `first`, and less exact."""
 
     def set(self, timer: Timer) -> None:
         """Sets `timer`, in place of an earlier one of the same kind and name."""
         self._current[timer.kind][timer.name] = timer.at
         heapq.heappush(self._heap, timer)
-        self.none_before = self._heap[0].at
 
     def cancel(self, kind: int, name: str) -> None:
         """Cancels the timer of the subscription or ticket `name`, if it has one."""
@@ -54,6 +49,10 @@ class Timers:
         """When the timer of the subscription or ticket `name` is due (ms)."""
         return self._current[kind].get(name)
 
+    def any_due(self, now: int) -> bool:
+        """Whether a timer may be due by `now` (ms): it may also be one that was replaced or cancelled."""
+        return bool(self._heap) and self._heap[0].at <= now
+
     @property
     def first(self) -> Timer | None:
         """The timer that is due first."""
@@ -61,10 +60,8 @@ class Timers:
         while heap:
             timer = heap[0]
             if current[timer.kind].get(timer.ticket or timer.subscription) == timer.at:
-                self.none_before = timer.at
                 return timer
             heapq.heappop(heap)
-        self.none_before = NEVER
         return None
 
     def pop(self) -> Timer:

@@ -197,12 +197,6 @@ def _first_open(months: dict[date, ClosedMonth], month: date) -> date:
 
     A binary search: a subscription that began fifty years ago closes six hundred months one after another.
     """
-    if (
-        months
-        and next(iter(months)) == month
-        and _number(month) + len(months) > _number(next(reversed(months)))
-    ):
-        return calendar.add_months(month, len(months))  # there is no gap
     closed = list(months)
     later = closed[bisect_left(closed, month) :]
     gap = bisect_right(range(len(later)), _number(month), key=lambda count: _number(later[count]) - count)
