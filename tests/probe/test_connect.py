@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
-from pathlib import Path
 
 import pytest
 
@@ -15,6 +15,7 @@ from services.probe.addresses import Address
 from services.probe.check_result import NO_IPV6, NO_ROUTE, failure
 from services.probe.connect import attempt_delay_s, connect_first, interleave_families
 from services.probe.tcp import TcpProber
+from tests.waiting import until
 
 
 @pytest.fixture
@@ -34,10 +35,21 @@ def ports() -> Iterator[dict[str, Address]]:
 
 
 IPV6 = Address(socket.AF_INET6, ("::1", 9, 0, 0), True)
+CLOSED = -1
 
 
-def count_open_files():
-    return len(list(Path("/dev/fd").iterdir()))
+def record_sockets(monkeypatch):
+    """Returns a list of the sockets that this thread makes from now on. Other threads have their own."""
+    made, thread = [], threading.current_thread()
+
+    class Recorded(socket.socket):
+        def __init__(self, *arguments, **named):
+            super().__init__(*arguments, **named)
+            if threading.current_thread() is thread:
+                made.append(self)
+
+    monkeypatch.setattr(socket, "socket", Recorded)
+    return made
 
 
 def fail_connects(monkeypatch, family, number):
@@ -61,12 +73,14 @@ async def check(addresses, timeout_s=30):
 
 
 @pytest.mark.parametrize("before", [["silent"], ["refuses"], ["silent", "refuses", "silent"]])
-async def test_an_address_that_serves_is_found_behind_others_and_no_socket_stays_open(ports, before):
-    open_before = count_open_files()
+async def test_an_address_that_serves_is_found_behind_others_and_no_socket_stays_open(
+    ports, before, monkeypatch
+):
+    attempts = record_sockets(monkeypatch)
     connected, address = await connect_first([*(ports[name] for name in before), ports["serves"]], 0.2)
     with connected:
         assert (address, connected.getpeername()) == (ports["serves"], ports["serves"].sockaddr)
-    assert count_open_files() <= open_before
+        assert [one.fileno() for one in attempts] == [CLOSED] * len(before) + [connected.fileno()]
 
 
 async def test_the_error_of_the_target_is_raised_rather_than_that_of_a_missing_route(ports, monkeypatch):
@@ -78,11 +92,13 @@ async def test_the_error_of_the_target_is_raised_rather_than_that_of_a_missing_r
     assert failure(raised.value.errno).error == "agent: no IPv6"
 
 
-async def test_a_timeout_of_the_caller_closes_every_attempt(ports):
-    open_before = count_open_files()
+async def test_a_timeout_of_the_caller_closes_every_attempt(ports, monkeypatch):
+    attempts = record_sockets(monkeypatch)
+    connecting = asyncio.create_task(connect_first([ports["silent"]] * 5, 0.1))
+    await until(lambda: len(attempts) == 5)
     with pytest.raises(TimeoutError):
-        await asyncio.wait_for(connect_first([ports["silent"]] * 5, 0.1), 0.1)
-    assert count_open_files() <= open_before
+        await asyncio.wait_for(connecting, 0.01)
+    assert [one.fileno() for one in attempts] == [CLOSED] * 5
 
 
 async def test_a_tcp_check_is_down_only_when_no_address_serves(ports):
