@@ -161,6 +161,13 @@ def mail(tmp_path_factory: pytest.TempPathFactory) -> Iterator[MailServer]:
 
 
 @pytest.fixture
+def bounces(mail: MailServer) -> Iterator[None]:
+    """During the test, emails to `BOUNCING_DOMAIN` come back from `mail` to their sender."""
+    with mail.bouncing():
+        yield
+
+
+@pytest.fixture
 def start_mail(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StartMail]:
     """`start_mail()`: a mail server of the test's own, to stop and to start again. It is stopped after the
     test."""

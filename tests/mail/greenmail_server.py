@@ -7,12 +7,14 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from email import message_from_bytes
 from email.message import EmailMessage
 from email.policy import SMTP
 from pathlib import Path
 
-from imapclient import IMAPClient
 from rich.console import Console
 
 from cli.local.child_process import ends_with_starter, stop_process
@@ -30,9 +32,9 @@ class GreenMailServer(MailServer):
 
     def __init__(self, folder: Path) -> None:
         self._own_imap_port = free_port()
-        proxy = ImapProxy(self._own_imap_port)
-        proxy.change = lambda data: data.replace(b"]<0>{", b"]<0> {")  # GreenMail forgets this blank
-        super().__init__(folder, free_port(), proxy.port)
+        self._proxy = ImapProxy(self._own_imap_port)
+        self._proxy.change = lambda data: data.replace(b"]<0>{", b"]<0> {")  # GreenMail forgets this blank
+        super().__init__(folder, free_port(), self._proxy.port)
         self.users[STRANGER] = "secret-of-zoe"
         self._jars = fetch_mail_server(Console(file=sys.__stderr__))
         self._process: subprocess.Popen[bytes] | None = None
@@ -58,13 +60,28 @@ class GreenMailServer(MailServer):
             time.sleep(0.05)
         for address, emails in self._kept.items():
             self._append(address, emails)
-        threading.Thread(target=self._bounce, args=(self._process,), daemon=True).start()
 
     def stop(self) -> None:
         if self._process is not None:
             self._kept = {address: self.messages(address) for address in (*self.used, STRANGER)}
             process, self._process = self._process, None
             stop_process(process, 10)
+
+    def remove(self) -> None:
+        self.stop()
+        self._proxy.close()
+
+    @contextmanager
+    def bouncing(self) -> Iterator[None]:
+        # Polling all the time would open sockets in the middle of tests that count or limit them.
+        stop = threading.Event()
+        with ThreadPoolExecutor(1, "bounces") as thread:
+            polling = thread.submit(self._bounce, len(self.messages(STRANGER)), stop)
+            try:
+                yield
+            finally:
+                stop.set()
+                polling.result()
 
     def recreate_mailbox(self, address: str) -> None:  # noqa: ARG002 - with all the others
         self.stop()
@@ -81,18 +98,12 @@ class GreenMailServer(MailServer):
             for email in emails:
                 client.append("INBOX", email.raw, email.flags, email.received)
 
-    def _bounce(self, process: subprocess.Popen[bytes]) -> None:
+    def _bounce(self, reported: int, stop: threading.Event) -> None:
         """Reports emails to a mailbox that should not exist as undeliverable."""
-        reported = len(self._kept.get(STRANGER, ()))
-        while process.poll() is None and self._process is process:
-            time.sleep(0.5)
-            try:
-                for email in self.messages(STRANGER)[reported:]:
-                    reported += 1
-                    self._report(email.raw)
-            except (OSError, IMAPClient.Error):
-                if process.poll() is None and self._process is process:  # else it was stopped meanwhile
-                    raise
+        while not stop.wait(0.5):
+            for email in self.messages(STRANGER)[reported:]:
+                reported += 1
+                self._report(email.raw)
 
     def _report(self, raw: bytes) -> None:
         sender = str(message_from_bytes(raw)["Return-Path"]).strip("<>")

@@ -32,7 +32,7 @@ class ImapProxy:
         self._sockets.clear()
 
     def close(self) -> None:
-        self._listener.close()
+        _close(self._listener)  # only a shutdown ends the accept that another thread waits in
         self.cut()
 
     def _accept(self) -> None:

@@ -22,7 +22,7 @@ AUTHSERV_ID = "mail.garant.example"
 DEFAULT_USERS = ("support@garant.example", "staff@garant.example", "anna@demo.example")
 SPARE_USERS = 100
 BOUNCING_DOMAIN = "gone.example"
-"""Emails to this domain are accepted, and then come back to their sender as a bounce."""
+"""Emails to this domain are accepted, and then come back to their sender as a bounce: see `bouncing`."""
 
 
 class Stored(Struct, frozen=True):
@@ -78,6 +78,11 @@ class MailServer(ABC):
     def recreate_mailbox(self, address: str) -> None:
         """Deletes the INBOX and creates it again with the same emails. UIDVALIDITY changes, and the UIDs may.
         Whoever is connected to it is disconnected."""
+
+    @contextmanager
+    def bouncing(self) -> Iterator[None]:
+        """Emails to `BOUNCING_DOMAIN` come back during this block. Outside it, that depends on the server."""
+        yield
 
     def set_verdict(self, sender: str, verdict: str) -> None:
         """Set the Authentication-Results of this envelope sender or domain, for example "spf=pass

@@ -6,7 +6,7 @@ from tests.mail.servers import BOUNCING_DOMAIN
 from tests.waiting import eventually
 
 
-def test_an_email_to_nobody_comes_back_to_its_return_address_without_one_of_its_own(mail):
+def test_an_email_to_nobody_comes_back_to_its_return_address_without_one_of_its_own(mail, bounces):
     user = mail.new_user()
     return_address = user.replace("@", "+tag@")
     mail.deliver(

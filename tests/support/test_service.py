@@ -59,6 +59,7 @@ def count_dead_letters() -> float:
 async def test_an_email_opens_a_ticket_and_its_deadline_reaches_the_sender(
     topics: KafkaSettings,
     mail: MailServer,
+    bounces: None,
     collector: Collector,
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
