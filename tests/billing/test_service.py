@@ -50,8 +50,9 @@ from shared.topics import (
     Topic,
 )
 from tests.billing.helper import credit, month_closed, quota_warning, started
+from tests.billing.restores import Restorable
 from tests.billing.service import Service, make_settings, run_service, wait_for
-from tests.databases import empty_url
+from tests.databases import SetClock, empty_url
 from tests.waiting import WITHIN_S
 
 SUBSCRIPTION = {
@@ -292,12 +293,16 @@ async def test_a_database_restored_from_a_backup_books_the_credits_since_then(
     async with run_service(topics, url, tmp_path) as service:
         await wait_for(service.is_ready)
         await wait_until_consumed(topics)
-    backup = (tmp_path / "billing.db").read_bytes()
+    database = Restorable(open_engine(url, BILLING_DATABASE), SetClock())
+    database.dump()  # a copy of the file would lack what is still in the write-ahead log
     publish(topics, CREDITS, [credit("20.00", revision=2, total="30.00")])
     async with run_service(topics, url, tmp_path) as service:
         await wait_for(service.is_ready)
         await wait_until_consumed(topics)
-    (tmp_path / "billing.db").write_bytes(backup)
+    assert list(database.open_amounts().values()) == ["30.00"]
+    database.load_dump()
+    assert list(database.open_amounts().values()) == ["10.00"]
+    database.engine.dispose()
     async with run_service(topics, url, tmp_path) as service:
         await wait_for(service.is_ready)
 
