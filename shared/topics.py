@@ -96,7 +96,11 @@ TICKET_EVENTS = Topic(
     ),
 )
 TERMS_EVENTS = Topic(
-    "terms.events", "Terms of service, whole documents.", "version", Spread.ONE, (events.TermsPublished,)
+    "terms.events",
+    "Terms of service, whole documents.",
+    "version",
+    Spread.ONE,
+    (events.TermsPublished, events.TermsPublishedV2),
 )
 JOURNAL = Topic(
     "sla.journal",

@@ -23,6 +23,7 @@ from shared.events import (
     SubscriptionEvent,
     TargetEvent,
     TermsPublished,
+    TermsPublishedV2,
     TicketEvent,
 )
 from shared.kafka_permissions import ACCESSES, Access
@@ -38,6 +39,7 @@ JOURNALLED: tuple[type[Any], ...] = (
     *get_args(SubscriptionEvent),
     *get_args(TicketEvent),
     TermsPublished,
+    TermsPublishedV2,
     ClockAdvanced,
 )
 """The events a journal entry may hold."""

@@ -143,6 +143,8 @@ channels:
     messages:
       TermsPublished:
         $ref: '#/components/messages/TermsPublished'
+      TermsPublishedV2:
+        $ref: '#/components/messages/TermsPublishedV2'
     bindings:
       kafka:
         topic: terms.events
@@ -1366,6 +1368,23 @@ components:
             type: string
             description: the record's version
           bindingVersion: 0.5.0
+    TermsPublishedV2:
+      name: TermsPublishedV2
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.TermsPublishedV2
+      payload:
+        $ref: '#/components/schemas/TermsPublishedV2'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's version
+          bindingVersion: 0.5.0
     JournalEntry:
       name: JournalEntry
       headers:
@@ -1393,6 +1412,7 @@ components:
               - garant.TicketReopened
               - garant.TicketWithdrawn
               - garant.TermsPublished
+              - garant.TermsPublishedV2
               - garant.ClockAdvanced
       payload:
         $ref: '#/components/schemas/JournalEntry'
@@ -1765,6 +1785,28 @@ components:
       properties:
         down:
           type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+        serious:
+          type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+        moderate:
+          type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+        limited:
+          type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+      required:
+      - down
+      - serious
+      - moderate
+      - limited
+      additionalProperties: false
+    AllowancesV1:
+      title: AllowancesV1
+      type: object
+      properties:
+        down:
+          type: string
           pattern: ^[0-9]{1,4}(h|bd)$(?!\n)
         serious:
           type: string
@@ -1913,6 +1955,21 @@ components:
       - outcome
       - rtt_us
       - error
+    Claim:
+      title: Claim
+      description: 'The customer has to ask for a credit, within so many days of the last date of its period or
+        outage; None: at any time.'
+      type: object
+      properties:
+        within_days:
+          anyOf:
+          - type: integer
+            minimum: 0
+            maximum: 3660
+          - type: 'null'
+      required:
+      - within_days
+      additionalProperties: false
     ClockAdvanced:
       title: ClockAdvanced
       description: Time has passed. The SLA service records it when something is due and no other event comes, and
@@ -2170,6 +2227,29 @@ components:
       - amount
       - currency
       - document
+    CreditTerms:
+      title: CreditTerms
+      description: What the fee of a day is, whether a credit has to be claimed, and what becomes of it when the
+        subscription ends.
+      type: object
+      properties:
+        fee:
+          enum:
+          - days
+          - twelfth
+          default: days
+        claim:
+          anyOf:
+          - $ref: '#/components/schemas/Claim'
+          - type: 'null'
+          default: null
+        at_end:
+          enum:
+          - forfeited
+          - owed
+          default: owed
+      required: []
+      additionalProperties: false
     DowntimeCorrected:
       title: DowntimeCorrected
       description: '`imported`: it is history from a former monitor. It counts the same, but is no news to anybody.'
@@ -2262,7 +2342,22 @@ components:
       - error
     Exact:
       title: Exact
-      description: Each millisecond of down time earns its local date's rate divided by that date's milliseconds.
+      description: Each millisecond of down time earns its local date's rate divided by that date's milliseconds,
+        so many `times`.
+      type: object
+      properties:
+        rule:
+          enum:
+          - exact
+        times:
+          type: string
+          format: decimal
+          default: '1'
+      required:
+      - rule
+      additionalProperties: false
+    ExactV1:
+      title: ExactV1
       type: object
       properties:
         rule:
@@ -2306,9 +2401,42 @@ components:
       required:
       - cloud
       - on-premises
+      additionalProperties: false
+    FirstResponseTermsV1:
+      title: FirstResponseTermsV1
+      type: object
+      properties:
+        cloud:
+          $ref: '#/components/schemas/AllowancesV1'
+        on-premises:
+          $ref: '#/components/schemas/AllowancesV1'
+      required:
+      - cloud
+      - on-premises
     HolidayHours:
       title: HolidayHours
       description: 'Other opening hours for one date: a half-day, or hours on a Sunday.'
+      type: object
+      properties:
+        date:
+          type: string
+          format: date
+        hours:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+      required:
+      - date
+      - hours
+      additionalProperties: false
+    HolidayHoursV1:
+      title: HolidayHoursV1
       type: object
       properties:
         date:
@@ -2362,6 +2490,7 @@ components:
           - $ref: '#/components/schemas/TicketReopened'
           - $ref: '#/components/schemas/TicketWithdrawn'
           - $ref: '#/components/schemas/TermsPublished'
+          - $ref: '#/components/schemas/TermsPublishedV2'
           - $ref: '#/components/schemas/ClockAdvanced'
       required:
       - recorded_at
@@ -2404,9 +2533,18 @@ components:
           type: integer
           minimum: 0
           maximum: 100000
+        counts_as_up:
+          type: boolean
+          default: false
+        limit:
+          anyOf:
+          - $ref: '#/components/schemas/MaintenanceLimit'
+          - type: 'null'
+          default: null
       required:
       - excluded
       - notice_hours
+      additionalProperties: false
     MaintenanceAnnounced:
       title: MaintenanceAnnounced
       type: object
@@ -2465,6 +2603,37 @@ components:
       - target
       - maintenance
       - at
+    MaintenanceLimit:
+      title: MaintenanceLimit
+      description: So many hours of downtime in a calendar month, quarter or year can be excluded as maintenance.
+      type: object
+      properties:
+        hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        per:
+          enum:
+          - month
+          - quarter
+          - year
+      required:
+      - hours
+      - per
+      additionalProperties: false
+    MaintenanceV1:
+      title: MaintenanceV1
+      type: object
+      properties:
+        excluded:
+          type: boolean
+        notice_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+      required:
+      - excluded
+      - notice_hours
     MonthClosed:
       title: MonthClosed
       type: object
@@ -2519,6 +2688,11 @@ components:
           minLength: 1
         journal:
           $ref: '#/components/schemas/JournalPosition'
+        quarter:
+          anyOf:
+          - $ref: '#/components/schemas/QuarterFigures'
+          - type: 'null'
+          default: null
       required:
       - type
       - account
@@ -2548,6 +2722,43 @@ components:
       required:
       - longer_than_hours
       - credit
+      additionalProperties: false
+    OutageTermsV1:
+      title: OutageTermsV1
+      type: object
+      properties:
+        longer_than_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        credit:
+          anyOf:
+          - $ref: '#/components/schemas/StartedDayV1'
+          - $ref: '#/components/schemas/ExactV1'
+      required:
+      - longer_than_hours
+      - credit
+    PerDay:
+      title: PerDay
+      description: Each date that an outage of more than `longer_than_minutes` touches earns `hours_of_fee` of its
+        rate.
+      type: object
+      properties:
+        rule:
+          enum:
+          - per-day
+        longer_than_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        hours_of_fee:
+          type: string
+          format: decimal
+      required:
+      - rule
+      - longer_than_minutes
+      - hours_of_fee
+      additionalProperties: false
     PlainHeader:
       title: PlainHeader
       description: A request header that is no secret.
@@ -2563,6 +2774,31 @@ components:
       required:
       - name
       - value
+    Plan:
+      title: Plan
+      description: The sections in which a plan differs from the base. Each replaces that of the base whole.
+      type: object
+      properties:
+        uptime:
+          anyOf:
+          - $ref: '#/components/schemas/UptimeTerms'
+          - type: 'null'
+        outage:
+          anyOf:
+          - $ref: '#/components/schemas/OutageTerms'
+          - type: 'null'
+        support:
+          anyOf:
+          - $ref: '#/components/schemas/SupportTerms'
+          - type: 'null'
+        quota:
+          anyOf:
+          - $ref: '#/components/schemas/QuotaTerms'
+          - type: 'null'
+        credits:
+          $ref: '#/components/schemas/CreditTerms'
+      required: []
+      additionalProperties: false
     ProbeResult:
       title: ProbeResult
       description: 'One result by itself: for replay files and other monitoring systems. Agents publish `ProbeResults`.'
@@ -2637,6 +2873,43 @@ components:
       - location
       - slot
       - results
+    QuarterFigures:
+      title: QuarterFigures
+      description: The uptime of a calendar quarter, where the promise is about quarters.
+      type: object
+      properties:
+        window_ms:
+          type: integer
+          minimum: 0
+          maximum: 9223372036854775807
+        excluded_ms:
+          type: integer
+          minimum: 0
+          maximum: 9223372036854775807
+        unmeasured_ms:
+          type: integer
+          minimum: 0
+          maximum: 9223372036854775807
+        down_ms:
+          type: integer
+          minimum: 0
+          maximum: 9223372036854775807
+        uptime_percent:
+          anyOf:
+          - type: string
+            maxLength: 10
+          - type: 'null'
+        met:
+          anyOf:
+          - type: boolean
+          - type: 'null'
+      required:
+      - window_ms
+      - excluded_ms
+      - unmeasured_ms
+      - down_ms
+      - uptime_percent
+      - met
     QuotaChanged:
       title: QuotaChanged
       description: The quota of a year has changed, for example with the price.
@@ -2764,6 +3037,24 @@ components:
     QuotaTerms:
       title: QuotaTerms
       description: An hour of support a year for each full `chf_per_hour` of the yearly price, whatever its currency.
+      type: object
+      properties:
+        chf_per_hour:
+          type: string
+          format: decimal
+        warn_percent:
+          type: array
+          items:
+            type: integer
+            minimum: 1
+            maximum: 1000
+          maxItems: 20
+      required:
+      - chf_per_hour
+      - warn_percent
+      additionalProperties: false
+    QuotaTermsV1:
+      title: QuotaTermsV1
       type: object
       properties:
         chf_per_hour:
@@ -3125,6 +3416,16 @@ components:
           - started-day
       required:
       - rule
+      additionalProperties: false
+    StartedDayV1:
+      title: StartedDayV1
+      type: object
+      properties:
+        rule:
+          enum:
+          - started-day
+      required:
+      - rule
     SubscriptionCancelled:
       title: SubscriptionCancelled
       description: The service window ends at `ends_on` 00:00 local, exclusive; null withdraws the cancellation.
@@ -3190,6 +3491,11 @@ components:
               minLength: 1
             maxItems: 1000
           - type: 'null'
+        plan:
+          type:
+          - string
+          - 'null'
+          maxLength: 200
       required:
       - type
       - account
@@ -3239,6 +3545,12 @@ components:
         language:
           type: string
           maxLength: 35
+        plan:
+          type:
+          - string
+          - 'null'
+          maxLength: 200
+          default: null
       required:
       - type
       - account
@@ -3278,6 +3590,58 @@ components:
           maximum: 100000
         first_response:
           $ref: '#/components/schemas/FirstResponseTerms'
+        zone:
+          anyOf:
+          - type: string
+            maxLength: 100
+          - type: 'null'
+          default: null
+        always_open:
+          type: array
+          items:
+            enum:
+            - down
+            - limited
+            - moderate
+            - serious
+          maxItems: 4
+          default: []
+      required:
+      - week
+      - business_day_minutes
+      - holidays
+      - at_risk_percent
+      - news_grace_minutes
+      - first_response
+      additionalProperties: false
+    SupportTermsV1:
+      title: SupportTermsV1
+      type: object
+      properties:
+        week:
+          $ref: '#/components/schemas/WeekV1'
+        business_day_minutes:
+          type: integer
+          minimum: 1
+          maximum: 1440
+        holidays:
+          type: array
+          items:
+            anyOf:
+            - type: string
+              format: date
+            - $ref: '#/components/schemas/HolidayHoursV1'
+          maxItems: 1000
+        at_risk_percent:
+          type: integer
+          minimum: 1
+          maximum: 100
+        news_grace_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        first_response:
+          $ref: '#/components/schemas/FirstResponseTermsV1'
       required:
       - week
       - business_day_minutes
@@ -3504,26 +3868,47 @@ components:
       - through
     Terms:
       title: Terms
-      description: A complete document of terms. Every field is required.
+      description: A complete document of terms. A section that is None makes no such promise.
       type: object
       properties:
         zone:
           type: string
           maxLength: 100
         uptime:
-          $ref: '#/components/schemas/UptimeTerms'
+          anyOf:
+          - $ref: '#/components/schemas/UptimeTerms'
+          - type: 'null'
         outage:
-          $ref: '#/components/schemas/OutageTerms'
+          anyOf:
+          - $ref: '#/components/schemas/OutageTerms'
+          - type: 'null'
         support:
-          $ref: '#/components/schemas/SupportTerms'
+          anyOf:
+          - $ref: '#/components/schemas/SupportTerms'
+          - type: 'null'
         quota:
-          $ref: '#/components/schemas/QuotaTerms'
+          anyOf:
+          - $ref: '#/components/schemas/QuotaTerms'
+          - type: 'null'
+        credits:
+          $ref: '#/components/schemas/CreditTerms'
+          default: {}
+        plans:
+          type: object
+          propertyNames:
+            maxLength: 200
+            minLength: 1
+          additionalProperties:
+            $ref: '#/components/schemas/Plan'
+          maxProperties: 100
+          default: {}
       required:
       - zone
       - uptime
       - outage
       - support
       - quota
+      additionalProperties: false
     TermsNoticeDue:
       title: TermsNoticeDue
       type: object
@@ -3552,11 +3937,38 @@ components:
       - journal
     TermsPublished:
       title: TermsPublished
+      description: Terms with every section, for one plan, in Europe/Zurich.
       type: object
       properties:
         type:
           enum:
           - TermsPublished
+        version:
+          type: string
+          maxLength: 200
+          minLength: 1
+        effective_on:
+          type: string
+          format: date
+        major:
+          type: boolean
+        terms:
+          $ref: '#/components/schemas/TermsV1'
+      required:
+      - type
+      - version
+      - effective_on
+      - major
+      - terms
+    TermsPublishedV2:
+      title: TermsPublishedV2
+      description: Terms that use another time zone, plans, or any other field that `TermsPublished` does not have.
+        An unknown field makes them invalid.
+      type: object
+      properties:
+        type:
+          enum:
+          - TermsPublishedV2
         version:
           type: string
           maxLength: 200
@@ -3574,6 +3986,28 @@ components:
       - effective_on
       - major
       - terms
+    TermsV1:
+      title: TermsV1
+      description: A complete document of terms. Every field is required.
+      type: object
+      properties:
+        zone:
+          type: string
+          maxLength: 100
+        uptime:
+          $ref: '#/components/schemas/UptimeTermsV1'
+        outage:
+          $ref: '#/components/schemas/OutageTermsV1'
+        support:
+          $ref: '#/components/schemas/SupportTermsV1'
+        quota:
+          $ref: '#/components/schemas/QuotaTermsV1'
+      required:
+      - zone
+      - uptime
+      - outage
+      - support
+      - quota
     TicketClassified:
       title: TicketClassified
       type: object
@@ -3745,7 +4179,30 @@ components:
       - at
     Tier:
       title: Tier
-      description: Below an uptime of `below_percent`, `percent_of_fee` of the month's fee is credited.
+      description: Below an uptime of `below_percent`, either `percent_of_fee` of the period's fee is credited,
+        or the fee for `hours_of_fee`.
+      type: object
+      properties:
+        below_percent:
+          type: string
+          format: decimal
+        percent_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        hours_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+      required:
+      - below_percent
+      additionalProperties: false
+    TierV1:
+      title: TierV1
       type: object
       properties:
         below_percent:
@@ -3759,7 +4216,8 @@ components:
       - percent_of_fee
     Tiers:
       title: Tiers
-      description: A percentage of the month's fee, by its uptime. The lowest tier that was reached counts.
+      description: A part of the period's fee, by its uptime. The lowest tier that was reached counts. Without tiers,
+        the promise has no credit.
       type: object
       properties:
         rule:
@@ -3769,6 +4227,22 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Tier'
+          maxItems: 100
+      required:
+      - rule
+      - tiers
+      additionalProperties: false
+    TiersV1:
+      title: TiersV1
+      type: object
+      properties:
+        rule:
+          enum:
+          - tiers
+        tiers:
+          type: array
+          items:
+            $ref: '#/components/schemas/TierV1'
           maxItems: 100
       required:
       - rule
@@ -3795,6 +4269,51 @@ components:
           - $ref: '#/components/schemas/StartedDay'
           - $ref: '#/components/schemas/Exact'
           - $ref: '#/components/schemas/Tiers'
+          - $ref: '#/components/schemas/PerDay'
+        period:
+          enum:
+          - month
+          - quarter
+          default: month
+        min_outage_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+          default: 0
+        step_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+          default: 0
+      required:
+      - target_percent
+      - close_after_hours
+      - bridge_hours
+      - maintenance
+      - credit
+      additionalProperties: false
+    UptimeTermsV1:
+      title: UptimeTermsV1
+      type: object
+      properties:
+        target_percent:
+          type: string
+          format: decimal
+        close_after_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        bridge_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        maintenance:
+          $ref: '#/components/schemas/MaintenanceV1'
+        credit:
+          anyOf:
+          - $ref: '#/components/schemas/StartedDayV1'
+          - $ref: '#/components/schemas/ExactV1'
+          - $ref: '#/components/schemas/TiersV1'
       required:
       - target_percent
       - close_after_hours
@@ -3803,6 +4322,89 @@ components:
       - credit
     Week:
       title: Week
+      type: object
+      properties:
+        mon:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+          default: []
+        tue:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+          default: []
+        wed:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+          default: []
+        thu:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+          default: []
+        fri:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+          default: []
+        sat:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+          default: []
+        sun:
+          type: array
+          items:
+            type: array
+            minItems: 2
+            maxItems: 2
+            items:
+              type: string
+              pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$(?!\n)
+          maxItems: 24
+          default: []
+      required: []
+      additionalProperties: false
+    WeekV1:
+      title: WeekV1
       type: object
       properties:
         mon:

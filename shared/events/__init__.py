@@ -46,6 +46,7 @@ from shared.events.sla import (
     EventRejected,
     JournalPosition,
     MonthClosed,
+    QuarterFigures,
     QuotaChanged,
     QuotaOpened,
     QuotaRestored,
@@ -66,7 +67,7 @@ from shared.events.subscriptions import (
     SubscriptionEvent,
     SubscriptionStarted,
 )
-from shared.events.terms import TermsPublished
+from shared.events.terms import TermsPublished, TermsPublishedV2, terms_event
 from shared.events.tickets import (
     FirstResponseSent,
     SeverityChanged,

@@ -10,7 +10,7 @@ from shared.events.fields import Int32, Offset
 from shared.events.operations import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled
 from shared.events.probe import ProbeEvent, TargetObserved, TargetsObserved, TargetStateChanged
 from shared.events.subscriptions import SubscriptionEvent
-from shared.events.terms import TermsPublished
+from shared.events.terms import TermsPublished, TermsPublishedV2
 from shared.events.tickets import TicketEvent
 from shared.time import Instant
 
@@ -28,7 +28,15 @@ TargetEvent = (
     | MaintenanceAnnounced
     | MaintenanceCancelled
 )
-Event = ProbeEvent | TargetEvent | SubscriptionEvent | TicketEvent | TermsPublished | ClockAdvanced
+Event = (
+    ProbeEvent
+    | TargetEvent
+    | SubscriptionEvent
+    | TicketEvent
+    | TermsPublished
+    | TermsPublishedV2
+    | ClockAdvanced
+)
 """All events that the journal can hold. What the SLA service emits is an `EmittedEvent`."""
 
 

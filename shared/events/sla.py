@@ -30,7 +30,18 @@ POSITION_PENDING = JournalPosition(0, 0, 0, "")
 """A placeholder; the projection fills in the position when it emits the event."""
 
 
-class MonthClosed(Struct, frozen=True, tag=True, tag_field="type"):
+class QuarterFigures(Struct, frozen=True, gc=False):
+    """The uptime of a calendar quarter, where the promise is about quarters."""
+
+    window_ms: Duration
+    excluded_ms: Duration
+    unmeasured_ms: Duration
+    down_ms: Duration
+    uptime_percent: Annotated[str, Meta(max_length=10)] | None
+    met: bool | None
+
+
+class MonthClosed(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     account: Id
     subscription: Id
     month: Id
@@ -43,6 +54,8 @@ class MonthClosed(Struct, frozen=True, tag=True, tag_field="type"):
     met: bool | None
     terms: Id
     journal: JournalPosition
+    quarter: QuarterFigures | None = None
+    """Only on the last month in service of a quarter that is judged as a whole."""
 
 
 class CreditGranted(Struct, frozen=True, tag=True, tag_field="type"):

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 from msgspec import UNSET, Meta, Struct, UnsetType
+from msgspec.structs import force_setattr
 
 from shared.events.fields import Currency, Deployment, Id, Term, check_year
 from shared.money import Amount, format_amount
@@ -16,13 +17,28 @@ MAX_PRICE = 10**14
 """In hundredths. The credits of a hundred years still fit into an `Amount` column."""
 Targets = Annotated[tuple[Id, ...], Meta(max_length=MAX_TARGETS)]
 
+MAX_PLAN = 200
+"""The most characters in the name of a plan."""
+
+if TYPE_CHECKING:
+    _Plan = str | None
+else:
+    # Histories may hold a `plan` of any type from when it was an unknown field. Those events must stay valid.
+    _Plan = Annotated[Any, Meta(extra_json_schema={"type": ["string", "null"], "maxLength": MAX_PLAN})]
+
+
+def _read_plan(plan: object) -> str | None:
+    """What cannot be the name of any plan is, like an unknown name, the base."""
+    name = str(plan) if type(plan) is int else plan
+    return name if isinstance(name, str) and 0 < len(name) <= MAX_PLAN else None
+
 
 def _check_price(price: Amount) -> None:
     if price >= MAX_PRICE:
         raise ValueError(f"a price is less than {format_amount(MAX_PRICE)}; correct it")
 
 
-class SubscriptionStarted(Struct, frozen=True, tag=True, tag_field="type"):
+class SubscriptionStarted(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     account: Id
     subscription: Id
     deployment: Deployment
@@ -32,10 +48,13 @@ class SubscriptionStarted(Struct, frozen=True, tag=True, tag_field="type"):
     term: Term
     starts_on: date
     language: Annotated[str, Meta(max_length=35)]
+    plan: _Plan = None
+    """None: the base of the terms."""
 
     def __post_init__(self) -> None:
         check_year(self.starts_on)
         _check_price(self.price)
+        force_setattr(self, "plan", _read_plan(self.plan))
 
 
 class SubscriptionChanged(Struct, frozen=True, tag=True, tag_field="type"):
@@ -45,11 +64,15 @@ class SubscriptionChanged(Struct, frozen=True, tag=True, tag_field="type"):
     price: Amount | UnsetType | None = UNSET
     deployment: Deployment | UnsetType | None = UNSET
     targets: Targets | UnsetType | None = UNSET
+    plan: _Plan | UnsetType = UNSET
+    """Unlike the other fields, None is a change: back to the base of the terms."""
 
     def __post_init__(self) -> None:
         check_year(self.effective_on)
         if isinstance(self.price, Amount):
             _check_price(self.price)
+        if self.plan is not UNSET:
+            force_setattr(self, "plan", _read_plan(self.plan))
 
 
 class SubscriptionCancelled(Struct, frozen=True, tag=True, tag_field="type"):

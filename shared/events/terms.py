@@ -3,18 +3,54 @@
 from __future__ import annotations
 
 from datetime import date
+from typing import TYPE_CHECKING
 
+import msgspec
 from msgspec import Struct
+from msgspec.structs import force_setattr
 
 from shared.events.fields import Id, check_year
-from shared.terms import Terms
+from shared.events.terms_v1 import TermsV1
+from shared.terms import BUILT_IN, Terms
+
+if TYPE_CHECKING:
+    _DecodedAsV1 = Terms
+else:
+    _DecodedAsV1 = TermsV1
 
 
 class TermsPublished(Struct, frozen=True, tag=True, tag_field="type"):
+    """Terms with every section, for one plan, in Europe/Zurich."""
+
     version: Id
     effective_on: date
     major: bool
-    terms: Terms
+    terms: _DecodedAsV1
 
     def __post_init__(self) -> None:
         check_year(self.effective_on, least=1)  # "from the beginning" is any date of the past
+        if isinstance(terms := self.terms, TermsV1):
+            force_setattr(self, "terms", msgspec.convert(msgspec.to_builtins(terms), Terms))
+        elif type(self) is TermsPublished and _as_v1(terms) not in (None, msgspec.to_builtins(terms)):
+            raise ValueError("TermsPublished would drop a part of these terms; use TermsPublishedV2")
+
+
+class TermsPublishedV2(TermsPublished, frozen=True, tag=True, tag_field="type"):
+    """Terms that use another time zone, plans, or any other field that `TermsPublished` does not have. An
+    unknown field makes them invalid."""
+
+    terms: Terms
+
+
+def terms_event(version: str, effective_on: date, major: bool, terms: Terms) -> TermsPublished:
+    """The event that publishes `terms`: `TermsPublishedV2` only if `TermsPublished` cannot hold them."""
+    fits = terms.zone == BUILT_IN.zone and _as_v1(terms) == msgspec.to_builtins(terms)
+    return (TermsPublished if fits else TermsPublishedV2)(version, effective_on, major, terms)
+
+
+def _as_v1(terms: Terms) -> object:
+    """What a reader of `TermsPublished` keeps of `terms`; None where it refuses them."""
+    try:
+        return msgspec.to_builtins(msgspec.convert(msgspec.to_builtins(terms), TermsV1))
+    except msgspec.ValidationError:
+        return None

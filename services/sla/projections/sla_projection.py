@@ -70,6 +70,7 @@ class SlaProjection:
             events.SubscriptionChanged: self._subscription_changed,
             events.SubscriptionCancelled: self._subscription_cancelled,
             events.TermsPublished: self._terms_published,
+            events.TermsPublishedV2: self._terms_published,
             events.TargetDeclared: self._wrong_topic,
             events.ProbeResults: self._wrong_topic,
             events.ProbeResult: self._wrong_topic,

@@ -8,7 +8,7 @@ from datetime import date
 from fractions import Fraction
 from typing import Generic, TypeVar
 
-from msgspec import Struct
+from msgspec import UNSET, Struct
 
 from shared import calendar
 from shared.events import Deployment, SubscriptionChanged, SubscriptionStarted
@@ -104,6 +104,12 @@ class SubscriptionHistory(Struct, gc=False):
     """By the year's first day."""
     worked_tickets: dict[date, dict[str, None]] = {}
     """The tickets with work done in a subscription year, by the year's first day."""
+    plans: ByDate[str | None] | None = None
+    """None while the subscription has only ever had the base of the terms."""
+
+    def plan_on(self, day: date) -> str | None:
+        """The plan that the subscription has on `day`, whether the terms know it or not."""
+        return None if self.plans is None else self.plans.on(day)
 
 
 def start_subscription(event: SubscriptionStarted) -> SubscriptionHistory:
@@ -117,17 +123,21 @@ def start_subscription(event: SubscriptionStarted) -> SubscriptionHistory:
         prices=ByDate([event.starts_on], [event.price]),
         targets=ByDate([event.starts_on], [_intern_names(event.targets)]),
         deployments=ByDate([event.starts_on], [event.deployment]),
+        plans=None if event.plan is None else ByDate([event.starts_on], [event.plan]),
     )
 
 
 def change_subscription(subscription: SubscriptionHistory, event: SubscriptionChanged) -> None:
-    """Applies the price, targets and deployment that `event` changes on its date."""
+    """Applies the price, targets, deployment and plan that `event` changes on its date."""
     if isinstance(event.price, Amount):
         subscription.prices.change(event.effective_on, event.price)
     if isinstance(event.targets, tuple):
         subscription.targets.change(event.effective_on, _intern_names(event.targets))
     if isinstance(event.deployment, str):
         subscription.deployments.change(event.effective_on, event.deployment)
+    if event.plan is not UNSET:
+        subscription.plans = subscription.plans or ByDate([subscription.starts_on], [None])
+        subscription.plans.change(event.effective_on, event.plan)
 
 
 def _intern_names(targets: tuple[str, ...]) -> tuple[str, ...]:

@@ -9,6 +9,7 @@ from itertools import pairwise
 from services.sla.projections.spans import merge_overlaps
 from shared import calendar
 from shared.terms import WEEKDAYS, HolidayHours, Interval, SupportTerms, minute_of_day
+from shared.terms import weekly_minutes as weekly_minutes
 from shared.time import DAY, MINUTE, SECOND
 
 _EPOCH = date(1970, 1, 1).toordinal()
@@ -104,11 +105,6 @@ class SupportHours:
     def _offset(self, ms: int) -> int:
         offset = datetime.fromtimestamp(ms // SECOND, tz=UTC).astimezone(self._zone).utcoffset()
         return int(offset.total_seconds()) * SECOND if offset is not None else 0
-
-
-def weekly_minutes(terms: SupportTerms) -> int:
-    """The open minutes of a week without holidays."""
-    return sum(end - start for name in WEEKDAYS for start, end in _merge(getattr(terms.week, name))) // MINUTE
 
 
 def _holiday(holiday: date | HolidayHours) -> tuple[date, list[Span]]:
