@@ -34,6 +34,7 @@ from shared.consumer_offsets import offsets_table
 from shared.database import PUBLISHING_CREDITS, DatabaseConfig
 from shared.event_outbox import EventOutbox
 from shared.money import Amount
+from shared.stored_terms import terms_records_table
 from shared.time import Instant
 from shared.topics import BILLING_CREDITS, SUBSCRIPTION_EVENTS
 
@@ -124,6 +125,9 @@ EVENT_OUTBOX = EventOutbox("billing", SUBSCRIPTION_EVENTS, subscription_events)
 
 positions = offsets_table(metadata)
 """How far each topic has been read, see `shared.consumer_offsets`."""
+
+terms_records = terms_records_table(metadata)
+"""A copy of terms.events, see `shared.stored_terms`."""
 
 invoices = Table(
     "invoices",

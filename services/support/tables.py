@@ -30,6 +30,7 @@ from shared.author import author_column
 from shared.consumer_offsets import offsets_table
 from shared.database import DatabaseConfig
 from shared.event_outbox import EventOutbox
+from shared.stored_terms import terms_records_table
 from shared.topics import TICKET_EVENTS
 
 SUPPORT_DATABASE = DatabaseConfig(
@@ -114,6 +115,9 @@ subscriptions = Table(
 
 positions = offsets_table(metadata)
 """The last offset of each "topic/partition" whose event was handled, stored in the same transaction."""
+
+terms_records = terms_records_table(metadata)
+"""A copy of terms.events, see `shared.stored_terms`."""
 
 quotas = Table(
     "quotas",

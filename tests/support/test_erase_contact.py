@@ -345,6 +345,7 @@ NOT_PERSONAL = {
     "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",
     "rejection_offsets": "topic digest",
     "skipped_steps": "step author",
+    "terms_records": "value",
 }
 """Columns of text that hold ids, or words and names of our own."""
 

@@ -9,6 +9,7 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 from sqlalchemy import Engine, func, select, update
 
+from services.support.accepted_terms import local_zone
 from services.support.api_fields import RequestBody
 from services.support.backlog.choose_emails import SkipReason, mailbox_name
 from services.support.backlog.tables import WAITING, mailbox_backlog
@@ -42,7 +43,6 @@ def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
     """The routes."""
     routes, c = APIRouter(prefix="/skipped-emails", tags=["emails"]), mailbox_backlog.c
     skipped = (c.mailbox == mailbox_name(settings)) & (c.state != WAITING)
-    day = partial(local_date, zone_name=settings.zone)
 
     @routes.get("")
     def count() -> list[SkippedEmails]:
@@ -50,6 +50,7 @@ def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
         oldest, newest = func.min(c.received_at), func.max(c.received_at)
         query = select(c.state, func.count(), oldest, newest).where(skipped)
         with read_transaction(engine) as connection:
+            day = partial(local_date, zone_name=local_zone(connection, settings))
             rows = connection.execute(query.group_by(c.state).order_by(c.state))
             return [
                 SkippedEmails(reason=reason, emails=emails, oldest=day(first), newest=day(last))
@@ -61,8 +62,9 @@ def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
         """Have skipped emails ingested like new ones: they open tickets and are acknowledged, and their
         deadlines run from when they were received."""
         reasons = ["old", *["read"] * body.read, *["answered"] * body.answered]
-        chosen = skipped & c.state.in_(reasons) & (c.received_at >= day_start(body.since, settings.zone))
         with write_transaction(engine) as connection:
+            since = day_start(body.since, local_zone(connection, settings))
+            chosen = skipped & c.state.in_(reasons) & (c.received_at >= since)
             if body.dry_run:
                 return ImportedEmails(
                     emails=connection.execute(select(func.count()).where(chosen)).scalar_one()

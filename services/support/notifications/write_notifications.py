@@ -12,6 +12,7 @@ import structlog
 from sqlalchemy import Connection, Engine, Row, select
 
 from services.support import metrics
+from services.support.accepted_terms import local_zone
 from services.support.contacts.contacts import Recipient, list_notified_contacts
 from services.support.email.compose_email import HeaderInjection
 from services.support.email.outbox import queue_email
@@ -115,7 +116,7 @@ def _find_recipients(connection: Connection, settings: SupportSettings, row: Row
 
 def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any], now: Instant) -> Values:
     """The values of the email as they are now. Raises ObsoleteNotification and TermsUnknown."""
-    event = decode_emitted_event(row.event.encode())
+    event, zone = decode_emitted_event(row.event.encode()), local_zone(connection, settings)
     match event:
         case events.QuotaWarned():
             return _find_quota(connection, settings, row, event, now)
@@ -129,11 +130,9 @@ def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any
             if ticket is not None and ticket.status != "open" and row.state == "no-recipient":
                 raise ObsoleteNotification(f"the ticket was {ticket.status} before there was a recipient")
             severity = None if ticket is None else ticket.severity
-            return lambda language: deadline_values(
-                event, severity, language, settings.zone, settings.console_url
-            )
+            return lambda language: deadline_values(event, severity, language, zone, settings.console_url)
         case events.TermsNoticeDue():
-            _refuse_outdated_terms(connection, event, local_date(now, settings.zone))
+            _refuse_outdated_terms(connection, event, local_date(now, zone))
             c = terms.c
             published = (c.version == event.version) & (c.effective_on == event.effective_on)
             document = connection.execute(select(c.document).where(published)).scalar_one_or_none()
@@ -183,7 +182,8 @@ def _find_quota(
         ends_on = subscription.ends_on
     renews = ends_on is None or ends_on > year_ends_on
     until = year_ends_on if ends_on is None else min(year_ends_on, ends_on)
-    if until <= local_date(now, settings.zone):
+    zone = local_zone(connection, settings)
+    if until <= local_date(now, zone):
         raise ObsoleteNotification("the subscription year is over")
     return lambda language: quota_values(
         event.subscription,
@@ -195,7 +195,7 @@ def _find_quota(
         renews=renews,
         as_of=now,
         language=language,
-        zone=settings.zone,
+        zone=zone,
     )
 
 

@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 from sqlalchemy import Connection, Row, func, select, update
 
+from services.support.accepted_terms import local_zone
 from services.support.contacts.contacts import Recipient
 from services.support.email.render_email import RenderedEmail, render_email
 from services.support.inbox.threads import reply_subject
@@ -68,15 +69,17 @@ def _queue_acknowledgement(
     if _count_recent(connection, to.address, clock) >= settings.acknowledgements_per_hour:
         return "too-many"
     purpose = "uncovered" if due_at is None else "acknowledgement"
-    rendered = render_acknowledgement(settings, ticket, to, due_at, clock())
+    rendered = render_acknowledgement(settings, ticket, to, due_at, clock(), local_zone(connection, settings))
     queued = queue_ticket_email(connection, settings, ticket, to, purpose, rendered, clock, key, _HEADERS)
     return "written" if queued else "nobody"
 
 
 def render_acknowledgement(
-    settings: SupportSettings, ticket: Row[Any], to: Recipient, due_at: int | None, now: int
+    settings: SupportSettings, ticket: Row[Any], to: Recipient, due_at: int | None, now: int, zone: str = ""
 ) -> RenderedEmail:
-    """The email's text, with the deadline `due_at` (ms), or that there is none."""
+    """The email's text, with the deadline `due_at` (ms), or that there is none. `zone` is by default that of
+    the settings."""
+    zone = zone or settings.zone
     values: dict[str, Any] = {
         "subject": reply_subject(ticket.ticket, ticket.subject or ""),
         "name": to.name,
@@ -89,8 +92,8 @@ def render_acknowledgement(
     values |= {
         "severity": severity_names(to.language)[ticket.severity],
         "names": severity_keywords(to.language),
-        "due": format_instant(due_at, settings.zone, to.language),
-        "zone": settings.zone,
+        "due": format_instant(due_at, zone, to.language),
+        "zone": zone,
         "late": due_at <= now,
     }
     return render_email("acknowledgement", to.language, values)

@@ -9,6 +9,7 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
+from services.support.accepted_terms import local_zone
 from services.support.contacts.contacts import Contact, get_contact
 from services.support.settings import SupportSettings
 from services.support.tables import subscriptions
@@ -54,6 +55,7 @@ def find_requester(
     """Who asked on behalf of `account` at `received_at` (ms), with the subscription that was active then:
     the one that the contact writes about, or `preferred` where there is no contact."""
     its_subscriptions = select(subscriptions).where(subscriptions.c.account == account)
+    zone = local_zone(connection, settings)
     if contact is not None:
         preferred = contact.subscription
     return Requester(
@@ -61,7 +63,7 @@ def find_requester(
         contact.contact if contact else None,
         contact.language if contact else settings.default_language,
         choose_subscription(
-            preferred, connection.execute(its_subscriptions).all(), local_date(received_at, settings.zone)
+            preferred, connection.execute(its_subscriptions).all(), local_date(received_at, zone)
         ),
     )
 

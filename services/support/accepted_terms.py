@@ -1,0 +1,20 @@
+"""The terms of service as support knows them, and its time zone."""
+
+from __future__ import annotations
+
+from sqlalchemy import Connection
+
+from services.support.settings import SupportSettings
+from services.support.tables import terms_records
+from shared.stored_terms import read_accepted_terms
+from shared.terms_versions import TermsVersions
+
+
+def accepted_terms(connection: Connection) -> TermsVersions:
+    """The accepted terms, which the caller must not change. It takes one small query."""
+    return read_accepted_terms(connection, terms_records)
+
+
+def local_zone(connection: Connection, settings: SupportSettings) -> str:
+    """The time zone of dates and times: GARANT_SUPPORT_ZONE where it is set, else that of the terms."""
+    return settings.zone if "zone" in settings.model_fields_set else accepted_terms(connection).zone

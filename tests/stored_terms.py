@@ -1,0 +1,22 @@
+"""Gives billing's or support's database terms, as if the service had read them from terms.events."""
+
+from datetime import date
+from itertools import count
+
+from sqlalchemy import MetaData
+
+from shared.codec import encode
+from shared.database import write_transaction
+from shared.events.terms import terms_event
+from shared.stored_terms import TermsRecord, read_records, store_records, terms_records_table
+
+TABLE = terms_records_table(MetaData())
+_TIMES = count()  # as on a broker, a record that replaces another has a time of its own
+
+
+def store_terms(engine, terms, version="1", effective_on=date(2000, 1, 1), major=False, at=None):
+    """Appends a record with `terms`, published at `at` (ms), by default in 1970."""
+    at = next(_TIMES) if at is None else at
+    value = encode(terms_event(version, effective_on, major, terms))
+    with write_transaction(engine) as connection:
+        store_records(connection, TABLE, [TermsRecord(len(read_records(connection, TABLE)), at, value)])
