@@ -1,6 +1,7 @@
 """First-response deadlines: when a ticket is due, at risk, missed, answered in time or late.
 
-The terms and the deployment that were in force when the ticket was recorded apply to it for ever.
+The terms, the plan and the deployment that were known when the ticket was recorded apply to it for ever.
+Under terms without support it has no deadline.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from shared.events import (
     Severity,
     TicketKind,
 )
-from shared.terms import SupportTerms, minutes_of_allowance
+from shared.terms import BUILT_IN, SupportTerms, minutes_of_allowance
 from shared.time import MINUTE, Instant
 
 _RANK: dict[str, int] = {"limited": 0, "moderate": 1, "serious": 2, "down": 3}
@@ -39,6 +40,8 @@ class ResponseTerms(Struct, frozen=True):
         row = rows.cloud if self.deployment == "cloud" else rows.on_premises
         allowance = minutes_of_allowance(getattr(row, severity), self.terms) * MINUTE
         at_risk = allowance * self.terms.at_risk_percent // 100
+        if severity in self.terms.always_open:
+            return start + allowance, start + at_risk
         return self.hours.after(start, allowance), self.hours.after(start, at_risk)
 
 
@@ -64,6 +67,7 @@ class TicketHistory(Struct, array_like=True, gc=False):
     due_at: int = 0
     at_risk_at: int = 0
     revision: int = 0
+    """That of the deadline; 0 if there is none."""
     risks_published: tuple[int, ...] = ()
     """Each `due_at` for which `ResponseAtRisk` was emitted."""
     missed: bool = False
@@ -73,23 +77,29 @@ class TicketHistory(Struct, array_like=True, gc=False):
     work: dict[str, WorkEntry] = {}
     timer_at: int | None = None
     """When the ticket is next at risk or missed (ms), unless something happens before."""
+    plan: str | None = None
+    zone: str = BUILT_IN.zone
+    """That of the terms when the ticket was recorded: the first published terms may choose another."""
+    around_the_clock: bool = False
+    """Whether the allowance that gave `due_at` runs in elapsed time."""
 
     @property
     def waiting(self) -> bool:
         """Whether a first response is still awaited in time."""
-        return self.covered and self.response_at is None and not self.missed and not self.withdrawn
+        return self.revision > 0 and self.response_at is None and not self.missed and not self.withdrawn
 
 
 def set_first_deadline(name: str, ticket: TicketHistory, terms: ResponseTerms) -> ResponseDue:
     """Gives a covered ticket its first deadline."""
     ticket.due_at, ticket.at_risk_at = terms.due(ticket.received_at, ticket.severity)
+    ticket.around_the_clock = ticket.severity in terms.terms.always_open
     ticket.revision = 1
     _set_timer(ticket, terms)
     return _response_due(name, ticket, terms)
 
 
 def change_severity(
-    name: str, ticket: TicketHistory, terms: ResponseTerms, severity: Severity, at: int
+    name: str, ticket: TicketHistory, terms: ResponseTerms | None, severity: Severity, at: int
 ) -> list[ResponseDue]:
     """Changes the severity, and the deadline with it while a response is awaited.
 
@@ -101,22 +111,23 @@ def change_severity(
         return []
     raised = _RANK[severity] > _RANK[ticket.severity]
     ticket.severity = severity
-    if not ticket.covered:
+    if not ticket.covered or terms is None:
         return []
     ticket.revision += 1
     if ticket.waiting and at <= ticket.due_at:
         due = terms.due(at if raised else ticket.received_at, severity)
         if due[0] < ticket.due_at if raised else due[0] > ticket.due_at:
             ticket.due_at, ticket.at_risk_at = due
+            ticket.around_the_clock = severity in terms.terms.always_open
         _set_timer(ticket, terms)
     return [_response_due(name, ticket, terms)]
 
 
 def record_response(
-    name: str, ticket: TicketHistory, terms: ResponseTerms, at: int
+    name: str, ticket: TicketHistory, terms: ResponseTerms | None, at: int
 ) -> list[ResponseMet | ResponseLate]:
     """Records a response sent at `at` (ms). The earliest of several counts, and none after a withdrawal."""
-    if not ticket.covered or ticket.withdrawn:
+    if not ticket.covered or terms is None or ticket.withdrawn:
         return []
     if ticket.response_at is not None and at >= ticket.response_at:
         return []
@@ -125,7 +136,8 @@ def record_response(
     ids = ticket.account, ticket.subscription, name, Instant(ticket.due_at), Instant(at)
     if at <= ticket.due_at:
         return [ResponseMet(*ids, POSITION_PENDING)]
-    return [ResponseLate(*ids, terms.hours.between(ticket.due_at, at), POSITION_PENDING)]
+    late_by = at - ticket.due_at if ticket.around_the_clock else terms.hours.between(ticket.due_at, at)
+    return [ResponseLate(*ids, late_by, POSITION_PENDING)]
 
 
 def withdraw(ticket: TicketHistory) -> None:

@@ -2,6 +2,9 @@
 
 What a year's quota is, and how much of it is used, follows from history and terms. Where that differs from
 what was published before, an event says so.
+
+A year has the terms and the plan of its first day. If they have no quota, it is not opened. If it is open
+already, it is restated with zeros: no quota, no work that counts, and no warning.
 """
 
 from __future__ import annotations
@@ -16,6 +19,7 @@ from services.sla.projections.subscriptions import QuotaYear, SubscriptionHistor
 from services.sla.projections.terms import TermsVersions
 from shared import calendar
 from shared.events import POSITION_PENDING, QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
+from shared.terms import QuotaTerms
 
 QuotaEvent = QuotaOpened | QuotaChanged | QuotaUsed | QuotaWarned | QuotaRestored
 
@@ -25,13 +29,19 @@ _MAX_HOURS = 10_000_000
 """More than a thousand years; the minutes still fit every database."""
 
 
-def next_due(subscription: SubscriptionHistory, zone: str) -> int | None:
-    """The next instant (ms) at which a quota year begins, or a new price applies in the current one."""
-    next_year = _next_year(subscription)
-    instants = [] if _has_ended(subscription, next_year) else [calendar.day_start(next_year, zone)]
+def next_due(subscription: SubscriptionHistory, zone: str, terms: TermsVersions | None = None) -> int | None:
+    """The next instant (ms) at which a quota year begins, or a new price applies in the current one.
+
+    Without `terms`, the built-in ones apply.
+    """
+    next_year = _next_year(subscription, terms or TermsVersions())
+    instants = [] if next_year is None else [calendar.day_start(next_year, zone)]
     if subscription.quota_years:
-        today = calendar.local_date(subscription.evaluated_at, zone)
-        new_prices = [day for day in subscription.prices.days if today < day < next_year]
+        today, end = (
+            _today(subscription.evaluated_at, zone),
+            _end(subscription, max(subscription.quota_years)),
+        )
+        new_prices = [day for day in subscription.prices.days if today < day < end]
         instants += [calendar.day_start(day, zone) for day in new_prices]
     return min(instants, default=None)
 
@@ -41,13 +51,13 @@ def on_due(
 ) -> list[QuotaEvent]:
     """Returns what happens at `due` (ms): a year opens, or a higher price applies."""
     now = subscription.evaluated_at = max(subscription.evaluated_at, due)
-    next_year, today = _next_year(subscription), calendar.local_date(now, terms.zone)
-    if next_year > today or _has_ended(subscription, next_year):
+    next_year, today = _next_year(subscription, terms), _today(now, terms.zone)
+    if next_year is None or next_year > today:
         return update_quota(subscription, tickets, terms, calendar.local_date(due, terms.zone), now)
     quota, version = _quota(subscription, next_year, terms, today)
     subscription.quota_years[next_year] = year = QuotaYear(quota, version)
     for name in subscription.worked_tickets.get(next_year, ()):
-        _recount(subscription, next_year, name, tickets[name], terms.zone)
+        _recount(subscription, next_year, name, tickets[name], terms)
     ids = _ids(subscription, next_year)
     opened = QuotaOpened(*ids, quota, year.used_minutes, version, POSITION_PENDING)
     return [opened, *_warnings(subscription, next_year, terms)]
@@ -60,10 +70,10 @@ def update_quota(
     since: date,
     now: int,
 ) -> list[QuotaEvent]:
-    """Returns what differs at `now` (ms) after price, terms or service window changed from `since` on."""
+    """Returns what differs at `now` (ms) after price, plan, terms or service window changed from `since`."""
     events: list[QuotaEvent] = []
-    today = calendar.local_date(now, terms.zone)
-    for starts_on, year in subscription.quota_years.items():
+    today = _today(now, terms.zone)
+    for starts_on, year in sorted(subscription.quota_years.items()):
         if _end(subscription, starts_on) <= since:
             continue
         changes: list[QuotaEvent] = []
@@ -73,9 +83,18 @@ def update_quota(
             ids = _ids(subscription, starts_on)
             changes.append(QuotaChanged(*ids, quota[0], year.used_minutes, quota[1], POSITION_PENDING))
         for name in sorted(subscription.worked_tickets.get(starts_on, ())):
-            changes += _recount(subscription, starts_on, name, tickets[name], terms.zone)
-        events += changes + (_warnings(subscription, starts_on, terms) if changes else [])
+            changes += _recount(subscription, starts_on, name, tickets[name], terms)
+        if changes or subscription.plans is not None:  # plans may differ in their thresholds alone
+            events += changes + _warnings(subscription, starts_on, terms)
     return events
+
+
+def redate_work(subscription: SubscriptionHistory, tickets: Mapping[str, TicketHistory], zone: str) -> None:
+    """Finds the year of all work again after the time zone changed, for `update_quota` to count it there."""
+    for name in [name for names in subscription.worked_tickets.values() for name in names]:
+        for entry in tickets[name].work.values():
+            starts_on = _year_of(subscription, calendar.local_date(entry.at, zone))
+            subscription.worked_tickets.setdefault(starts_on, {})[name] = None
 
 
 def reclassify_ticket(
@@ -83,7 +102,7 @@ def reclassify_ticket(
 ) -> list[QuotaEvent]:
     """Returns what changes with the kind of a ticket: all work on it counts now, or none does."""
     events: list[QuotaEvent] = []
-    years = _minutes_by_year(subscription, ticket, terms.zone)
+    years = _minutes_by_year(subscription, ticket, terms)
     for starts_on in sorted(years.keys() & subscription.quota_years.keys()):
         if changes := _set_minutes(subscription, starts_on, name, years[starts_on]):
             events += changes + _warnings(subscription, starts_on, terms)
@@ -99,14 +118,14 @@ def record_work(
     terms: TermsVersions,
 ) -> list[QuotaEvent]:
     """Returns what changes when a work entry becomes `after`; `before` is None for a new entry."""
-    starts_on, minutes = _count(subscription, after, terms.zone)
+    starts_on, minutes = _count(subscription, after, terms)
     subscription.worked_tickets.setdefault(starts_on, {})[name] = None
     if ticket.kind != "account":
         return []
     if before is None:
         return _add_minutes(subscription, starts_on, name, minutes, terms)
     added = {starts_on: minutes}
-    starts_on, minutes = _count(subscription, before, terms.zone)
+    starts_on, minutes = _count(subscription, before, terms)
     added[starts_on] = added.get(starts_on, 0) - minutes
     return [
         event
@@ -115,11 +134,14 @@ def record_work(
     ]
 
 
-def _count(subscription: SubscriptionHistory, entry: WorkEntry, zone: str) -> tuple[date, int]:
-    """The first day of the year in which the work was done, and its minutes: 0 after the service window."""
-    day = calendar.local_date(entry.at, zone)
-    starts_on = calendar.term_of(day, subscription.starts_on, _MONTHS)[0]
-    return starts_on, 0 if _has_ended(subscription, day) else entry.minutes
+def _count(subscription: SubscriptionHistory, entry: WorkEntry, terms: TermsVersions) -> tuple[date, int]:
+    """The first day of the year in which the work was done, and its minutes: 0 after the service window, and
+    in a year without a quota."""
+    day = calendar.local_date(entry.at, terms.zone)
+    starts_on = _year_of(subscription, day)
+    if _has_ended(subscription, day) or _terms_of(subscription, starts_on, terms) is None:
+        return starts_on, 0
+    return starts_on, entry.minutes
 
 
 def _add_minutes(
@@ -134,18 +156,20 @@ def _add_minutes(
 
 
 def _recount(
-    subscription: SubscriptionHistory, starts_on: date, name: str, ticket: TicketHistory, zone: str
+    subscription: SubscriptionHistory, starts_on: date, name: str, ticket: TicketHistory, terms: TermsVersions
 ) -> list[QuotaEvent]:
     """Counts all work on a ticket again."""
-    minutes = _minutes_by_year(subscription, ticket, zone).get(starts_on, 0)
+    minutes = _minutes_by_year(subscription, ticket, terms).get(starts_on, 0)
     return _set_minutes(subscription, starts_on, name, minutes)
 
 
-def _minutes_by_year(subscription: SubscriptionHistory, ticket: TicketHistory, zone: str) -> dict[date, int]:
+def _minutes_by_year(
+    subscription: SubscriptionHistory, ticket: TicketHistory, terms: TermsVersions
+) -> dict[date, int]:
     """The minutes that the ticket uses of each year in which work on it was done."""
     years: dict[date, int] = {}
     for entry in ticket.work.values():
-        starts_on, minutes = _count(subscription, entry, zone)
+        starts_on, minutes = _count(subscription, entry, terms)
         years[starts_on] = years.get(starts_on, 0) + (minutes if ticket.kind == "account" else 0)
     return years
 
@@ -169,7 +193,8 @@ def _warnings(subscription: SubscriptionHistory, starts_on: date, terms: TermsVe
     events: list[QuotaEvent] = []
     year = subscription.quota_years[starts_on]
     used, quota = year.used_minutes, year.quota_minutes
-    percents = _thresholds(terms.on(starts_on).terms.quota.warn_percent)
+    promised = _terms_of(subscription, starts_on, terms)
+    percents = _thresholds(tuple(year.warned_percents) if promised is None else promised.warn_percent)
     if year.warned_percents:
         year.warned_percents = [percent for percent in year.warned_percents if percent in percents]
     for percent in percents:
@@ -197,6 +222,9 @@ def _quota(
 
     The highest price that applied on any day of the year up to today counts.
     """
+    version, promised = terms.on(starts_on).version, _terms_of(subscription, starts_on, terms)
+    if promised is None:
+        return 0, version
     last = min(_end(subscription, starts_on), today + _DAY)
     prices = [subscription.prices.on(starts_on)]
     prices += [
@@ -205,14 +233,43 @@ def _quota(
         if starts_on < day < last
     ]
     yearly_price = Fraction(max(prices) * (_MONTHS // subscription.term_months), 100)
-    version = terms.on(starts_on)
-    hours = int(yearly_price // Fraction(version.terms.quota.chf_per_hour))
-    return min(hours, _MAX_HOURS) * 60, version.version
+    hours = int(yearly_price // Fraction(promised.chf_per_hour))
+    return min(hours, _MAX_HOURS) * 60, version
 
 
-def _next_year(subscription: SubscriptionHistory) -> date:
-    """The first day of the first year that is not open yet, counted from the original `starts_on`."""
-    return calendar.term_start(subscription.starts_on, _MONTHS, len(subscription.quota_years))
+def _terms_of(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> QuotaTerms | None:
+    """What is promised for the year that begins on `starts_on`."""
+    return terms.on(starts_on).terms.for_plan(subscription.plan_on(starts_on)).quota
+
+
+def _next_year(subscription: SubscriptionHistory, terms: TermsVersions) -> date | None:
+    """The first day of the first year that has a quota and is not open yet, counted from the original
+    `starts_on`."""
+    number = 0
+    while not _has_ended(subscription, day := calendar.term_start(subscription.starts_on, _MONTHS, number)):
+        if day not in subscription.quota_years:
+            if _terms_of(subscription, day, terms) is not None:
+                return day
+            if day >= _last_change(subscription, terms):
+                break
+        number += 1
+    return None
+
+
+def _last_change(subscription: SubscriptionHistory, terms: TermsVersions) -> date:
+    """The date from which terms and plan stay as they are."""
+    plan_days = subscription.plans.days if subscription.plans else []
+    return max([terms.on(date.max).effective_on, *plan_days])
+
+
+def _year_of(subscription: SubscriptionHistory, day: date) -> date:
+    return calendar.term_of(day, subscription.starts_on, _MONTHS)[0]
+
+
+def _today(now: int, zone: str) -> date:
+    """The last date that has begun at `now` (ms). Clocks that go back over midnight show the one before."""
+    day = calendar.local_date(now, zone)
+    return day + _DAY if now >= calendar.next_day_start(day, zone) else day
 
 
 def _end(subscription: SubscriptionHistory, starts_on: date) -> date:

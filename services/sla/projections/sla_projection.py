@@ -261,7 +261,7 @@ class SlaProjection:
         return subscription
 
     def _terms_published(self, event: events.TermsPublished) -> Sequence[EmittedEvent]:
-        history = self.history
+        history, zone = self.history, self.history.terms.zone
         try:
             terms.publish_terms(history.terms, event, history.recorded_at)
         except terms.TermsRejected as error:
@@ -269,7 +269,11 @@ class SlaProjection:
         self._shared = {}
         emitted: list[EmittedEvent] = [*self._notify_accounts(event)] if event.major else []
         for subscription in _in_order(history.subscriptions.values()):
-            emitted += self._update_subscription(subscription, event.effective_on)
+            since = event.effective_on
+            if history.terms.zone != zone:  # every date begins at another instant
+                since = subscription.starts_on
+                quota.redate_work(subscription, history.tickets, history.terms.zone)
+            emitted += self._update_subscription(subscription, since)
         return emitted
 
     def _notify_accounts(self, event: events.TermsPublished) -> list[events.TermsNoticeDue]:
@@ -331,7 +335,7 @@ class SlaProjection:
         self._cohorts.place(view)
 
     def _schedule_quota(self, subscription: SubscriptionHistory) -> None:
-        subscription.quota_due = quota.next_due(subscription, self.history.terms.zone)
+        subscription.quota_due = quota.next_due(subscription, self.history.terms.zone, self.history.terms)
         self._set_timer(subscription, QUOTA, subscription.quota_due)
 
     def _set_timer(self, subscription: SubscriptionHistory, kind: int, at: int | None) -> None:

@@ -35,7 +35,7 @@ class SupportHours:
     def after(self, start: int, open_ms: int) -> int:
         """The earliest instant (ms) at which `open_ms` of open time have passed since `start`.
 
-        There always is one: `publish_terms` rejects terms without support hours.
+        There always is one: `publish_terms` rejects terms with an allowance in open time and no hours.
         """
         if open_ms <= 0:
             return start

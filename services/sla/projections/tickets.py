@@ -6,7 +6,7 @@ A ticket gets its instants as plain integers, which are stored faster than an `I
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, cast
 
 from services.sla.projections import deadlines, quota
 from services.sla.projections.deadlines import ResponseTerms, TicketHistory, WorkEntry
@@ -15,6 +15,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, is_activ
 from services.sla.projections.support_hours import SupportHours
 from shared import calendar, events
 from shared.events import POSITION_PENDING, EmittedEvent
+from shared.terms import SupportTerms
 
 
 class Tickets:
@@ -28,9 +29,10 @@ class Tickets:
     ) -> None:
         self._history = history
         self._schedule = schedule
-        self._hours: dict[int, SupportHours] = {}
-        """By the number of the terms that they are from."""
-        self._response_terms: dict[tuple[int, events.Deployment], ResponseTerms] = {}
+        self._hours: dict[tuple[str, SupportTerms], SupportHours] = {}
+        """By their zone and the terms that they are from."""
+        self._response_terms: dict[tuple[int, str | None, str, events.Deployment], ResponseTerms | None] = {}
+        """By the number of the terms, the plan, the zone and the deployment."""
         self.handlers: dict[type[Any], Callable[[Any], Sequence[EmittedEvent]]] = {
             events.TicketOpened: self._open,
             events.SeverityChanged: self._change_severity,
@@ -51,7 +53,8 @@ class Tickets:
     def on_due(self, name: str) -> EmittedEvent:
         """Returns what happens when the ticket's timer is due."""
         ticket = self._history.tickets[name]
-        emitted = deadlines.on_due(name, ticket, self._terms(ticket))
+        terms = cast(ResponseTerms, self._terms(ticket))  # only a deadline has a timer
+        emitted = deadlines.on_due(name, ticket, terms)
         self._save_deadline(name, ticket)
         return emitted
 
@@ -59,7 +62,8 @@ class Tickets:
         history = self._history
         if event.ticket in history.tickets:
             raise InvalidEvent(f"ticket {event.ticket} was opened before")
-        day = calendar.local_date(event.received_at, history.terms.zone)
+        zone = history.terms.zone
+        day = calendar.local_date(event.received_at, zone)
         subscription = history.subscriptions.get(event.subscription or "")
         if subscription is None or subscription.account != event.account or not is_active(subscription, day):
             history.tickets[event.ticket] = TicketHistory(
@@ -75,10 +79,13 @@ class Tickets:
             int(event.received_at),
             subscription.deployments.on(day),
             history.terms.on(day).number,
+            plan=subscription.plan_on(day),
+            zone=zone,
         )
-        response_due = deadlines.set_first_deadline(event.ticket, ticket, self._terms(ticket))
+        terms = self._terms(ticket)
+        emitted = [] if terms is None else [deadlines.set_first_deadline(event.ticket, ticket, terms)]
         self._save_deadline(event.ticket, ticket)
-        return [response_due]
+        return emitted
 
     def _change_severity(self, event: events.SeverityChanged) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
@@ -148,14 +155,19 @@ class Tickets:
     def _subscription(self, ticket: TicketHistory) -> SubscriptionHistory:
         return self._history.subscriptions[ticket.subscription]
 
-    def _terms(self, ticket: TicketHistory) -> ResponseTerms:
-        """What applies to the ticket: the terms under which it was recorded, for ever."""
-        found = self._response_terms.get((ticket.terms, ticket.deployment))
-        if found is None:
-            version = self._history.terms.numbered(ticket.terms)
-            support = version.terms.support
-            if ticket.terms not in self._hours:
-                self._hours[ticket.terms] = SupportHours(self._history.terms.zone, support)
-            found = ResponseTerms(version.version, support, self._hours[ticket.terms], ticket.deployment)
-            self._response_terms[ticket.terms, ticket.deployment] = found
-        return found
+    def _terms(self, ticket: TicketHistory) -> ResponseTerms | None:
+        """What applies to the ticket: the terms under which it was recorded, for ever. None: no support."""
+        key = ticket.terms, ticket.plan, ticket.zone, ticket.deployment
+        if key not in self._response_terms:
+            self._response_terms[key] = self._find_terms(ticket)
+        return self._response_terms[key]
+
+    def _find_terms(self, ticket: TicketHistory) -> ResponseTerms | None:
+        version = self._history.terms.numbered(ticket.terms)
+        support = version.terms.for_plan(ticket.plan).support
+        if support is None:
+            return None
+        key = support.zone or ticket.zone, support
+        if key not in self._hours:
+            self._hours[key] = SupportHours(*key)
+        return ResponseTerms(version.version, support, self._hours[key], ticket.deployment)
