@@ -84,6 +84,10 @@ class Locale:
         """ "novembre 2026"."""
         return f"{self.translations['months'][value.month - 1]}{_HARD_BLANK}{value.year}"
 
+    def quarter(self, value: date) -> str:
+        """ "4e trimestre 2026"."""
+        return f"{self.translations['quarters'][(value.month - 1) // 3]}{_HARD_BLANK}{value.year}"
+
     def instant(self, ms: int, zone_name: str) -> str:
         """An instant to the second: "28 nov. 2026, 14:05:10", or "28 nov. 2026, 14:05" at a full minute. Of
         the hour that autumn has twice it says which."""

@@ -17,6 +17,7 @@ from services.billing.parties import Customer, Party, Seller, iso_country
 from services.billing.qr_bill import Address, bare_postal_code, make_reference
 from services.billing.vat import TaxedLine, VatAmount, sum_vat, total_with_vat
 from shared.calendar import month_of, next_month
+from shared.credit_periods import is_quarter
 from shared.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount
 from shared.time import MINUTE
@@ -250,11 +251,14 @@ def describe_credit(
     line: InvoiceLine, credit: Mapping[str, Any], locale: Locale, currency: str, zone: str
 ) -> tuple[str, str]:
     """What a credit is for, and how it was calculated: "Outage of 10 November", "30 h: 2 days' price"."""
-    day = credit_day(line.period or "", zone)
+    period = line.period or ""
+    day = credit_day(period, zone)
     if day is None:
         text = line.credit or ""
     elif line.cause == "outage":
         text = locale.text("line_outage", day=locale.day(day))
+    elif is_quarter(period):
+        text = locale.text("line_uptime_quarter", quarter=locale.quarter(day))
     else:
         text = locale.text("line_uptime", month=locale.month(day))
     if line.kind == "taken-back":
@@ -266,16 +270,30 @@ def describe_credit(
     elif calculation.get("uptime_percent"):
         uptime, target = calculation["uptime_percent"], calculation["target_percent"]
         details.append(locale.text("uptime_missed", uptime=uptime, target=target))
-    if calculation.get("rule") == "started-day":
-        details.append(locale.count("daily_prices", len(calculation["days"])))
-    elif calculation.get("rule") == "tiers":
-        details.append(locale.text("percent_of_fee", n=calculation["percent_of_fee"]))
+    if rate := _describe_rate(calculation, period, locale):
+        details.append(rate)
     detail = locale.text("colon").join(details)
     total = credit.get("total")
     if total is not None and total != format_amount(-line.amount):
         part = locale.text("part", amount=locale.money(total, currency))
         detail = f"{detail}, {part}" if detail else part
     return text, detail
+
+
+def _describe_rate(calculation: Mapping[str, Any], period: str, locale: Locale) -> str:
+    """How much of the fee a credit is; "" where the downtime says it all."""
+    rule = calculation.get("rule")
+    if rule == "started-day":
+        return locale.count("daily_prices", len(calculation["days"]))
+    if "hours_of_fee" in calculation:
+        days = len(calculation["days"])
+        key = "hours_per_day" if days > 1 else "hours_of_fee"
+        return locale.text(key, n=calculation["hours_of_fee"], days=days)
+    if rule == "tiers":
+        key = "percent_of_quarter" if is_quarter(period) else "percent_of_fee"
+        share = locale.text(key, n=calculation["percent_of_fee"])
+        return locale.text("by_twelfth", share=share) if calculation.get("fee_basis") == "twelfth" else share
+    return locale.text("times_downtime", n=calculation["times"]) if "times" in calculation else ""
 
 
 def _hours(ms: int) -> str:

@@ -8,9 +8,8 @@ database.
 from __future__ import annotations
 
 from bisect import bisect_left
-from calendar import monthrange
 from collections.abc import Callable, Iterator, Sequence
-from datetime import date
+from datetime import date, timedelta
 from fractions import Fraction
 from statistics import mode
 from typing import Literal
@@ -22,6 +21,7 @@ from services.billing.credit_balances import CreditBalance
 from services.billing.subscription_state import Term
 from services.billing.vat import VatAmount, VatRate, rate_on, split_by_rate, sum_vat, total_with_vat
 from shared.calendar import local_date
+from shared.credit_periods import period_dates
 from shared.money import Amount, round_half_up
 from shared.time import parse_instant
 
@@ -174,24 +174,21 @@ def _credit_line(
 
 
 def credit_rate(vat_rates: Sequence[VatRate], period: str, zone: str, otherwise: date) -> str | None:
-    """The rate of VAT of a credit: that of the day on which its outage began, or of most days of its month.
-    For any other `period` it is the rate on the date `otherwise`."""
-    first = credit_day(period, zone)
-    if first is None or len(period) != 7:
-        return rate_on(vat_rates, first or otherwise)
-    days = range(1, monthrange(first.year, first.month)[1] + 1)
-    return mode(rate_on(vat_rates, first.replace(day=day)) for day in days)
+    """The rate of VAT of a credit: that of the day on which its outage began, or of most days of its month
+    or quarter. For any other `period` it is the rate on the date `otherwise`."""
+    if (dates := period_dates(period)) is None:
+        return rate_on(vat_rates, credit_day(period, zone) or otherwise)
+    first, end = dates
+    return mode(rate_on(vat_rates, first + timedelta(days=n)) for n in range((end - first).days))
 
 
 def credit_day(period: str, zone: str) -> date | None:
-    """The local date on which the period of a credit begins: an outage, or a month ("2026-11"). None where it
-    is neither."""
+    """The local date on which the period of a credit begins: an outage, a month ("2026-11") or a quarter
+    ("2026-Q4"). None where it is none of these."""
+    if (dates := period_dates(period)) is not None:
+        return dates[0]
     try:
-        return (
-            date.fromisoformat(f"{period}-01")
-            if len(period) == 7
-            else local_date(parse_instant(period), zone)
-        )
+        return local_date(parse_instant(period), zone)
     except ValueError:
         return None
 

@@ -7,7 +7,6 @@ import base64
 import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from datetime import date
 from functools import cached_property
 from typing import Annotated, Any
 from urllib.parse import quote, unquote
@@ -27,6 +26,7 @@ from services.console.sessions import Session, Sessions
 from services.console.settings import ConsoleSettings
 from shared.api_client import BILLING, SLA, STATUS, SUPPORT, RequestRefused, ServiceAway, ServiceClient
 from shared.calendar import local_date
+from shared.credit_periods import is_quarter, period_dates
 from shared.database import Clock
 from shared.locale import LANGUAGES, Language, Locale, preferred_language
 from shared.time import MINUTE, parse_instant
@@ -163,8 +163,11 @@ class RequestContext:
         if cause == "outage":
             day = local_date(parse_instant(period), self.zone)
             return self.locale.text("credit_for_outage", day=self.locale.short_day(day))
-        month = date.fromisoformat(f"{period}-01")
-        return self.locale.text("credit_for_uptime", month=self.locale.month(month))
+        if (dates := period_dates(period)) is None:
+            return period
+        if is_quarter(period):
+            return self.locale.text("credit_for_quarter", quarter=self.locale.quarter(dates[0]))
+        return self.locale.text("credit_for_uptime", month=self.locale.month(dates[0]))
 
     def read_files(self, name: str) -> list[dict[str, str]]:
         """The files that were chosen in the field `name`, as support's API takes them."""
