@@ -12,7 +12,7 @@ from fastapi.exceptions import RequestValidationError
 from pydantic import BaseModel, ConfigDict, Field
 from sqlalchemy import Engine, Row, select
 
-from services.sla.projections.terms import TermsRejected, TermsVersion, TermsVersions, publish_terms
+from services.sla.projections.terms import TermsVersion, TermsVersions
 from services.status.api_responses import Time
 from services.status.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.history.projection import PageProjection
@@ -20,13 +20,12 @@ from services.status.history.verdicts import JudgedTerms, Verdict, accepted_term
 from services.status.tables import published_terms
 from shared.author import current_author
 from shared.calendar import local_date
-from shared.codec import Undecodable, decode_event
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.errors import Conflict
 from shared.events import TermsPublished
 from shared.http import IdempotencyKey
+from shared.terms_drafts.draft_json import DraftInvalid, read_draft
 from shared.topics import TERMS_EVENTS
-from shared.user_input.unknown_keys import find_unknown_keys
 
 State = Literal["coming", "in force", "past", "replaced", "rejected"]
 _VERDICT_TURNS = 100
@@ -89,7 +88,7 @@ def terms_routes(
         if taken := find_same(event) or next((one for one in find(event.version) if _may_count(one)), None):
             verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
             raise Conflict(f"version {event.version} is published already ({verdict}); choose another name")
-        _check(projection.judged_terms(), projection.state.terms.zone, event, now)
+        _check(projection.judged_terms(), event, now)
 
     @routes.post("/terms/check", status_code=204)
     async def check(new: NewTerms) -> None:
@@ -119,37 +118,43 @@ def terms_routes(
 
 def _read_terms(new: NewTerms) -> TermsPublished:
     """Raises RequestValidationError with the place of what is wrong."""
-    data = msgspec.json.encode({"type": "TermsPublished", **new.model_dump(mode="json")})
     try:
-        event = decode_event(data)
-    except Undecodable as error:
-        reason, _, place = str(error).partition(" - at `$.")
-        raise _wrong_field(reason, *place.rstrip("`").split(".")) from None
-    assert isinstance(event, TermsPublished)  # noqa: S101 - its type says so
-    if unknown := list(find_unknown_keys(new.terms, event.terms, ("body", "terms"))):
+        return read_draft(new.model_dump(mode="json"))
+    except DraftInvalid as error:
         raise RequestValidationError(
-            [{"loc": at, "msg": why, "type": "extra_forbidden"} for at, why in unknown]
-        )
-    return event
+            [
+                {
+                    "loc": ("body", *one.path),
+                    "msg": one.reason,
+                    "type": "extra_forbidden" if one.is_unknown_key else "value_error",
+                }
+                for one in error.mistakes
+            ]
+        ) from None
 
 
 def _may_count(one: JudgedTerms) -> bool:
     return one.verdict != "rejected"
 
 
-def _check(judged: list[JudgedTerms], zone: str, event: TermsPublished, now: int) -> None:
+def _check(judged: list[JudgedTerms], event: TermsPublished, now: int) -> None:
     """Raises RequestValidationError for terms that the journal would be likely to reject. It only spares
     people a rejection: terms that pass are not accepted yet."""
+    if (first := next(filter(_may_count, judged), None)) is None:
+        return
+    if event.terms.zone != (zone := first.event.terms.zone):
+        raise _wrong_field(
+            f"the time zone is {zone}, fixed by the first terms, and cannot be changed to "
+            f"{event.terms.zone}; support hours can have a zone of their own",
+            "terms",
+            "zone",
+        )
     # Each journal partition judges the date by when it records the event: for today that may be too late.
     tomorrow = local_date(now, zone) + timedelta(days=1)
-    if any(map(_may_count, judged)) and event.effective_on < tomorrow:
+    if event.effective_on < tomorrow:
         raise _wrong_field(
             f"only the first terms may begin today or earlier; choose {tomorrow} or later", "effective_on"
         )
-    try:
-        publish_terms(TermsVersions(), event, now)
-    except TermsRejected as error:
-        raise _wrong_field(str(error), "terms") from None
 
 
 def _wrong_field(message: str, *place: str) -> RequestValidationError:
@@ -185,7 +190,8 @@ def _responses(
     today = local_date(now, versions.zone)
     found: list[tuple[TermsPublished | None, dict[str, Any]]] = []
     if not (first := versions.on(date.min)).number:
-        fields = {"version": first.version, "effective_on": None, "terms": msgspec.to_builtins(first.terms)}
+        built_in = msgspec.to_builtins(first.terms) | {"zone": versions.zone}
+        fields = {"version": first.version, "effective_on": None, "terms": built_in}
         found.append((None, fields | {"state": _state(first, versions, today)}))
     accepted = iter(versions.accepted)
     for one in judged:

@@ -7,23 +7,32 @@ from datetime import date
 from typing import Any
 
 import msgspec
-from msgspec import Struct, structs
+from msgspec import UNSET, Struct, structs
 
 from shared.api_client import RequestRefused, ServiceClient
 from shared.errors import OperatorError
 from shared.events import TermsPublished
-from shared.terms import BUILT_IN, Interval, Terms
+from shared.terms import BUILT_IN, Allowances, Interval, Plan, Terms
+from shared.terms_drafts.findings import Finding
 from shared.terms_drafts.holiday_lines import date_and_hours
+from shared.terms_drafts.traps import find_date_traps, find_traps
 
 _TIMEOUT_S = 10
+_COMPARED_WHOLE = ("credit", "limit", "claim")
 
 
 class Row(Struct, frozen=True):
-    """A field of the terms, such as "uptime.target_percent", with its old and its new value."""
+    """A field of the terms, such as "uptime.target_percent", with its old and its new value, in the base or
+    in a `plan`. Optional fields that neither version uses have no row.
+
+    A section that is null in either version has a row of its own, such as "outage", which says whether it is
+    promised; its fields are UNSET where it is not. The row "plan" says that a plan is added or dropped.
+    """
 
     path: str
     old: Any
     new: Any
+    plan: str | None = None
 
     @property
     def is_changed(self) -> bool:
@@ -36,6 +45,7 @@ class HolidayChange(Struct, frozen=True):
     day: date
     old: tuple[Interval, ...] | None
     new: tuple[Interval, ...] | None
+    plan: str | None = None
 
 
 class Customer(Struct, frozen=True):
@@ -59,6 +69,7 @@ class Preview(Struct, frozen=True):
     years_without_holidays: list[int]
     """The years from the first day until today's, or the first day's, for which the list has no date."""
     customers: list[Customer] | None
+    warnings: list[Finding] = []
 
     @property
     def changes(self) -> int:
@@ -80,22 +91,40 @@ def preview_terms(
     built_in = {"version": "built-in", "effective_on": None, "terms": msgspec.to_builtins(BUILT_IN)}
     old = next((one for one in versions if (one["effective_on"] or "") <= day), built_in)
     old_terms = msgspec.convert(old["terms"], Terms)
-    before, after = (dict(map(date_and_hours, one.support.holidays)) for one in (old_terms, draft.terms))
+    rows, holidays = compare_terms(old_terms, draft.terms)
+    is_first = all(one["effective_on"] is None for one in versions)
+    subscriptions = _list_subscriptions(billing) if draft.major or is_first else None
+    since = min([today, *(date.fromisoformat(one["starts_on"]) for one in subscriptions or ())])
     years = range(max(draft.effective_on.year, today.year - 10), max(draft.effective_on, today).year + 1)
     return Preview(
         old=old,
         following=next((one for one in versions[::-1] if (one["effective_on"] or "") > day), None),
         replaces_old=old["effective_on"] == day,
         is_retroactive=draft.effective_on <= today,
-        rows=list(_compare_fields(old_terms, draft.terms, "")),
-        holidays=[
-            HolidayChange(one, before.get(one), after.get(one))
-            for one in sorted(before | after)
-            if before.get(one) != after.get(one)
-        ],
-        years_without_holidays=sorted(set(years) - {one.year for one in after}),
-        customers=_find_customers(today, billing, support) if draft.major else [],
+        rows=rows,
+        holidays=holidays,
+        years_without_holidays=_years_without_holidays(draft.terms, years),
+        customers=_find_customers(today, subscriptions, support) if draft.major else [],
+        warnings=find_traps(draft.terms)
+        + find_date_traps(draft.terms, draft.effective_on, since if is_first else None),
     )
+
+
+def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange]]:
+    """The fields of the base, then of each plan those of the sections that it has of its own in either
+    version; and the holidays that differ. A plan that a version does not have is its base."""
+    rows, holidays = [Row("zone", old.zone, new.zone)], list[HolidayChange]()
+    for plan in (None, *(new.plans | old.plans)):
+        before, after = old.for_plan(plan), new.for_plan(plan)
+        own = [one.plans[plan] for one in (old, new) if plan in one.plans]
+        if len(own) == 1:
+            rows.append(Row("plan", plan in old.plans, plan in new.plans, plan))
+        for name in Plan.__struct_fields__:
+            if plan is None or any(getattr(one, name) is not UNSET for one in own):
+                rows += _compare_section(name, getattr(before, name), getattr(after, name), plan)
+                if name == "support":
+                    holidays += _compare_holidays(before, after, plan)
+    return rows, holidays
 
 
 def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
@@ -112,20 +141,57 @@ def request_body(draft: TermsPublished) -> dict[str, Any]:
     return {name: value for name, value in msgspec.to_builtins(draft).items() if name != "type"}
 
 
-def _compare_fields(old: Struct, new: Struct, prefix: str) -> Iterator[Row]:
-    for field in structs.fields(old):
-        path, before, after = prefix + field.encode_name, getattr(old, field.name), getattr(new, field.name)
-        if isinstance(before, Struct) and field.name != "credit":
-            yield from _compare_fields(before, after, f"{path}.")
-        elif field.name != "holidays":
-            yield Row(path, before, after)
+def _compare_section(name: str, old: Struct | None, new: Struct | None, plan: str | None) -> Iterator[Row]:
+    if old is None or new is None:
+        yield Row(name, old is not None, new is not None, plan)
+    if old is not None or new is not None:
+        yield from _compare_fields(old or UNSET, new or UNSET, f"{name}.", plan)
 
 
-def _find_customers(today: date, billing: ServiceClient, support: ServiceClient) -> list[Customer] | None:
+def _compare_fields(old: Any, new: Any, prefix: str, plan: str | None) -> Iterator[Row]:
+    for field in structs.fields(old or new):
+        path = prefix + field.encode_name
+        before, after = (getattr(one, field.name, UNSET) for one in (old, new))
+        is_unused = (old or new).__struct_config__.omit_defaults and {before, after} <= {field.default, UNSET}
+        if isinstance(before or after, Struct) and field.name not in _COMPARED_WHOLE:
+            yield from _compare_fields(before, after, f"{path}.", plan)
+        elif field.name != "holidays" and not is_unused:
+            yield Row(path, before, after, plan)
+
+
+def _compare_holidays(old: Terms, new: Terms, plan: str | None) -> Iterator[HolidayChange]:
+    if new.support is not None:
+        before = dict(map(date_and_hours, old.support.holidays if old.support else ()))
+        after = dict(map(date_and_hours, new.support.holidays))
+        for day in sorted(before | after):
+            if before.get(day) != after.get(day):
+                yield HolidayChange(day, before.get(day), after.get(day), plan)
+
+
+def _years_without_holidays(terms: Terms, years: range) -> list[int]:
+    """Holidays do not matter without support, nor where all four severities run around the clock."""
+    missing = set[int]()
+    for one in terms.of_all_plans():
+        if one.support is not None and len(set(one.support.always_open)) < len(Allowances.__struct_fields__):
+            missing |= set(years) - {date_and_hours(holiday)[0].year for holiday in one.support.holidays}
+    return sorted(missing)
+
+
+def _list_subscriptions(billing: ServiceClient) -> list[dict[str, Any]] | None:
     try:
-        subscriptions = billing._replace(timeout_s=_TIMEOUT_S).get_all("/subscriptions")
+        return billing._replace(timeout_s=_TIMEOUT_S).get_all("/subscriptions")
+    except OperatorError:  # publishing needs neither billing nor support, nor their tokens
+        return None
+
+
+def _find_customers(
+    today: date, subscriptions: list[dict[str, Any]] | None, support: ServiceClient
+) -> list[Customer] | None:
+    if subscriptions is None:
+        return None
+    try:
         contacts = support._replace(timeout_s=_TIMEOUT_S).get("/contacts")
-    except OperatorError:  # publishing needs neither service, nor their tokens
+    except OperatorError:
         return None
     addresses: dict[str, list[str]] = {
         one["account"]: []

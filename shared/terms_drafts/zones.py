@@ -1,0 +1,41 @@
+"""The names of time zones, and the one that somebody probably meant."""
+
+from __future__ import annotations
+
+from functools import cache
+from importlib import resources
+
+from shared.user_input.words import nearest, word_keys
+
+_ABBREVIATIONS = {
+    "America/Los_Angeles": ("PT", "PST", "PDT", "Pacific", "Pacific Time", "San Francisco"),
+    "America/Denver": ("MT", "MDT", "Mountain Time"),
+    "America/Chicago": ("CT", "CST", "CDT", "Central Time"),
+    "America/New_York": ("ET", "EDT", "Eastern", "Eastern Time"),
+    "Asia/Kolkata": ("IST",),
+    "Asia/Tokyo": ("JST",),
+    "Australia/Sydney": ("AEST", "AEDT"),
+    "Europe/London": ("BST",),
+    "Europe/Zurich": ("CEST", "MEZ", "MESZ"),
+}
+"""What SLA pages write. Some mean several zones, so they are only ever suggested."""
+
+
+@cache
+def list_zones() -> tuple[str, ...]:
+    """Every zone of the package `tzdata`, by name."""
+    return tuple(sorted(resources.files("tzdata").joinpath("zones").read_text().split()))
+
+
+def suggest_zone(typed: str) -> str | None:
+    """The zone that "europe/berlin", "New York", "PST" or "Europe/Zurick" may stand for."""
+    keys, zones = word_keys(typed[:200]), list_zones()
+    cities = {name.rpartition("/")[2]: name for name in zones[::-1]}
+    short = {one: name for name, some in _ABBREVIATIONS.items() for one in some}
+    names = short | {name: name for name in zones}
+    if any(sign in typed for sign in "+-") and any(map(str.isdigit, typed)):
+        return None  # Etc/GMT+1 looks like GMT+1, and is an hour behind UTC
+    for some in (names, cities):
+        if found := next((name for one, name in some.items() if keys & word_keys(one)), None):
+            return found
+    return cities.get(nearest(typed.rpartition("/")[2], cities) or "")
