@@ -110,8 +110,19 @@ subscriptions = Table(
     Column("language", String(10), nullable=False),
     Column("starts_on", Date, nullable=False),
     Column("ends_on", Date),
+    Column("plan", String(200)),
 )
-"""The subscriptions, from subscription.events; `ends_on` is exclusive."""
+"""The subscriptions, from subscription.events; `ends_on` is exclusive, and `plan` the one it started with."""
+
+plan_changes = Table(
+    "plan_changes",
+    metadata,
+    Column("subscription", String(200), primary_key=True),
+    Column("account", String(200), primary_key=True),
+    Column("effective_on", Date, primary_key=True),
+    Column("plan", String(200)),
+)
+"""Which plan a subscription has from a date on, from subscription.events; NULL: the base of the terms."""
 
 positions = offsets_table(metadata)
 """The last offset of each "topic/partition" whose event was handled, stored in the same transaction."""
@@ -161,6 +172,7 @@ tickets = Table(
     Column("assigned_at", BigInteger),
     Column("assigned_by", String(200)),
     Column("moved_to", String(200)),
+    Column("without_support", Boolean, nullable=False, server_default=false()),
     Index("tickets_by_status", "status", "due_at"),
     Index("tickets_by_time", "received_at", "ticket"),
     Index("tickets_by_deadline_revision", "deadline_revision", "covered"),
@@ -173,7 +185,8 @@ came from ("email/17", "api", "zammad/4711"). `covered`, `deadline_revision` (0:
 `at_risk_at`, `response` and `late_by_ms` come from sla.deadlines. `responded_at` is the earliest response,
 `closed_at` the latest closing. `acknowledged`: the email with the deadline was queued, or none is wanted.
 `waiting_for_customer`: whether we wrote last. `assignee` is the staff id of whoever takes care of it;
-`assigned_by` is who decided that. `moved_to` is the ticket that has the emails, notes and work now."""
+`assigned_by` is who decided that. `moved_to` is the ticket that has the emails, notes and work now.
+`without_support`: `covered` is false only because the terms of its subscription promise no response time."""
 
 ticket_words = Table(
     "ticket_words",

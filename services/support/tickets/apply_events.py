@@ -7,13 +7,14 @@ from collections.abc import Sequence
 from itertools import groupby
 from typing import Any
 
+from msgspec import UNSET
 from sqlalchemy import Connection, Row, select, update
 
 from services.support.settings import SupportSettings
-from services.support.tables import quotas, subscriptions, tickets
+from services.support.tables import plan_changes, quotas, subscriptions, tickets
 from services.support.tickets.acknowledgements import AcknowledgementResult, acknowledge_ticket
 from shared import events
-from shared.database import Clock, insert_missing, upsert_all
+from shared.database import Clock, insert_missing, upsert, upsert_all
 
 DeadlineEvent = (
     events.ResponseDue
@@ -29,7 +30,7 @@ QuotaEvent = (
 
 
 def apply_subscription_event(connection: Connection, event: events.SubscriptionEvent) -> None:
-    """Note whose subscription it is and when it runs."""
+    """Note whose subscription it is, when it runs, and on which plan."""
     apply_subscription_events(connection, [event])
 
 
@@ -40,12 +41,17 @@ def apply_subscription_events(connection: Connection, batch: Sequence[events.Sub
     for _, group in groupby(batch, type):
         started = []
         for event in group:
+            whose: dict[str, Any] = {"subscription": event.subscription, "account": event.account}
             if isinstance(event, events.SubscriptionStarted):
-                whose = {"subscription": event.subscription, "account": event.account}
-                started.append({**whose, "language": event.language[:10], "starts_on": event.starts_on})
+                start = {"language": event.language[:10], "starts_on": event.starts_on, "plan": event.plan}
+                started.append(whose | start)
             elif isinstance(event, events.SubscriptionCancelled):
                 cancelled = (c.subscription == event.subscription) & (c.account == event.account)
                 connection.execute(update(subscriptions).where(cancelled).values(ends_on=event.ends_on))
+            elif event.plan is not UNSET:
+                upsert(
+                    connection, plan_changes, whose | {"effective_on": event.effective_on, "plan": event.plan}
+                )
         insert_missing(connection, subscriptions, started)
 
 
@@ -75,6 +81,7 @@ def _ticket_values(event: DeadlineEvent, ticket: Row[Any]) -> dict[str, Any]:
             unanswered = ticket.response in ("waiting", "at-risk")
             return {
                 "covered": True,
+                "without_support": False,
                 "deadline_revision": event.revision,
                 "due_at": event.due_at,
                 "at_risk_at": event.at_risk_at,
@@ -91,7 +98,7 @@ def _ticket_values(event: DeadlineEvent, ticket: Row[Any]) -> dict[str, Any]:
         case events.ResponseLate():
             return {"response": "late", "late_by_ms": event.late_by_ms}
         case events.TicketUncovered():
-            return {"covered": False}
+            return {"covered": False, "without_support": False}
 
 
 def apply_quota_event(connection: Connection, event: QuotaEvent) -> None:

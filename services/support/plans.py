@@ -1,0 +1,49 @@
+"""Which plan of the terms a subscription has on a date, by the same rule as in the SLA service."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from sqlalchemy import ColumnElement, Connection, select
+
+from services.support.accepted_terms import accepted_terms
+from services.support.tables import plan_changes, subscriptions
+from shared.terms import Terms
+
+PlansByDate = dict[date, str | None]
+"""The plans of a subscription by the date from which each applies; None is the base."""
+
+
+def read_plans(connection: Connection, *conditions: ColumnElement[bool]) -> dict[str, PlansByDate]:
+    """The plans of the rows of `subscriptions` that meet the conditions, by subscription."""
+    s, c = subscriptions.c, plan_changes.c
+    its_changes = (
+        (c.subscription == s.subscription) & (c.account == s.account) & (c.effective_on >= s.starts_on)
+    )
+    rows = connection.execute(
+        select(s.subscription, s.starts_on, s.plan, c.effective_on, c.plan)
+        .outerjoin(plan_changes, its_changes)
+        .where(*conditions)
+    )
+    found: dict[str, PlansByDate] = {}
+    for subscription, starts_on, first_plan, effective_on, plan in rows:
+        plans = found.setdefault(subscription, {starts_on: first_plan})
+        if effective_on is not None:
+            plans[effective_on] = plan
+    return found
+
+
+def plan_on(plans: PlansByDate, day: date) -> str | None:
+    """The plan on `day`, whether the terms know it or not; before the subscription starts, its first."""
+    return plans[max((since for since in plans if since <= day), default=min(plans))]
+
+
+def read_plan(connection: Connection, subscription: str, day: date) -> str | None:
+    """The plan of a subscription on `day`; None for the base, and for an unknown subscription."""
+    plans = read_plans(connection, subscriptions.c.subscription == subscription).get(subscription)
+    return plan_on(plans, day) if plans else None
+
+
+def read_terms(connection: Connection, subscription: str, day: date) -> Terms:
+    """The terms that a subscription has on `day`, with the sections of its plan."""
+    return accepted_terms(connection).on(day).terms.for_plan(read_plan(connection, subscription, day))
