@@ -81,6 +81,12 @@ def month_of(day: date) -> date:
 
 
 @lru_cache(maxsize=65_536)
+def quarter_of(day: date) -> date:
+    """The first date of the calendar quarter that contains `day`."""
+    return date(day.year, day.month - (day.month - 1) % 3, 1)
+
+
+@lru_cache(maxsize=65_536)
 def next_month(month: date) -> date:
     """The first date of the month after `month`."""
     return add_months(month, 1)

@@ -76,6 +76,11 @@ class OverruledTerms(TermsVersions, kw_only=True):
         """The version in force on the local date `day`."""
         return self.overruling if day >= self.overruling.effective_on else super().on(day)
 
+    def since(self, day: date) -> list[TermsVersion]:
+        """The versions in force on the local date `day` or later."""
+        published = [one for one in super().since(day) if one.effective_on < self.overruling.effective_on]
+        return [*published, self.overruling]
+
     def numbered(self, number: int) -> TermsVersion:
         """The version with this number."""
         return self.overruling if number == self.overruling.number else super().numbered(number)

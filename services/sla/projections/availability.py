@@ -16,7 +16,13 @@ from typing import Any, cast
 
 from msgspec import Struct
 
-from services.sla.projections.maintenance import ExcludedSpans, announced_time, excluded_time
+from services.sla.projections.maintenance import (
+    ExcludedSpans,
+    MaintenanceBudget,
+    announced_time,
+    excluded_time,
+    has_maintenance_limit,
+)
 from services.sla.projections.spans import join_equal
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.terms import TermsVersion, TermsVersions
@@ -49,6 +55,8 @@ Span = tuple[int, int, Availability]
 """From one instant (ms) up to another, and the state between them."""
 _NO_SPANS: list[Span] = []
 """Always this one object: results are cached by the identity of the list that they were computed from."""
+_HAS_LIMIT = ("has a limit of maintenance",)
+"""A key in the cache. A plain string would be that of a target."""
 
 _AVAILABILITY_OF = {
     TimelineState.UP: Availability.UP,
@@ -88,16 +96,26 @@ class SubscriptionView(Struct, frozen=True):
 
     @property
     def coverage(self) -> Hashable:
-        """A key that is equal for subscriptions with the same service window and the same targets."""
+        """A key that is equal for subscriptions with the same service window, targets and plans."""
         subscription, targets = self.subscription, self.subscription.targets
-        return (subscription.starts_on, subscription.ends_on, *targets.days, *targets.values)
+        return (subscription.starts_on, subscription.ends_on, self._plans, *targets.days, *targets.values)
+
+    @property
+    def _plans(self) -> Hashable:
+        """Equal for subscriptions with the same plan on each day that both are in service."""
+        plans = self.subscription.plans
+        return plans and (*plans.values, *plans.days[1:])
 
     def cache_key(self, start: int, end: int) -> Hashable:
-        """Returns a key that is equal for subscriptions with the same availability in [start, end)."""
+        """Returns a key that is equal for subscriptions with the same availability in [start, end), as long
+        as no limit of maintenance is reached, and the same terms for each month and outage in it."""
         start, end = max(start, self.window_start), min(end, self.window_end)
-        # The terms of the first month, which may exclude maintenance, depend on the subscription's first day.
-        terms = self.terms_of(calendar.month_of(calendar.local_date(start, self.zone)))
-        return (start, end, terms.number, *target_periods(self, start, end))
+        # The terms of the first month and the first quarter depend on the subscription's first day.
+        month = calendar.month_of(calendar.local_date(start, self.zone))
+        of_month = self.terms_on(self.first_day(month))
+        of_quarter = self.terms_on(self.first_day(calendar.quarter_of(month)))
+        terms = of_month.number, of_month.plan, of_quarter.number, of_quarter.plan
+        return (start, end, terms, self._plans, *target_periods(self, start, end))
 
     def timeline(self, target: str) -> Timeline:
         """What is known about a target. Do not change it."""
@@ -109,13 +127,25 @@ class SubscriptionView(Struct, frozen=True):
         """The first local date of the month that lies in the service window."""
         return max(month, self.subscription.starts_on)
 
+    def terms_on(self, day: date) -> TermsVersion:
+        """The terms in force on a local date, for the plan that the subscription has then."""
+        version, plans = self.terms.on(day), self.subscription.plans
+        return version if plans is None else version.for_plan(plans.on(day))
+
     def terms_of(self, month: date) -> TermsVersion:
-        """The terms that apply to a month."""
-        return self.terms.on(self.first_day(month))
+        """The terms that apply to a month: those of its first day in service, or of its quarter's."""
+        return self.quarter_terms(month) or self.terms_on(self.first_day(month))
+
+    def quarter_terms(self, month: date) -> TermsVersion | None:
+        """The terms of the month's quarter if that is judged as a whole, which its first day in service
+        decides; else None."""
+        version = self.terms_on(self.first_day(calendar.quarter_of(month)))
+        uptime = version.terms.uptime
+        return version if uptime is not None and uptime.period == "quarter" else None
 
     def bridge_ms(self, instant: int) -> int:
         """The longest unmeasured time (ms) that counts as down when it begins at `instant`."""
-        return self.terms.on(calendar.local_date(instant, self.zone)).terms.uptime.bridge_hours * HOUR
+        return self.terms.bridge_hours(calendar.local_date(instant, self.zone)) * HOUR
 
 
 def month_bounds(view: SubscriptionView, month: date) -> tuple[int, int]:
@@ -143,6 +173,38 @@ def availability_between(view: SubscriptionView, start: int, end: int) -> list[S
 
     Neighbouring spans have different states.
     """
+    spans = _availability_without_limit(view, start, end)
+    if (has_limit := view.cache.get(_HAS_LIMIT)) is None:
+        has_limit = view.cache[_HAS_LIMIT] = has_maintenance_limit(view.terms)
+    if not has_limit:
+        return spans
+    key = "limited", id(spans), view.coverage  # `spans` stays in the cache, so its id is not used again
+    if (limited := view.cache.get(key)) is None:
+        view.cache[key] = limited = _limit_maintenance(view, spans)
+    return limited
+
+
+def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
+    """Returns `spans` with the excluded downtime beyond the limit of the terms as downtime."""
+    if not any(state is Availability.EXCLUDED_DOWN for _, _, state in spans):
+        return spans
+    start, budget = spans[0][0], MaintenanceBudget(view.zone, view.terms_of)
+    new_year = calendar.day_start(calendar.local_date(start, view.zone).replace(month=1, day=1), view.zone)
+    for begins, ends, state in _availability_without_limit(view, new_year, start):
+        if state is Availability.EXCLUDED_DOWN:
+            budget.use(begins, ends)
+    limited: list[Span] = []
+    for begins, ends, state in spans:
+        if state is Availability.EXCLUDED_DOWN:
+            for since, until, month_end in budget.use(begins, ends):
+                limited += [(since, until, state), (until, month_end, Availability.DOWN)]
+        else:
+            limited.append((begins, ends, state))
+    limited = join_equal(limited)
+    return spans if limited == spans else limited  # the same list is the key to what others have computed
+
+
+def _availability_without_limit(view: SubscriptionView, start: int, end: int) -> list[Span]:
     start, end = max(start, view.window_start), min(end, view.window_end)
     if start >= end:
         return _NO_SPANS

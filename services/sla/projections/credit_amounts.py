@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import date
+from datetime import date, timedelta
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
@@ -11,8 +12,10 @@ from msgspec import Struct
 
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.subscriptions import daily_rate, term_days
+from services.sla.projections.terms import TermsVersion
 from shared import calendar
 from shared.money import Amount, format_amount, round_half_up
+from shared.terms import Exact
 from shared.time import DAY
 
 DownSpan = tuple[int, int]
@@ -64,19 +67,54 @@ def by_millisecond(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fract
 
     Returns hundredths of the currency unit, exact, and the lines of the calculation.
     """
-    down_ms: dict[date, int] = {}
-    for start, end in spans:
-        while start < end:
-            day = calendar.local_date(start, view.zone)
-            until = min(end, calendar.next_day_start(day, view.zone))
-            down_ms[day] = down_ms.get(day, 0) + until - start
-            start = until
     exact, lines = Fraction(0), []
-    for day, ms in down_ms.items():
+    for day, ms in downtime_by_date(spans, view.zone).items():
         of_ms = calendar.next_day_start(day, view.zone) - calendar.day_start(day, view.zone)
         exact += daily_rate(view.subscription, day) * Fraction(ms, of_ms)
         lines.append({**rate_line(view, day), "down_ms": ms, "of_ms": of_ms})
     return exact, lines
+
+
+def by_exact_rule(
+    view: SubscriptionView, spans: list[DownSpan], rule: Exact
+) -> tuple[Fraction, dict[str, Any]]:
+    """Credits each millisecond as many times as the rule says. Returns the last fields of the calculation."""
+    exact, lines = by_millisecond(view, spans)
+    if rule.times == 1:
+        return exact, {"days": lines}
+    return exact * Fraction(rule.times), {"days": lines, "times": str(rule.times)}
+
+
+def by_hours(view: SubscriptionView, days: Iterable[date], hours: Decimal) -> tuple[Fraction, dict[str, Any]]:
+    """Credits so many 24ths of the daily rate of each date. Returns the last fields of the calculation."""
+    days = list(days)
+    exact = sum((daily_rate(view.subscription, day) for day in days), Fraction(0)) * Fraction(hours) / 24
+    return exact, {"hours_of_fee": str(hours), "days": [rate_line(view, day) for day in days]}
+
+
+def downtime_by_date(spans: Iterable[DownSpan], zone: str) -> dict[date, int]:
+    """The downtime (ms) on each local date that has any."""
+    down_ms: dict[date, int] = {}
+    for start, end in spans:
+        while start < end:
+            day = calendar.local_date(start, zone)
+            until = min(end, calendar.next_day_start(day, zone))
+            down_ms[day] = down_ms.get(day, 0) + until - start
+            start = until
+    return down_ms
+
+
+def credit_conditions(version: TermsVersion, last_day: date) -> dict[str, Any]:
+    """What billing has to know about a credit whose period or outage ended on `last_day`, as fields of its
+    calculation: the plan, until when it must be claimed, and whether it is lost at the subscription's end."""
+    rules = version.terms.credits
+    conditions: dict[str, Any] = {} if version.plan is None else {"plan": version.plan}
+    if rules.claim is not None:
+        days = rules.claim.within_days
+        conditions["claim"] = {"until": None if days is None else str(last_day + timedelta(days=days))}
+    if rules.at_end != "owed":
+        conditions["at_end"] = rules.at_end
+    return conditions
 
 
 def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:

@@ -7,7 +7,6 @@ differs from what was published before, a new revision is published with the dif
 from __future__ import annotations
 
 from datetime import date
-from functools import lru_cache
 from typing import Any, Literal
 
 from msgspec.structs import asdict
@@ -16,6 +15,8 @@ from services.sla.projections.availability import SubscriptionView, month_bounds
 from services.sla.projections.credit_amounts import CreditAmount, DownSpan
 from services.sla.projections.findings import findings_since
 from services.sla.projections.outages import outage_credit, outage_period, terms_of_outage
+from services.sla.projections.periods import month_name as month_name
+from services.sla.projections.periods import quarter_name
 from services.sla.projections.sorted_dict import by_key, insert_sorted, items_since
 from services.sla.projections.subscriptions import (
     ClosedMonth,
@@ -25,6 +26,7 @@ from services.sla.projections.subscriptions import (
 )
 from services.sla.projections.timeline import NEVER
 from services.sla.projections.uptime import next_close, shortfall_credit
+from shared import calendar
 from shared.events import POSITION_PENDING, Credit, CreditAdjusted, CreditGranted, MonthClosed
 from shared.money import Amount
 
@@ -62,16 +64,35 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
 
     months: list[MonthClosed] = []
     credits: list[Credit] = []
+    quarters: dict[date, CreditAmount] = {}
     for month, closed in items_since(subscription.months, first_month, by_key):
         figures, shortfall = findings.of_month(view, month)
         if figures != closed.figures:
             closed.revision, closed.figures = closed.revision + 1, figures
             ids = subscription.account, subscription.subscription, month_name(month)
             months.append(MonthClosed(*ids, closed.revision, **asdict(figures), journal=POSITION_PENDING))
-        if shortfall or month in subscription.uptime_credits:
-            amount = shortfall_credit(view, month, shortfall) if shortfall else _no_credit(figures.terms)
-            credits += _revise_credit(subscription, "uptime", month, month_name(month), amount)
+        amount = shortfall and shortfall_credit(view, month, shortfall)
+        if amount and figures.quarter:
+            quarters[calendar.quarter_of(month)], amount = amount, None
+        if amount or month in subscription.uptime_credits:
+            granted, amount = subscription.uptime_credits, amount or _no_credit(figures.terms)
+            credits += _revise_credit(subscription, "uptime", granted, month, month_name(month), amount)
+    if quarters or subscription.quarter_credits:
+        credits += _update_quarter_credits(view, calendar.quarter_of(first_month), quarters)
     return [*months, *_update_outage_credits(view, start, findings.long_outages), *credits]
+
+
+def _update_quarter_credits(
+    view: SubscriptionView, first: date, earned: dict[date, CreditAmount]
+) -> list[Credit]:
+    """Updates the credits of the quarters from `first` on."""
+    subscription = view.subscription
+    granted = subscription.quarter_credits = subscription.quarter_credits or {}
+    credits: list[Credit] = []
+    for quarter in sorted({*earned, *(known for known, _ in items_since(granted, first, by_key))}):
+        amount = earned.get(quarter) or _no_credit(view.terms_of(quarter).version)
+        credits += _revise_credit(subscription, "uptime", granted, quarter, quarter_name(quarter), amount)
+    return credits
 
 
 def _update_outage_credits(
@@ -83,30 +104,26 @@ def _update_outage_credits(
     if not long_outages and not subscription.outage_credits:
         return credits
     outages = {down_spans[0][0]: outage_credit(view, down_spans) for down_spans in long_outages}
-    granted = items_since(subscription.outage_credits, start, by_key)
-    for outage_start in sorted({*outages, *(known for known, _ in granted)}):
+    granted = subscription.outage_credits
+    # When the first terms bring another time zone, the service window can begin after a credited outage did.
+    known = items_since(granted, start if start > view.window_start else -NEVER, by_key)
+    for outage_start in sorted({*outages, *(began for began, _ in known)}):
         amount = outages.get(outage_start) or _no_credit(terms_of_outage(view, outage_start).version)
-        credits += _revise_credit(subscription, "outage", outage_start, outage_period(outage_start), amount)
+        credits += _revise_credit(
+            subscription, "outage", granted, outage_start, outage_period(outage_start), amount
+        )
     return credits
-
-
-@lru_cache(maxsize=1_024)
-def month_name(month: date) -> str:
-    """How a month is written: "2026-11"."""
-    return f"{month.year:04d}-{month.month:02d}"
 
 
 def _revise_credit(
     subscription: SubscriptionHistory,
     cause: Literal["uptime", "outage"],
+    granted: dict[Any, GrantedCredit],
     key: Any,
     period: str,
     amount: CreditAmount,
 ) -> list[Credit]:
     """Returns the event that brings a credit to `amount`; nothing where its total is that already."""
-    granted: dict[Any, GrantedCredit] = (
-        subscription.uptime_credits if cause == "uptime" else subscription.outage_credits
-    )
     before = granted.get(key)
     difference = amount.total - (before.total if before else 0)
     if difference == 0:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from datetime import date
 
 from msgspec import Struct
@@ -15,29 +16,36 @@ from services.sla.projections.availability import (
     known_until,
     month_bounds,
 )
-from services.sla.projections.credit_amounts import DownSpan
-from services.sla.projections.outages import down_spans_to_credit, find_outages, is_long
+from services.sla.projections.credit_amounts import DownSpan, clip
+from services.sla.projections.outages import counted_downtime, down_spans_to_credit, find_outages, is_long
+from services.sla.projections.periods import ends_quarter, period_of
+from services.sla.projections.spans import overlay
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.uptime import Shortfall, closed_until, month_figures, month_shortfall
 from shared import calendar
 
 
 class Findings(Struct, frozen=True):
-    """A stretch of availability that begins with a month, outside of any outage."""
+    """A stretch of availability that begins with a period, outside of any outage."""
 
     spans: list[Span]
+    """Downtime that does not count, because of the minimum or the step of outages, is up here."""
     long_outages: list[list[DownSpan]]
     """The down spans of each outage that earns a credit of its own."""
-    _months: dict[tuple[date, int], tuple[MonthFigures, Shortfall | None]] = {}
-    """By month and the number of its terms."""
+    _months: dict[Hashable, tuple[MonthFigures, Shortfall | None]] = {}
+    """By the month and all that its period depends on."""
+    outages: list[list[DownSpan]] = []
+    """The down spans that count of each outage, long or short."""
 
     def of_month(self, view: SubscriptionView, month: date) -> tuple[MonthFigures, Shortfall | None]:
-        """The figures of a closed month, and what it earns a credit for."""
-        terms = view.terms_of(month)
-        if (found := self._months.get((month, terms.number))) is None:
+        """The figures of a closed month, and what the period that ends with it earns a credit for."""
+        of_quarter = view.quarter_terms(month)
+        terms = of_quarter or view.terms_on(view.first_day(month))
+        key = month, terms.number, terms.plan, of_quarter and ends_quarter(view, month)
+        if (found := self._months.get(key)) is None:
             figures = month_figures(view, month, self.spans, terms.version)
-            found = figures, month_shortfall(view, month, figures, self.spans, self.long_outages)
-            self._months[month, terms.number] = found
+            shortfall = month_shortfall(view, month, figures, self.spans, self.long_outages, self.outages)
+            found = self._months[key] = figures, shortfall
         return found
 
 
@@ -52,10 +60,12 @@ def findings_since(view: SubscriptionView, since: int, now: int) -> tuple[date, 
 
 
 def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int]:
-    """The month of `since`, or an earlier one if an outage may have begun there, and its first instant."""
+    """The first month of the period of `since`, or of an earlier one if an outage may have begun there, and
+    its first instant."""
     month = calendar.month_of(calendar.local_date(since, view.zone))
     first = max(view.window_start, known_since(view))
     while True:
+        month = period_of(view, month)[0]
         start = month_bounds(view, month)[0]
         if start <= first:
             return month, start
@@ -72,5 +82,17 @@ def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
     key = id(spans), window_is_over, closed_end  # `spans` stays in the cache, so its id is not used again
     if (findings := view.cache.get(key)) is None:
         outages = down_spans_to_credit(find_outages(spans, window_is_over), closed_end)
-        view.cache[key] = findings = Findings(spans, [each for each in outages if is_long(view, each)])
+        view.cache[key] = findings = _count_outages(view, spans, outages)
     return findings
+
+
+def _count_outages(view: SubscriptionView, spans: list[Span], outages: list[list[DownSpan]]) -> Findings:
+    counted, forgiven = [], list[DownSpan]()
+    for outage in outages:
+        if kept := counted_downtime(view, outage):
+            counted.append(kept)
+        if kept != outage:
+            forgiven += clip(outage, kept[-1][1], outage[-1][1]) if kept else outage
+    if forgiven:
+        spans = overlay(spans, forgiven, Availability.UP)
+    return Findings(spans, [each for each in counted if is_long(view, each)], outages=counted)

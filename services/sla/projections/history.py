@@ -12,7 +12,7 @@ from services.sla.projections.terms import TermsVersions
 from services.sla.projections.ticket_store import TicketStore
 from services.sla.projections.timeline_store import TimelineStore
 
-STATE_VERSION = 2
+STATE_VERSION = 3
 """Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""
 
 EMPTY_DIGEST = sha256(b"").digest()

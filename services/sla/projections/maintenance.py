@@ -1,18 +1,23 @@
-"""Maintenance that does not count as downtime, where the terms exclude it and it was announced in time."""
+"""Maintenance that does not count as downtime, where the terms exclude it and it was announced in time,
+up to their limit."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Iterator
 from datetime import date
 
 from services.sla.projections.sorted_dict import items_since
 from services.sla.projections.spans import merge_overlaps
-from services.sla.projections.terms import TermsVersion
+from services.sla.projections.terms import TermsVersion, TermsVersions
 from services.sla.projections.timeline import Timeline, maintenance_ends
 from shared import calendar
+from shared.terms import Maintenance
 from shared.time import HOUR
 
 ExcludedSpans = list[tuple[int, int]]
+
+_NOT_EXCLUDED = Maintenance(excluded=False, notice_hours=0)
 
 
 def announced_time(timeline: Timeline, start: int, end: int) -> ExcludedSpans:
@@ -37,11 +42,58 @@ def excluded_time(
             ends = min(ends, maintenance.cancelled_at)
         begins, ends = max(begins, start), min(ends, end)
         notice_ms = maintenance.starts_at - maintenance.announced_at
-        while begins < ends:
-            month = calendar.month_of(calendar.local_date(begins, zone))
-            until = min(ends, calendar.day_start(calendar.next_month(month), zone))
-            rule = terms_of(month).terms.uptime.maintenance
+        for month, since, until in _by_month(begins, ends, zone):
+            rule = maintenance_rule(terms_of(month))
             if rule.excluded and notice_ms >= rule.notice_hours * HOUR:
-                excluded.append((begins, until))
-            begins = until
+                excluded.append((since, until))
     return merge_overlaps(excluded)
+
+
+def maintenance_rule(version: TermsVersion) -> Maintenance:
+    """What the terms say of maintenance. Without a promise of uptime, they exclude none."""
+    uptime = version.terms.uptime
+    return _NOT_EXCLUDED if uptime is None else uptime.maintenance
+
+
+def has_maintenance_limit(versions: TermsVersions) -> bool:
+    """Whether any plan of any version limits the excluded maintenance."""
+    return any(
+        terms.uptime is not None and terms.uptime.maintenance.limit is not None
+        for version in versions.since(date.min)
+        for terms in version.terms.of_all_plans()
+    )
+
+
+class MaintenanceBudget:
+    """How much downtime of one subscription was excluded in each calendar month, quarter and year."""
+
+    def __init__(self, zone: str, terms_of: Callable[[date], TermsVersion]) -> None:
+        self._zone = zone
+        self._terms_of = terms_of
+        self._used_ms: Counter[tuple[str, date]] = Counter()
+
+    def use(self, start: int, end: int) -> list[tuple[int, int, int]]:
+        """Excludes as much of the downtime in maintenance from `start` to `end` (ms) as the limit allows.
+        It has to be called in order of time, from the beginning of a year on.
+
+        Returns for each month when its part begins, until when that is excluded, and when it ends.
+        """
+        parts = []
+        for month, since, until in _by_month(start, end, self._zone):
+            firsts = {"month": month, "quarter": calendar.quarter_of(month), "year": month.replace(month=1)}
+            excluded_ms = until - since
+            if (limit := maintenance_rule(self._terms_of(month)).limit) is not None:
+                left_ms = limit.hours * HOUR - self._used_ms[limit.per, firsts[limit.per]]
+                excluded_ms = min(excluded_ms, max(left_ms, 0))
+            self._used_ms.update(dict.fromkeys(firsts.items(), excluded_ms))
+            parts.append((since, since + excluded_ms, until))
+        return parts
+
+
+def _by_month(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
+    """Cuts [start, end) at the ends of months."""
+    while start < end:
+        month = calendar.month_of(calendar.local_date(start, zone))
+        until = min(end, calendar.day_start(calendar.next_month(month), zone))
+        yield month, start, until
+        start = until

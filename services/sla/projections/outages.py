@@ -1,4 +1,4 @@
-"""Outages, and the credit for each one longer than 24 hours.
+"""Outages, how much of each counts, and the credit for each one that is long enough for one of its own.
 
 An outage is a stretch of downtime. Excluded maintenance may interrupt its downtime without ending it.
 """
@@ -11,16 +11,17 @@ from services.sla.projections.availability import Availability, Span, Subscripti
 from services.sla.projections.credit_amounts import (
     CreditAmount,
     DownSpan,
-    by_millisecond,
+    by_exact_rule,
     by_started_day,
     clip,
     credit_amount,
+    credit_conditions,
     total_ms,
 )
 from services.sla.projections.terms import TermsVersion
 from shared import calendar
 from shared.terms import Exact
-from shared.time import HOUR, Instant, format_instant
+from shared.time import HOUR, MINUTE, Instant, format_instant
 
 
 class Outage(Struct, frozen=True):
@@ -82,25 +83,46 @@ def down_spans_to_credit(outages: list[Outage], closed_until: int | None) -> lis
     return result
 
 
+def counted_downtime(view: SubscriptionView, down_spans: list[DownSpan]) -> list[DownSpan]:
+    """What counts of an outage, by the terms of the day on which it began: nothing of one that is shorter
+    than their minimum, and of another the whole steps from its start. The rest is up time."""
+    uptime = terms_of_outage(view, down_spans[0][0]).terms.uptime
+    if uptime is None or not (uptime.min_outage_minutes or uptime.step_minutes):
+        return down_spans
+    left_ms = total_ms(down_spans)
+    if left_ms < uptime.min_outage_minutes * MINUTE:
+        return []
+    if uptime.step_minutes:
+        left_ms -= left_ms % (uptime.step_minutes * MINUTE)
+    counted = []
+    for start, end in down_spans:
+        if left_ms > 0:
+            counted.append((start, min(end, start + left_ms)))
+        left_ms -= end - start
+    return counted
+
+
 def is_long(view: SubscriptionView, down_spans: list[DownSpan]) -> bool:
     """Whether an outage is longer than the terms of the day on which it began allow without credit."""
-    limit_hours = terms_of_outage(view, down_spans[0][0]).terms.outage.longer_than_hours
-    return total_ms(down_spans) > limit_hours * HOUR
+    rule = terms_of_outage(view, down_spans[0][0]).terms.outage
+    return rule is not None and total_ms(down_spans) > rule.longer_than_hours * HOUR
 
 
 def terms_of_outage(view: SubscriptionView, start: int) -> TermsVersion:
     """The terms that apply to an outage that began at `start` (ms): those in force on that day."""
-    return view.terms.on(calendar.local_date(start, view.zone))
+    return view.terms_on(calendar.local_date(start, view.zone))
 
 
 def outage_credit(view: SubscriptionView, down_spans: list[DownSpan]) -> CreditAmount:
     """The credit that a long outage earns."""
     version = terms_of_outage(view, down_spans[0][0])
     rule = version.terms.outage
+    assert rule is not None  # noqa: S101 - or the outage would not be long
     if isinstance(rule.credit, Exact):
-        exact, lines = by_millisecond(view, down_spans)
+        exact, rates = by_exact_rule(view, down_spans, rule.credit)
     else:
         exact, lines = by_started_day(view, down_spans)
+        rates = {"days": lines}
     return credit_amount(
         exact,
         version.version,
@@ -110,7 +132,9 @@ def outage_credit(view: SubscriptionView, down_spans: list[DownSpan]) -> CreditA
             "ends_at": format_instant(down_spans[-1][1]),
             "down_ms": total_ms(down_spans),
             "longer_than_ms": rule.longer_than_hours * HOUR,
-            "days": lines,
+            **rates,
+            # Of an outage that was cut off at a month's end, this is the first date of the next month.
+            **credit_conditions(version, calendar.local_date(down_spans[-1][1], view.zone)),
         },
     )
 

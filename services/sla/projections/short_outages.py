@@ -34,8 +34,11 @@ def changes_nothing(view: SubscriptionView, since: int) -> bool:
         if state in _DOWN:
             down_ms += ends - begins
         elif state in _CALM and begins < since:
-            hours = min(each.terms.outage.longer_than_hours for each in view.terms.since(first_day))
-            return down_ms <= hours * HOUR
+            return all(
+                terms.outage is None or down_ms <= terms.outage.longer_than_hours * HOUR
+                for version in view.terms.since(first_day)
+                for terms in version.terms.of_all_plans()  # the members of a cohort differ in their plans
+            )
     return False
 
 

@@ -21,6 +21,21 @@ def join_equal(spans: Iterable[tuple[int, int, State]]) -> list[tuple[int, int, 
     return joined
 
 
+def overlay(
+    spans: Iterable[tuple[int, int, State]], parts: list[tuple[int, int]], state: State
+) -> list[tuple[int, int, State]]:
+    """Gives `parts` another state. They ascend, and each lies within one of the `spans`."""
+    result: list[tuple[int, int, State]] = []
+    remaining = parts[::-1]
+    for start, end, own in spans:
+        while remaining and remaining[-1][0] < end:
+            begins, ends = remaining.pop()
+            result += [(start, begins, own), (begins, ends, state)]
+            start = ends
+        result.append((start, end, own))
+    return join_equal(result)
+
+
 def merge_overlaps(spans: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
     """Merges spans that overlap or touch, and returns them in ascending order."""
     merged: list[tuple[int, int]] = []

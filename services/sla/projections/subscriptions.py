@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 from msgspec import UNSET, Struct
 
 from shared import calendar
-from shared.events import Deployment, SubscriptionChanged, SubscriptionStarted
+from shared.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
 from shared.money import Amount
 
 T = TypeVar("T")
@@ -38,7 +38,7 @@ class ByDate(Struct, Generic[T], gc=False):
         return self.values[max(bisect_right(self.days, day) - 1, 0)]
 
 
-class MonthFigures(Struct, frozen=True, array_like=True, gc=False):
+class MonthFigures(Struct, frozen=True, array_like=True, omit_defaults=True, gc=False):
     """The uptime of a closed month, as in `MonthClosed`; `terms` is the version that applied."""
 
     window_ms: int
@@ -48,6 +48,7 @@ class MonthFigures(Struct, frozen=True, array_like=True, gc=False):
     uptime_percent: str | None
     met: bool | None
     terms: str
+    quarter: QuarterFigures | None = None
 
 
 class ClosedMonth(Struct, gc=False):
@@ -106,6 +107,8 @@ class SubscriptionHistory(Struct, gc=False):
     """The tickets with work done in a subscription year, by the year's first day."""
     plans: ByDate[str | None] | None = None
     """None while the subscription has only ever had the base of the terms."""
+    quarter_credits: dict[date, GrantedCredit] | None = None
+    """By the quarter's first day; None until there is one."""
 
     def plan_on(self, day: date) -> str | None:
         """The plan that the subscription has on `day`, whether the terms know it or not."""
@@ -165,6 +168,12 @@ def term_days(subscription: SubscriptionHistory, day: date) -> int:
 def daily_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
     """The price on `day` divided by the days of its term: hundredths of the currency unit, exact."""
     return Fraction(subscription.prices.on(day), term_days(subscription, day))
+
+
+def twelfth_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
+    """A twelfth of the yearly price on `day`, divided by the days of its calendar month."""
+    month = calendar.month_of(day)
+    return Fraction(subscription.prices.on(day), 12 * (calendar.next_month(month) - month).days)
 
 
 def all_targets(subscription: SubscriptionHistory) -> set[str]:

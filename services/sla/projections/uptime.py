@@ -1,9 +1,11 @@
-"""Monthly uptime, when a month closes, and the credit for a month below the promised percentage."""
+"""The uptime of a month or a quarter, when a month closes, and the credit for a period below the promised
+percentage."""
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from datetime import date
+from collections.abc import Sequence
+from datetime import date, timedelta
 from fractions import Fraction
 from typing import Any
 
@@ -15,33 +17,52 @@ from services.sla.projections.availability import (
     Span,
     SubscriptionView,
     month_bounds,
-    target_periods,
 )
 from services.sla.projections.credit_amounts import (
     CreditAmount,
     DownSpan,
-    by_millisecond,
+    by_exact_rule,
+    by_hours,
     clip,
     credit_amount,
+    credit_conditions,
+    downtime_by_date,
     rate_line,
     started_days,
     total_ms,
 )
-from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, daily_rate
+from services.sla.projections.periods import ends_quarter, has_window, period_bounds, period_days
+from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, daily_rate, twelfth_rate
 from shared import calendar
-from shared.terms import Exact, Tiers
-from shared.time import HOUR
+from shared.events import QuarterFigures
+from shared.terms import Exact, PerDay, Tiers, UptimeTerms
+from shared.time import HOUR, MINUTE
 
 _NO_TIME = dict.fromkeys(Availability, 0)
 
+_Figures = tuple[int, int, int, int, str | None, bool | None]
+"""The fields that `MonthFigures` and `QuarterFigures` have in common."""
+
 
 def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms: str) -> MonthFigures:
-    """Returns a month's uptime, computed from `spans`, which cover its part of the service window.
+    """Returns a month's uptime, computed from `spans`, which cover its period's part of the service window.
 
     `terms` is the version of the terms that apply. The promise is broken strictly below the target
-    percentage, which is compared in whole numbers.
+    percentage, which is compared in whole numbers. In a quarter that is judged as a whole, no month has a
+    verdict, and the last one has the quarter's figures, too.
     """
-    start, end = month_bounds(view, month)
+    uptime = view.terms_of(month).terms.uptime
+    if uptime is None:  # it was closed before its promise was taken away
+        return MonthFigures(0, 0, 0, 0, None, None, terms)
+    figures = _figures(spans, *month_bounds(view, month), uptime)
+    if view.quarter_terms(month) is None:
+        return MonthFigures(*figures, terms)
+    is_last = ends_quarter(view, month)
+    quarter = QuarterFigures(*_figures(spans, *period_bounds(view, month), uptime)) if is_last else None
+    return MonthFigures(*figures[:5], None, terms, quarter)
+
+
+def _figures(spans: list[Span], start: int, end: int, uptime: UptimeTerms) -> _Figures:
     totals = _NO_TIME.copy()
     for begins, ends, state in spans:
         if begins < end and ends > start:
@@ -50,14 +71,19 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
     excluded_ms = totals[Availability.EXCLUDED] + totals[Availability.EXCLUDED_DOWN]
     unmeasured_ms = sum(totals[state] for state in UNMEASURED_STATES)
     down_ms = totals[Availability.DOWN]
-    measured_ms = window_ms - excluded_ms - unmeasured_ms
+    measured_ms = window_ms - unmeasured_ms - left_out_ms(excluded_ms, uptime)
     percent, met = None, None
     if measured_ms:
         up_ms = measured_ms - down_ms
         percent = format_percent(up_ms, measured_ms)
-        numerator, denominator = view.terms_of(month).terms.uptime.target_percent.as_integer_ratio()
+        numerator, denominator = uptime.target_percent.as_integer_ratio()
         met = up_ms * 100 * denominator >= measured_ms * numerator
-    return MonthFigures(window_ms, excluded_ms, unmeasured_ms, down_ms, percent, met, terms)
+    return window_ms, excluded_ms, unmeasured_ms, down_ms, percent, met
+
+
+def left_out_ms(excluded_ms: int, uptime: UptimeTerms) -> int:
+    """How much of the excluded maintenance is left out of the measured time: none where it counts as up."""
+    return 0 if uptime.maintenance.counts_as_up else excluded_ms
 
 
 def format_percent(up_ms: int, measured_ms: int) -> str:
@@ -67,7 +93,7 @@ def format_percent(up_ms: int, measured_ms: int) -> str:
 
 
 class Shortfall(Struct, frozen=True):
-    """The downtime for which a month below the promise earns a credit, whatever the price."""
+    """The downtime for which a period below the promise earns a credit, whatever the price."""
 
     counted: list[DownSpan]
     calculation: dict[str, Any]
@@ -80,9 +106,10 @@ def uptime_credit(
     figures: MonthFigures,
     spans: list[Span],
     long_outages: list[list[DownSpan]],
+    outages: Sequence[list[DownSpan]] = (),
 ) -> CreditAmount | None:
-    """The credit for a closed month below the promise; None where the promise was kept."""
-    shortfall = month_shortfall(view, month, figures, spans, long_outages)
+    """The credit for the period that ends with a closed month; None where the promise was kept."""
+    shortfall = month_shortfall(view, month, figures, spans, long_outages, outages)
     return shortfall_credit(view, month, shortfall) if shortfall else None
 
 
@@ -92,76 +119,84 @@ def month_shortfall(
     figures: MonthFigures,
     spans: list[Span],
     long_outages: list[list[DownSpan]],
+    outages: Sequence[list[DownSpan]] = (),
 ) -> Shortfall | None:
-    """What a closed month earns a credit for; None where the promise was kept.
+    """What the period that ends with a closed month earns a credit for; None where the promise was kept.
 
-    Downtime of a long outage does not count: it earns a credit of its own.
+    Downtime of a long outage does not count: it earns a credit of its own. `outages` are all of them, which
+    only the rule per-day needs.
     """
-    if figures.met is not False:
+    judged, uptime = figures.quarter or figures, view.terms_of(month).terms.uptime
+    if judged.met is not False or uptime is None:
         return None
-    start, end = month_bounds(view, month)
+    start, end = period_bounds(view, month)
     down_spans = clip([(a, b) for a, b, state in spans if state is Availability.DOWN], start, end)
     in_long_outages = {span for outage in long_outages for span in clip(outage, start, end)}
+    rule = uptime.credit
+    if isinstance(rule, PerDay):
+        long_enough = [each for each in outages if total_ms(each) > rule.longer_than_minutes * MINUTE]
+        down_spans = [span for outage in long_enough for span in clip(outage, start, end)]
     counted = [span for span in down_spans if span not in in_long_outages]
-    version = view.terms_of(month)
-    rule = version.terms.uptime.credit
-    measured_ms = figures.window_ms - figures.excluded_ms - figures.unmeasured_ms
     calculation: dict[str, Any] = {
-        "rule": "exact" if isinstance(rule, Exact) else "tiers" if isinstance(rule, Tiers) else "started-day",
-        "measured_ms": measured_ms,
-        "down_ms": figures.down_ms,
+        "rule": rule.__struct_config__.tag,
+        "measured_ms": judged.window_ms - judged.unmeasured_ms - left_out_ms(judged.excluded_ms, uptime),
+        "down_ms": judged.down_ms,
         "in_longer_cuts_ms": total_ms(in_long_outages),
         "counted_ms": total_ms(counted),
-        "uptime_percent": figures.uptime_percent,
-        "target_percent": str(version.terms.uptime.target_percent),
+        "uptime_percent": judged.uptime_percent,
+        "target_percent": str(uptime.target_percent),
     }
     return Shortfall(counted, calculation)
 
 
 def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) -> CreditAmount:
-    """The credit for a month's shortfall, at the subscription's prices."""
+    """The credit for the shortfall of the period that ends with `month`, at the subscription's prices."""
     version, calculation = view.terms_of(month), shortfall.calculation
+    assert version.terms.uptime is not None  # noqa: S101 - or there would be no shortfall
     rule, counted_ms = version.terms.uptime.credit, calculation["counted_ms"]
+    first_day, end_on = period_days(view, month)
     if isinstance(rule, Exact):
-        exact, lines = by_millisecond(view, shortfall.counted)
-        return credit_amount(exact, version.version, {**calculation, "days": lines})
-    if isinstance(rule, Tiers):
-        exact, tier = _by_tier(view, month, rule, calculation["measured_ms"], counted_ms)
-        return credit_amount(exact, version.version, {**calculation, **tier})
-    day = view.first_day(month)
-    count = started_days(counted_ms)
-    exact = daily_rate(view.subscription, day) * count
-    return credit_amount(exact, version.version, {**calculation, "days": [rate_line(view, day)] * count})
+        exact, rates = by_exact_rule(view, shortfall.counted, rule)
+    elif isinstance(rule, Tiers):
+        exact, rates = _by_tier(view, month, rule, calculation["measured_ms"], counted_ms)
+    elif isinstance(rule, PerDay):
+        exact, rates = by_hours(view, downtime_by_date(shortfall.counted, view.zone), rule.hours_of_fee)
+        rates = {"longer_than_ms": rule.longer_than_minutes * MINUTE, **rates}
+    else:
+        count = started_days(counted_ms)
+        exact = daily_rate(view.subscription, first_day) * count
+        rates = {"days": [rate_line(view, first_day)] * count}
+    conditions = credit_conditions(version, end_on - timedelta(days=1))
+    return credit_amount(exact, version.version, {**calculation, **rates, **conditions})
 
 
 def _by_tier(
     view: SubscriptionView, month: date, rule: Tiers, measured_ms: int, down_ms: int
 ) -> tuple[Fraction, dict[str, Any]]:
-    """A percentage of the month's fee, by the lowest tier that the uptime reached."""
+    """A percentage of the period's fee, or hours of it, by the lowest tier that the uptime reached."""
     up_ms = measured_ms - down_ms
     reached = [tier for tier in rule.tiers if up_ms * 100 < measured_ms * Fraction(tier.below_percent)]
     lowest = min(reached, key=lambda tier: tier.below_percent, default=None)
-    percent = Fraction(lowest.percent_of_fee) if lowest else Fraction(0)
-    end_on = calendar.next_month(month)
-    if view.subscription.ends_on is not None:
-        end_on = min(end_on, view.subscription.ends_on)
-    fee = sum(
-        (daily_rate(view.subscription, day) for day in calendar.dates(view.first_day(month), end_on)),
-        Fraction(0),
-    )
     calculation = {
         "uptime_without_longer_cuts_percent": format_percent(up_ms, measured_ms),
         "below_percent": str(lowest.below_percent) if lowest else None,
-        "percent_of_fee": str(lowest.percent_of_fee) if lowest else "0",
-        "fee": str(fee / 100),
     }
-    return fee * percent / 100, calculation
+    first_day, end_on = period_days(view, month)
+    if lowest and lowest.hours_of_fee is not None:
+        exact, rates = by_hours(view, [first_day], lowest.hours_of_fee)
+        return exact, calculation | rates
+    percent = lowest.percent_of_fee if lowest and lowest.percent_of_fee is not None else 0
+    by_twelfth = view.terms_of(month).terms.credits.fee == "twelfth" and view.subscription.term_months == 12
+    rate = twelfth_rate if by_twelfth else daily_rate
+    fee = sum((rate(view.subscription, day) for day in calendar.dates(first_day, end_on)), Fraction(0))
+    calculation |= {"percent_of_fee": str(percent), "fee": str(fee / 100)}
+    return fee * Fraction(percent) / 100, calculation | ({"fee_basis": "twelfth"} if by_twelfth else {})
 
 
 def next_close(view: SubscriptionView) -> tuple[int, date] | None:
     """Returns when the next month closes (ms), and which.
 
-    A month in which the subscription has no service window, or no target, is never closed.
+    A month in which the subscription has no service window, no target or no uptime promise is never closed.
     """
     key = "next close", view.coverage, *view.subscription.months
     if (found := view.cache.get(key)) is None:
@@ -178,7 +213,10 @@ def _find_next_close(view: SubscriptionView) -> tuple[int, date] | None:
         if start >= view.window_end or (earliest is not None and end > earliest[0]):
             return earliest
         following = calendar.next_month(month)
-        if _has_targets(view, max(start, view.window_start), min(end, view.window_end)):
+        if view.terms_of(month).terms.uptime is None:
+            if not _terms_change_after(view, month):
+                return earliest
+        elif has_window(view, month):
             due = closes_at(view, month)
             earliest = min(earliest, (due, month)) if earliest else (due, month)
         elif (day := _next_day_with_targets(view, following)) is not None:
@@ -189,7 +227,14 @@ def _find_next_close(view: SubscriptionView) -> tuple[int, date] | None:
 
 def closes_at(view: SubscriptionView, month: date) -> int:
     """When a month closes (ms): `close_after_hours` of its terms after its end."""
-    return month_bounds(view, month)[1] + view.terms_of(month).terms.uptime.close_after_hours * HOUR
+    uptime = view.terms_of(month).terms.uptime
+    return month_bounds(view, month)[1] + (0 if uptime is None else uptime.close_after_hours) * HOUR
+
+
+def _terms_change_after(view: SubscriptionView, month: date) -> bool:
+    """Whether the subscription gets other terms, or another plan, after the first day of the month."""
+    plans = view.subscription.plans
+    return len(view.terms.since(month)) > 1 or (plans is not None and plans.days[-1] > month)
 
 
 def _first_open(months: dict[date, ClosedMonth], month: date) -> date:
@@ -213,10 +258,6 @@ def _next_day_with_targets(view: SubscriptionView, first: date) -> date | None:
     return next(
         (day for day, names in zip(changes.days, changes.values, strict=True) if names and day >= first), None
     )
-
-
-def _has_targets(view: SubscriptionView, start: int, end: int) -> bool:
-    return start < end and any(names for _, _, names in target_periods(view, start, end))
 
 
 def closed_until(view: SubscriptionView) -> int | None:
