@@ -9,6 +9,7 @@ import tomllib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, date, datetime, timedelta
+from decimal import Decimal
 from functools import lru_cache
 from importlib.resources import files
 from typing import Any, Literal, get_args
@@ -75,6 +76,10 @@ class Locale:
         """ "28 nov. 2026"."""
         return self._day(value, "months_short")
 
+    def day_of_year(self, value: date) -> str:
+        """ "1er décembre"."""
+        return self.day(value).rpartition(_HARD_BLANK)[0]
+
     def weekday_and_day(self, value: date) -> str:
         """ "lundi 30 novembre 2026"."""
         weekday = self.translations["weekdays"][value.weekday()]
@@ -116,6 +121,14 @@ class Locale:
         else:
             text = self.text(key, span=self.rough_duration(span))
         return text.replace(" ", _HARD_BLANK)
+
+    def number(self, value: Decimal | int) -> str:
+        """A number without zeros at its end: "1’000", "99,5"."""
+        whole, _, fraction = f"{Decimal(value):,f}".partition(".")
+        decimals = fraction.rstrip("0")
+        return whole.replace(",", self.text("thousands")) + (
+            decimals and self.text("decimal_mark") + decimals
+        )
 
     def percent(self, value: str | None) -> str:
         """ "99.950 %", with the digits that were given; a dash for None."""

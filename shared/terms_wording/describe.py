@@ -1,0 +1,42 @@
+"""The terms of one plan in words.
+
+Every sentence says what the projections compute. What is not promised, or has no effect on the customer (when
+staff are warned of a deadline), is not mentioned: terms with the same words are the same to a customer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from shared.locale import Language
+from shared.terms import DEFAULT_BRIDGE_HOURS, Terms
+from shared.terms_wording import credits, support, uptime
+from shared.terms_wording.locale import terms_locale
+from shared.terms_wording.sections import Block, Section, SectionKey
+
+
+def describe_terms(
+    terms: Terms, language: Language, plan: str | None = None, currency: str | None = None
+) -> list[Section]:
+    """The sections that `plan` has (None, or an unknown one: the base), in the order of the SLA page.
+
+    `terms` is the whole document, because a gap in the measurements is judged by the base under every plan.
+    `currency` is that of the reader's subscription, where it is known.
+    """
+    locale, own = terms_locale(language), terms.for_plan(plan)
+    blocks: dict[SectionKey, Iterable[Block]] = {}
+    if own.uptime is not None:
+        bridge_hours = DEFAULT_BRIDGE_HOURS if terms.uptime is None else terms.uptime.bridge_hours
+        blocks["uptime"] = uptime.describe_promise(locale, own.uptime, own.zone)
+        blocks["downtime"] = uptime.describe_downtime(locale, own.uptime, bridge_hours)
+        blocks["maintenance"] = uptime.describe_maintenance(locale, own.uptime.maintenance)
+        blocks["uptime_credit"] = credits.describe_uptime_credit(locale, own.uptime, own.outage)
+        if own.outage is not None:
+            blocks["outage_credit"] = credits.describe_outage_credit(locale, own.outage)
+        if own.outage is not None or credits.has_credit(own.uptime):
+            blocks["credits"] = credits.describe_settlement(locale, own.credits, own.uptime, own.outage)
+    if own.support is not None:
+        blocks["support"] = support.describe_support(locale, own.support, own.support.zone or own.zone)
+    if own.quota is not None:
+        blocks["quota"] = support.describe_quota(locale, own.quota, currency)
+    return [Section(key, locale.text(f"title_{key}"), tuple(its)) for key, its in blocks.items()]

@@ -1,0 +1,57 @@
+"""The form of the terms in words: sections of sentences and tables, all of them plain text."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+SectionKey = Literal[
+    "uptime", "downtime", "maintenance", "uptime_credit", "outage_credit", "credits", "support", "quota"
+]
+
+
+class Paragraph(Struct, frozen=True):
+    """One statement. `key` says what it is about, and is the same in every language and for any figures."""
+
+    key: str
+    text: str
+
+
+class Table(Struct, frozen=True):
+    """The first cell of each row names it. `caption` is a sentence that leads to the table."""
+
+    key: str
+    caption: str
+    head: tuple[str, ...]
+    rows: tuple[tuple[str, ...], ...]
+
+    def labelled_rows(self) -> list[tuple[str, str]]:
+        """The rows in two columns, for plain text: ("Limited impact", "1 hour (Cloud), 4 hours (…)")."""
+        if len(self.head) == 2:
+            return [(label, value) for label, value in self.rows]
+        return [
+            (label, ", ".join(f"{cell} ({name})" for cell, name in zip(cells, self.head[1:], strict=True)))
+            for label, *cells in self.rows
+        ]
+
+
+Block = Paragraph | Table
+
+
+class Section(Struct, frozen=True):
+    """One subject of the terms, under its heading."""
+
+    key: SectionKey
+    title: str
+    blocks: tuple[Block, ...]
+
+    def lines(self, colon: str = ": ") -> list[str]:
+        """The section without its title: a line for each paragraph, caption and row."""
+        lines = []
+        for block in self.blocks:
+            if isinstance(block, Paragraph):
+                lines.append(block.text)
+            else:
+                lines += [block.caption, *(label + colon + value for label, value in block.labelled_rows())]
+        return lines
