@@ -8,10 +8,19 @@ from zoneinfo import ZoneInfo
 
 HOUR = 3_600_000
 DAY = 24 * HOUR
+ZURICH = "Europe/Zurich"
 
-# Read from the pinned package, never from the machine: two machines must agree on summer time.
-with importlib.resources.files("tzdata").joinpath("zoneinfo/Europe/Zurich").open("rb") as _rules:
-    ZONE = ZoneInfo.from_file(_rules, key="Europe/Zurich")
+
+@cache
+def zone_named(name: str) -> ZoneInfo:
+    """The zone by the rules of the pinned package, not of the machine: two must agree on summer time."""
+    with importlib.resources.files("tzdata").joinpath("zoneinfo", *name.split("/")).open("rb") as rules:
+        return ZoneInfo.from_file(rules, key=name)
+
+
+@cache
+def is_zone(name: str) -> bool:
+    return name in importlib.resources.files("tzdata").joinpath("zones").read_text().split()
 
 
 @cache
@@ -28,15 +37,15 @@ def show(ms: int) -> str:
 
 
 @cache
-def day_start(day: date) -> int:
+def day_start(day: date, zone: str = ZURICH) -> int:
     """The instant at which the local date begins."""
-    return int(datetime(day.year, day.month, day.day, tzinfo=ZONE).timestamp()) * 1000
+    return int(datetime(day.year, day.month, day.day, tzinfo=zone_named(zone)).timestamp()) * 1000
 
 
 @cache
-def local_date(ms: int) -> date:
+def local_date(ms: int, zone: str = ZURICH) -> date:
     """The local date that holds the instant."""
-    return datetime.fromtimestamp(ms // 1000, tz=ZONE).date()
+    return datetime.fromtimestamp(ms // 1000, tz=zone_named(zone)).date()
 
 
 def next_day(day: date) -> date:
@@ -45,6 +54,10 @@ def next_day(day: date) -> date:
 
 def month_first(day: date) -> date:
     return day.replace(day=1)
+
+
+def quarter_first(day: date) -> date:
+    return date(day.year, max(month for month in (1, 4, 7, 10) if month <= day.month), 1)
 
 
 def next_month(first: date) -> date:

@@ -14,7 +14,10 @@ def comparable(event: Event) -> Event:
     """An emitted event without what only the product knows."""
     left_out = {"calculation", "reason", "journal"}
     position = {name: value for name, value in event["journal"].items() if name != "digest"}
-    return {**{name: value for name, value in event.items() if name not in left_out}, "journal": position}
+    kept = {**{name: value for name, value in event.items() if name not in left_out}, "journal": position}
+    calculation = event["calculation"] if event.get("total", "0.00") != "0.00" else {}
+    conditions = {name: calculation[name] for name in ("plan", "claim", "at_end") if name in calculation}
+    return {**kept, "calculation": conditions} if conditions else kept
 
 
 def without_positions(events: list[Event]) -> list[Event]:

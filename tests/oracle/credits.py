@@ -1,51 +1,18 @@
 """Months and credits of one subscription as a function of its history."""
 
 from dataclasses import dataclass
-from datetime import date
+from datetime import date, timedelta
 from fractions import Fraction
 from typing import Any
 
-from tests.oracle.clock import (
-    DAY,
-    HOUR,
-    day_start,
-    local_date,
-    month_first,
-    next_day,
-    next_month,
-    show,
-    term_days,
-)
-from tests.oracle.history import History, ends_on, in_force, starts_on, window
-from tests.oracle.timeline import (
-    Outage,
-    Stretch,
-    find_outages,
-    month_terms,
-    subscription_stretches,
-    window_in_month,
-)
+from tests.oracle.clock import DAY, HOUR, month_first, next_day, next_month, parse, show, term_days
+from tests.oracle.history import History, in_force, starts_on, terms_of, window
+from tests.oracle.periods import Period, days_in_service, days_with_targets, first_day, month_terms, period_of
+from tests.oracle.support_hours import MINUTE
+from tests.oracle.terms import Terms
+from tests.oracle.timeline import Outage, Stretch, find_outages, subscription_stretches
 
-
-def month_due(history: History, subscription: str, first: date) -> int:
-    """The instant from which the month may be closed."""
-    hours = month_terms(history, subscription, first).body["uptime"]["close_after_hours"]
-    return int(day_start(next_month(first)) + hours * HOUR)
-
-
-def months_due(history: History, subscription: str, until: int, closed: set[date]) -> list[tuple[int, date]]:
-    """(due, month) of every month not yet closed that has a window and is due at or before `until`."""
-    due, first = [], month_first(starts_on(history, subscription))
-    events = [history.starts[subscription], *history.changes.get(subscription, [])]
-    if not any(event.get("targets") for event in events):
-        return []
-    while day_start(next_month(first)) <= until:
-        if first not in closed:
-            at = month_due(history, subscription, first)
-            if at <= until and window_in_month(history, subscription, first) > 0:
-                due.append((at, first))
-        first = next_month(first)
-    return due
+Parts = list[tuple[int, int]]
 
 
 def daily_rate(history: History, subscription: str, day: date) -> Fraction:
@@ -70,145 +37,217 @@ def money(hundredths: int) -> str:
 class Credit:
     """The whole of one credit, in hundredths of the currency unit."""
 
-    cause: str
-    period: str
     total: int
-    terms: str
+    terms: Terms
+    last_day: date  # of its period or outage
+
+    def conditions(self) -> dict[str, Any]:
+        """What billing reads in the calculation: `plan`, `claim` and `at_end`, each where it applies."""
+        rules, conditions = self.terms.body.get("credits", {}), dict[str, Any]()
+        if self.terms.plan is not None:
+            conditions["plan"] = self.terms.plan
+        if rules.get("claim") is not None:
+            days = rules["claim"]["within_days"]
+            until = None if days is None else (self.last_day + timedelta(days=days)).isoformat()
+            conditions["claim"] = {"until": until}
+        if rules.get("at_end") == "forfeited":
+            conditions["at_end"] = "forfeited"
+        return conditions
+
+
+@dataclass(frozen=True)
+class CountedOutage:
+    """What the minimum and the step leave of an outage."""
+
+    parts: Parts
+    ended_at: int
+    terms: Terms
+
+    def has_own_credit(self) -> bool:
+        rule = self.terms.body["outage"]
+        return rule is not None and _length(self.parts) > rule["longer_than_hours"] * HOUR
 
 
 class SubscriptionView:
-    """One subscription as seen at journal time `now` with some of its months closed."""
+    """One subscription as seen at journal time `now` with the months in `closed` closed."""
 
-    def __init__(self, history: History, subscription: str, now: int, end: int) -> None:
-        self.history, self.subscription = history, subscription
+    def __init__(self, history: History, subscription: str, now: int, end: int, closed: set[date]) -> None:
+        self.history, self.subscription, self.closed = history, subscription, sorted(closed)
         self.stretches: list[Stretch] = subscription_stretches(history, subscription, end)
-        end = window(history, subscription)[1]
-        self.outages: list[Outage] = find_outages(self.stretches, end is not None and end <= now)
-        self._figures: dict[date, dict[str, Any]] = {}  # the results of `figures`
+        ends = window(history, subscription)[1]
+        outages = map(self._counted, find_outages(self.stretches, ends is not None and ends <= now))
+        self.outages = [outage for outage in outages if outage is not None]
 
-    def _first_day(self, first: date) -> date:
-        return max(first, starts_on(self.history, self.subscription))
+    def _counted(self, outage: Outage) -> CountedOutage | None:
+        parts = list(outage.parts)
+        if outage.is_lasting:
+            parts = outage.until(self.history.day_start(next_month(self.closed[-1]))) if self.closed else []
+        terms = self._terms_at(outage.start)
+        uptime, length = terms.body["uptime"] or {}, _length(parts)
+        if length < uptime.get("min_outage_minutes", 0) * MINUTE:
+            return None
+        if step := uptime.get("step_minutes", 0) * MINUTE:
+            length = length // step * step
+        kept: Parts = []
+        for start, end in parts:
+            if left := length - _length(kept):
+                kept.append((start, min(end, start + left)))
+        return CountedOutage(kept, parts[-1][1], terms) if kept else None
 
-    def figures(self, first: date) -> dict[str, Any]:
+    def _terms_at(self, instant: int) -> Terms:
+        return terms_of(self.history, self.subscription, self.history.local_date(instant))
+
+    def _inside(self, period: Period, parts: Parts) -> Parts:
+        opens, closes = self.history.day_start(period.first), self.history.day_start(period.after)
+        return [
+            (max(start, opens), min(end, closes)) for start, end in parts if start < closes and opens < end
+        ]
+
+    def month_figures(self, first: date) -> dict[str, Any]:
         """The fields of MonthClosed from `window_ms` on."""
-        if first not in self._figures:
-            self._figures[first] = self._compute_figures(first)
-        return self._figures[first]
-
-    def _compute_figures(self, first: date) -> dict[str, Any]:
-        start, end = day_start(first), day_start(next_month(first))
-        totals = {"down": 0, "excluded": 0, "unmeasured": 0, "up": 0, "none": 0}
-        for part in self.stretches:
-            if part.start < end and start < part.end:
-                totals[part.state] += min(part.end, end) - max(part.start, start)
-        total = sum(totals.values()) - totals["none"]
-        measured = total - totals["excluded"] - totals["unmeasured"]
         terms = month_terms(self.history, self.subscription, first)
-        percent, met = None, None
-        if measured > 0:
-            uptime_events = Fraction(measured - totals["down"], measured)
-            met = uptime_events >= Fraction(terms.body["uptime"]["target_percent"]) / 100
-            thousandths = uptime_events * 100_000 // 1
-            percent = f"{thousandths // 1000}.{thousandths % 1000:03d}"
-        return {
-            "window_ms": total,
-            "excluded_ms": totals["excluded"],
-            "unmeasured_ms": totals["unmeasured"],
-            "down_ms": totals["down"],
-            "uptime_percent": percent,
-            "met": met,
-            "terms": terms.version,
-        }
+        period = period_of(self.history, self.subscription, first)
+        figures = {**self._figures(Period(first, 1), terms), "terms": terms.version}
+        if period.months > 1:
+            figures["met"] = None
+            if self._is_judged_with(period, first):
+                figures["quarter"] = self._figures(period, terms)
+        return figures
 
-    def expected_credits(self, closed: set[date]) -> dict[str, Credit]:
-        """Every credit that is not zero, by its id."""
-        closed_until = max((day_start(next_month(first)) for first in closed), default=None)
+    def _is_judged_with(self, period: Period, first: date) -> bool:
+        """A quarter is judged with the last of its months that has a window."""
+        if period.months == 1:
+            return True
+        days = days_with_targets(self.history, self.subscription, period)
+        return bool(days) and month_first(days[-1]) == first
+
+    def _figures(self, period: Period, terms: Terms) -> dict[str, Any]:
+        uptime = terms.body["uptime"]
+
+        def time(parts: Parts) -> int:
+            return 0 if uptime is None else _length(self._inside(period, parts))
+
+        figures: dict[str, Any] = {
+            "window_ms": time([(one.start, one.end) for one in self.stretches if one.state != "none"]),
+            "excluded_ms": time([(one.start, one.end) for one in self.stretches if one.state == "excluded"]),
+            "unmeasured_ms": time(
+                [(one.start, one.end) for one in self.stretches if one.state == "unmeasured"]
+            ),
+            "down_ms": time([part for outage in self.outages for part in outage.parts]),
+            "uptime_percent": None,
+            "met": None,
+        }
+        if uptime is not None and (measured := _measured(figures, uptime)) > 0:
+            reached = Fraction(measured - figures["down_ms"], measured)
+            thousandths = reached * 100_000 // 1
+            figures["uptime_percent"] = f"{thousandths // 1000}.{thousandths % 1000:03d}"
+            figures["met"] = reached >= Fraction(uptime["target_percent"]) / 100
+        return figures
+
+    def expected_credits(self) -> dict[str, Credit]:
+        """Every credit that may not be zero, by its id."""
         credits: dict[str, Credit] = {}
-        in_long_outages: list[tuple[int, int]] = []
-        for outage in self.outages:
-            if outage.is_lasting and closed_until is None:
-                continue
-            parts = (
-                outage.until(closed_until)
-                if outage.is_lasting and closed_until is not None
-                else list(outage.parts)
-            )
-            terms = self.history.terms_on(local_date(outage.start))
-            if sum(end - start for start, end in parts) <= terms.body["outage"]["longer_than_hours"] * HOUR:
-                continue
-            in_long_outages += parts
-            if terms.body["outage"]["credit"]["rule"] == "exact":
-                exact = self._to_the_millisecond(parts)
+        for outage in filter(CountedOutage.has_own_credit, self.outages):
+            rule = outage.terms.body["outage"]["credit"]
+            if rule["rule"] == "exact":
+                exact = self._to_the_millisecond(outage.parts, rule)
             else:
-                exact = sum((self._rate(day) for day in _started_days(parts)), Fraction(0))
-            period = show(outage.start)
-            credits[f"{self.subscription}/outage/{period}"] = Credit(
-                "outage", period, rounded(exact), terms.version
+                exact = sum(map(self._rate, self._started_days(outage.parts)), Fraction(0))
+            credits[f"{self.subscription}/outage/{show(outage.parts[0][0])}"] = Credit(
+                rounded(exact), outage.terms, self.history.local_date(outage.ended_at)
             )
-        for first in sorted(closed):
-            total = self._uptime_credit(first, in_long_outages)
-            period, terms = f"{first:%Y-%m}", month_terms(self.history, self.subscription, first)
-            credits[f"{self.subscription}/uptime/{period}"] = Credit(
-                "uptime", period, rounded(total), terms.version
-            )
+        for first in self.closed:
+            terms = month_terms(self.history, self.subscription, first)
+            period = period_of(self.history, self.subscription, first)
+            if self._is_judged_with(period, first) and self._figures(period, terms)["met"] is False:
+                last_day = days_in_service(self.history, self.subscription, period)[-1]
+                credits[f"{self.subscription}/uptime/{period.name}"] = Credit(
+                    rounded(self._uptime_credit(period, terms)), terms, last_day
+                )
         return credits
 
-    def _uptime_credit(self, first: date, in_long_outages: list[tuple[int, int]]) -> Fraction:
-        figures = self.figures(first)
-        if figures["met"] is not False:
-            return Fraction(0)
-        start, end = day_start(first), day_start(next_month(first))
-        clipped = [
-            (max(part.start, start), min(part.end, end)) for part in self.stretches if part.state == "down"
-        ]
-        down = [part for part in clipped if part[0] < part[1]]
-        counted = [
-            part for part in down if not any(s <= part[0] and part[1] <= e for s, e in in_long_outages)
-        ]
-        length = sum(e - s for s, e in counted)
-        rule = month_terms(self.history, self.subscription, first).body["uptime"]["credit"]
-        if rule["rule"] == "exact":
-            return self._to_the_millisecond(counted)
-        if rule["rule"] == "tiers":
-            measured = figures["window_ms"] - figures["excluded_ms"] - figures["unmeasured_ms"]
-            reached = Fraction(100 * (measured - length), measured)
-            tiers = [
-                (Fraction(tier["below_percent"]), Fraction(tier["percent_of_fee"]))
-                for tier in rule["tiers"]
-                if reached < Fraction(tier["below_percent"])
-            ]
-            return min(tiers)[1] / 100 * self._fee(first) if tiers else Fraction(0)
-        return -(-length // DAY) * self._rate(self._first_day(first))
+    def terms_of_credit(self, cause: str, period: str) -> Terms:
+        """The terms that apply to a credit, also to one that is none any more."""
+        if cause == "outage":
+            return self._terms_at(parse(period))
+        year, part = period.split("-")
+        month = 3 * int(part[1]) - 2 if part.startswith("Q") else int(part)
+        first = max(date(int(year), month, 1), month_first(starts_on(self.history, self.subscription)))
+        return month_terms(self.history, self.subscription, first)
 
-    def _fee(self, first: date) -> Fraction:
-        day, fee = self._first_day(first), Fraction(0)
-        ends = ends_on(self.history, self.subscription)
-        while day < next_month(first) and (ends is None or day < ends):
-            fee += self._rate(day)
-            day = next_day(day)
+    def _uptime_credit(self, period: Period, terms: Terms) -> Fraction:
+        """Of a period that missed its promise."""
+        uptime = terms.body["uptime"]
+        rule = uptime["credit"]
+        outages = [outage for outage in self.outages if not outage.has_own_credit()]
+        counted = self._inside(period, [part for outage in outages for part in outage.parts])
+        first_rate = self._rate(first_day(self.history, self.subscription, period))
+        if rule["rule"] == "exact":
+            return self._to_the_millisecond(counted, rule)
+        if rule["rule"] == "per-day":
+            longer = [one for one in outages if _length(one.parts) > rule["longer_than_minutes"] * MINUTE]
+            parts = self._inside(period, [part for outage in longer for part in outage.parts])
+            days = {day for day, _ in self._by_date(parts)}
+            return sum(map(self._rate, days), Fraction(0)) * Fraction(rule["hours_of_fee"]) / 24
+        if rule["rule"] == "tiers":
+            measured = _measured(self._figures(period, terms), uptime)
+            reached = Fraction(100 * (measured - _length(counted)), measured)
+            tiers = [tier for tier in rule["tiers"] if reached < Fraction(tier["below_percent"])]
+            if not tiers:
+                return Fraction(0)
+            tier = min(tiers, key=lambda one: Fraction(one["below_percent"]))
+            if tier.get("hours_of_fee") is not None:
+                return Fraction(tier["hours_of_fee"]) * first_rate / 24
+            return Fraction(tier["percent_of_fee"]) / 100 * self._fee(period, terms)
+        return -(-_length(counted) // DAY) * first_rate
+
+    def _fee(self, period: Period, terms: Terms) -> Fraction:
+        is_yearly = self.history.starts[self.subscription]["term"] == "year"
+        fee = Fraction(0)
+        for day in days_in_service(self.history, self.subscription, period):
+            if is_yearly and terms.body.get("credits", {}).get("fee") == "twelfth":
+                price = Fraction(in_force(self.history, self.subscription, "price", day))
+                fee += price / 12 / (next_month(month_first(day)) - month_first(day)).days
+            else:
+                fee += self._rate(day)
         return fee
 
     def _rate(self, day: date) -> Fraction:
         return daily_rate(self.history, self.subscription, day)
 
-    def _to_the_millisecond(self, parts: list[tuple[int, int]]) -> Fraction:
-        total = Fraction(0)
+    def _by_date(self, parts: Parts) -> list[tuple[date, int]]:
+        """The parts cut at local midnights, as (date, milliseconds)."""
+        pieces = []
         for start, end in parts:
             while start < end:
-                day = local_date(start)
-                midnight = day_start(next_day(day))
-                stop = min(end, midnight)
-                total += self._rate(day) * Fraction(stop - start, midnight - day_start(day))
+                day = self.history.local_date(start)
+                stop = min(end, self.history.day_start(next_day(day)))
+                pieces.append((day, stop - start))
                 start = stop
-        return total
+        return pieces
+
+    def _to_the_millisecond(self, parts: Parts, rule: dict[str, Any]) -> Fraction:
+        total = Fraction(0)
+        for day, ms in self._by_date(parts):
+            whole = self.history.day_start(next_day(day)) - self.history.day_start(day)
+            total += self._rate(day) * Fraction(ms, whole)
+        return total * Fraction(rule.get("times", "1"))
+
+    def _started_days(self, parts: Parts) -> list[date]:
+        """The local date on which each started 24 hours of down time begins."""
+        days: list[date] = []
+        passed = 0
+        for start, end in parts:
+            while len(days) * DAY < passed + end - start:
+                days.append(self.history.local_date(start + len(days) * DAY - passed))
+            passed += end - start
+        return days
 
 
-def _started_days(parts: list[tuple[int, int]]) -> list[date]:
-    """The local date on which each started 24 hours of down time begins."""
-    days: list[date] = []
-    passed = 0
-    for start, end in parts:
-        while len(days) * DAY < passed + end - start:
-            days.append(local_date(start + len(days) * DAY - passed))
-        passed += end - start
-    return days
+def _length(parts: Parts) -> int:
+    return sum(end - start for start, end in parts)
+
+
+def _measured(figures: dict[str, Any], uptime: dict[str, Any]) -> int:
+    excluded = 0 if uptime["maintenance"].get("counts_as_up") else figures["excluded_ms"]
+    return int(figures["window_ms"] - excluded - figures["unmeasured_ms"])

@@ -5,33 +5,10 @@ from datetime import date
 from fractions import Fraction
 from typing import Any
 
-from tests.oracle.clock import day_start, local_date, parse
+from tests.oracle.clock import ZURICH, day_start, local_date, parse
+from tests.oracle.terms import BUILT_IN_TERMS, TERMS_EVENTS, Terms, read_terms
 
 Event = dict[str, Any]
-
-BUILT_IN_TERMS: dict[str, Any] = {
-    "zone": "Europe/Zurich",
-    "uptime": {
-        "target_percent": "99.5",
-        "close_after_hours": 6,
-        "bridge_hours": 6,
-        "maintenance": {"excluded": False, "notice_hours": 48},
-        "credit": {"rule": "started-day"},
-    },
-    "outage": {"longer_than_hours": 24, "credit": {"rule": "started-day"}},
-    "support": {
-        "week": {day: [["08:00", "17:00"]] for day in ("mon", "tue", "wed", "thu", "fri")},
-        "business_day_minutes": 540,
-        "holidays": [],
-        "at_risk_percent": 75,
-        "news_grace_minutes": 5,
-        "first_response": {
-            "cloud": {"down": "1h", "serious": "4h", "moderate": "1bd", "limited": "2bd"},
-            "on-premises": {"down": "4h", "serious": "1bd", "moderate": "2bd", "limited": "3bd"},
-        },
-    },
-    "quota": {"chf_per_hour": "1000", "warn_percent": [75, 90, 100]},
-}
 
 TICKET_EVENTS = {
     "TicketOpened",
@@ -44,16 +21,6 @@ TICKET_EVENTS = {
     "TicketReopened",
     "TicketWithdrawn",
 }
-
-
-@dataclass(frozen=True)
-class Terms:
-    version: str
-    effective_on: date
-    body: dict[str, Any]
-
-
-BUILT_IN_VERSION = Terms("2023-02-02", date.min, BUILT_IN_TERMS)
 
 
 @dataclass(frozen=True)
@@ -96,9 +63,20 @@ class History:
     tickets: dict[str, Ticket] = field(default_factory=dict)
     highest_prices: dict[Any, list[str]] = field(default_factory=dict)  # cached by `support`
 
+    @property
+    def zone(self) -> str:
+        """That of the first accepted terms, also for the dates before them."""
+        return str(self.published_terms[0].body["zone"]) if self.published_terms else ZURICH
+
+    def day_start(self, day: date) -> int:
+        return day_start(day, self.zone)
+
+    def local_date(self, ms: int) -> date:
+        return local_date(ms, self.zone)
+
     def terms_on(self, day: date) -> Terms:
         """The terms in force on a local date: the latest effective ones, of those the one recorded last."""
-        current = BUILT_IN_VERSION
+        current = Terms("2023-02-02", date.min, {**BUILT_IN_TERMS, "zone": self.zone})
         for terms in self.published_terms:
             if current.effective_on <= terms.effective_on <= day:
                 current = terms
@@ -128,15 +106,12 @@ def is_valid(history: History, event: Event, recorded_at: int) -> bool:
             announced["type"] == "MaintenanceAnnounced" and announced["maintenance"] == event["maintenance"]
             for announced in history.maintenance.get(event["target"], [])
         )
-    if kind == "TermsPublished":
-        body = event["terms"]
-        if not _complete(BUILT_IN_TERMS, body) or body["zone"] != BUILT_IN_TERMS["zone"]:
-            return False
-        if not any(body["support"]["week"].values()):
-            return False
-        return not history.published_terms or date.fromisoformat(event["effective_on"]) >= local_date(
-            recorded_at
-        )
+    if kind in TERMS_EVENTS:
+        body = read_terms(event)
+        if body is None or not history.published_terms:
+            return body is not None
+        is_in_time = date.fromisoformat(event["effective_on"]) >= history.local_date(recorded_at)
+        return is_in_time and body["zone"] == history.zone
     return False
 
 
@@ -152,13 +127,6 @@ def _is_valid_ticket_event(history: History, event: Event) -> bool:
     return True
 
 
-def _complete(pattern: dict[str, Any], body: dict[str, Any]) -> bool:
-    return all(
-        key in body and (key == "week" or not isinstance(value, dict) or _complete(value, body[key]))
-        for key, value in pattern.items()
-    )
-
-
 def record_event(history: History, event: Event, recorded_at: int) -> None:
     """Adds an accepted event."""
     kind = event["type"]
@@ -168,9 +136,9 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
         history.tickets[event["ticket"]] = _ticket_with_coverage(history, event, recorded_at)
     elif kind in TICKET_EVENTS:
         history.tickets[event["ticket"]].events.append((recorded_at, event))
-    elif kind == "TermsPublished":
+    elif kind in TERMS_EVENTS and (body := read_terms(event)):
         effective_on = date.fromisoformat(event["effective_on"])
-        history.published_terms.append(Terms(event["version"], effective_on, event["terms"]))
+        history.published_terms.append(Terms(event["version"], effective_on, body))
     elif kind == "TargetsObserved":
         for target in event["targets"]:
             history.observations.setdefault(target, []).append(event)
@@ -188,14 +156,13 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
 
 def _ticket_with_coverage(history: History, event: Event, recorded_at: int) -> Ticket:
     """The ticket with what covers it: a subscription of the account active on the local date received."""
-    subscription, day = event["subscription"], local_date(parse(event["received_at"]))
+    subscription, day = event["subscription"], history.local_date(parse(event["received_at"]))
     events = [(recorded_at, event)]
     start = history.starts.get(subscription)
     if start is None or start["account"] != event["account"] or not active(history, subscription, day):
         return Ticket(None, None, "", events)
-    return Ticket(
-        subscription, history.terms_on(day), in_force(history, subscription, "deployment", day), events
-    )
+    deployment = in_force(history, subscription, "deployment", day)
+    return Ticket(subscription, terms_of(history, subscription, day), deployment, events)
 
 
 def active(history: History, subscription: str, day: date) -> bool:
@@ -218,20 +185,27 @@ def ends_on(history: History, subscription: str) -> date | None:
 
 
 def in_force(history: History, subscription: str, name: str, day: date) -> Any:
-    """A subscription's `price`, `deployment` or `targets` on a local date.
+    """A subscription's `price`, `deployment`, `targets` or `plan` on a local date.
 
-    Of two changes for one date the later recorded one counts.
+    Of two changes for one date the later recorded one counts. Null changes nothing, but for the plan: it is
+    the base.
     """
     start = history.starts[subscription]
-    value, since = start[name], date.fromisoformat(start["starts_on"])
+    value, since = start.get(name), date.fromisoformat(start["starts_on"])
     for change in history.changes.get(subscription, []):
         effective_on = date.fromisoformat(change["effective_on"])
-        if change.get(name) is not None and since <= effective_on <= day:
+        is_changed = name in change if name == "plan" else change.get(name) is not None
+        if is_changed and since <= effective_on <= day:
             value, since = change[name], effective_on
     return value
 
 
+def terms_of(history: History, subscription: str, day: date) -> Terms:
+    """The terms of a local date, for the plan that the subscription has on it."""
+    return history.terms_on(day).of_plan(in_force(history, subscription, "plan", day))
+
+
 def window(history: History, subscription: str) -> tuple[int, int | None]:
     """First instant of the service window and the first one after it (None: open)."""
-    end = ends_on(history, subscription)
-    return day_start(starts_on(history, subscription)), None if end is None else day_start(end)
+    start, end = starts_on(history, subscription), ends_on(history, subscription)
+    return history.day_start(start), None if end is None else history.day_start(end)

@@ -3,7 +3,8 @@
     emitted_events(lines) -> [{"type": "MonthClosed", ...}, ...]
 
 Takes the lines of a replay file as dicts. Leaves out what only the product can know: the `calculation` of a
-credit, the `reason` of a rejection, and the `digest` of a journal position.
+credit but for its `plan`, `claim` and `at_end`, the `reason` of a rejection, and the `digest` of a journal
+position.
 
 Where the published promise leaves something open or can be read in two ways, this model reads:
 
@@ -50,11 +51,11 @@ Subscriptions
     start of a subscription, under whatever account.
 15. An amount of 0.00 is no credit: nothing is granted until a total differs from zero.
 Terms
-16. The zone is the built-in one, Europe/Zurich: terms with another one are rejected. Rejected terms do not
-    count as "the first published".
+16. The zone is that of the first accepted terms, also for the built-in terms before them; until then it is
+    Europe/Zurich. Rejected terms do not count as "the first published".
     A version that is published twice counts as two.
-17. Complete terms have every key of the built-in ones, except under "week", which has some open time; other
-    values are not checked.
+17. Complete terms have every key of the built-in ones, except under "week", which has some open time. Of the
+    values only zones and what contradicts another field are checked.
 18. TermsNoticeDue goes once to each account with a subscription of which starts_on <= local date < ends_on;
     not again where a version is published again under its name.
 Slots
@@ -93,6 +94,20 @@ Quota
     an event is the cause. Prices in force count whether or not the service window has ended.
 33. Work belongs to the local date of its `at`, also in the future: it counts at once in a year that has
     opened.
+34. A year that was opened and whose terms have no quota any more stays, with a quota of 0 and no work.
+Plans, quarters, minimum, step and limit
+35. Minimum and step are those of the terms and the plan of the day on which the outage began. Thresholds
+    judge the length after the step. A lasting outage counts as in 4, so a close can restate earlier months.
+36. All months of a quarter that is judged as a whole have the terms of its first day in service; in another
+    quarter the `period` of each month's terms is ignored. The quarter's figures and credit come with the last
+    of its months that has a window, while that month is closed.
+37. A month without a promise of uptime excludes nothing and never closes; if it was closed, it is as in 11.
+38. The limit of maintenance is that of the month in which an instant lies. Used is all downtime that was
+    excluded since the limit's calendar period began, by whatever terms.
+39. The rule `per-day` leaves out outages with a credit of their own, and each date earns at its own rate.
+40. The days for a claim count from the period's last date in service, or from the date of the instant at
+    which the outage ended. Plan and conditions go with a revision that has a total, and cause none.
+41. A late response is late by the time on the clock of the severity that gave the due.
 """
 
 from collections.abc import Iterable
@@ -101,11 +116,13 @@ from datetime import date
 from itertools import takewhile
 from typing import Any
 
-from tests.oracle.clock import DAY, local_date, parse
-from tests.oracle.credits import SubscriptionView, money, months_due
+from tests.oracle.clock import DAY, parse
+from tests.oracle.credits import SubscriptionView, money
 from tests.oracle.history import TICKET_EVENTS, Event, History, active, is_valid, record_event, window
+from tests.oracle.periods import months_due
 from tests.oracle.support import PlannedEvent, Year, plan_events, price_days, recompute_year, years_due
 from tests.oracle.target_states import uptime_events
+from tests.oracle.terms import TERMS_EVENTS
 
 Line = dict[str, Any]
 
@@ -159,16 +176,13 @@ class Oracle:
             emitted.append({"type": "EventRejected", "source": line.get("source")})
             return emitted
         record_event(self.history, event, now)
-        if event["type"] == "TermsPublished" and event["major"]:
-            emitted += self._notices(event, local_date(now))
+        if event["type"] in TERMS_EVENTS and event["major"]:
+            emitted += self._notices(event, self.history.local_date(now))
         if event["type"] in TICKET_EVENTS:
             emitted += self._apply_ticket_event(event["ticket"])
         for subscription in self._affected_subscriptions(event):
             if event["type"] not in TICKET_EVENTS:
-                view = SubscriptionView(self.history, subscription, now, self.end)
-                for first in sorted(self.closed.get(subscription, {})):
-                    emitted += self._restate_month(view, first)
-                emitted += self._restate_credits(view)
+                emitted += self._restate_uptime(subscription, now)
             emitted += self._restate_years(subscription, now)
         return emitted + self._pass_time(now, computed_at=now)
 
@@ -201,10 +215,7 @@ class Oracle:
             for subscription in sorted(due[instant], key=self._sort_key):
                 items, now = due[instant][subscription], instant if computed_at is None else computed_at
                 if items.months or items.ends:
-                    view = SubscriptionView(self.history, subscription, now, self.end)
-                    for first in sorted(items.months):
-                        emitted += self._restate_month(view, first)
-                    emitted += self._restate_credits(view)
+                    emitted += self._restate_uptime(subscription, now, items.months)
                 for planned_event in items.planned:
                     self.emitted_count[planned_event.event["ticket"]] += 1
                     emitted.append(planned_event.event)
@@ -228,7 +239,7 @@ class Oracle:
         years, emitted = self.years.setdefault(subscription, {}), []
         for first in sorted({*years, *opening}):
             years[first], events = recompute_year(
-                self.history, subscription, first, local_date(now), years.get(first)
+                self.history, subscription, first, self.history.local_date(now), years.get(first)
             )
             emitted += events
         return emitted
@@ -239,7 +250,7 @@ class Oracle:
     def _affected_subscriptions(self, event: Event) -> list[str]:
         """The subscriptions that an event can concern, by account and id."""
         kind = event["type"]
-        if kind == "TermsPublished":
+        if kind in TERMS_EVENTS:
             subscriptions = list(self.history.starts)
         elif "target" in event or kind == "TargetsObserved":
             targets = event["targets"] if kind == "TargetsObserved" else [event["target"]]
@@ -256,8 +267,17 @@ class Oracle:
             subscriptions = [event["subscription"]] if kind.startswith("Subscription") else []
         return sorted(set(subscriptions), key=self._sort_key)
 
+    def _restate_uptime(
+        self, subscription: str, now: int, closing: Iterable[date] = ()
+    ) -> list[dict[str, Any]]:
+        """What has changed in the months and the credits of a subscription, those in `closing` included."""
+        closed = {*self.closed.get(subscription, {}), *closing}
+        view = SubscriptionView(self.history, subscription, now, self.end, closed)
+        months = [event for first in view.closed for event in self._restate_month(view, first)]
+        return months + self._restate_credits(view)
+
     def _restate_month(self, view: SubscriptionView, first: date) -> list[dict[str, Any]]:
-        months, figures = self.closed.setdefault(view.subscription, {}), view.figures(first)
+        months, figures = self.closed.setdefault(view.subscription, {}), view.month_figures(first)
         revision, last = months.get(first, [0, None])
         if figures == last:
             return []
@@ -267,7 +287,7 @@ class Oracle:
 
     def _restate_credits(self, view: SubscriptionView) -> list[dict[str, Any]]:
         granted = self.granted.setdefault(view.subscription, {})
-        expected_credits = view.expected_credits(set(self.closed.get(view.subscription, {})))
+        expected_credits = view.expected_credits()
         emitted = []
         for credit in sorted(expected_credits.keys() | granted.keys()):
             revision, before = granted.get(credit, [0, 0])
@@ -276,7 +296,7 @@ class Oracle:
                 continue
             granted[credit] = [revision + 1, total]
             _, cause, period = credit.removeprefix(view.subscription).split("/", 2)
-            terms = expected_credits[credit].terms if credit in expected_credits else self._old_terms(period)
+            conditions = expected_credits[credit].conditions() if total else {}
             emitted.append(
                 {
                     "type": "CreditAdjusted" if revision else "CreditGranted",
@@ -288,14 +308,11 @@ class Oracle:
                     "amount": money(total - before),
                     "total": money(total),
                     "currency": self.history.starts[view.subscription]["currency"],
-                    "terms": terms,
+                    "terms": view.terms_of_credit(cause, period).version,
+                    **({"calculation": conditions} if conditions else {}),
                 }
             )
         return emitted
-
-    def _old_terms(self, period: str) -> str:
-        """The terms of the day on which an outage began that is none any more."""
-        return self.history.terms_on(local_date(parse(period))).version
 
     def _ids(self, subscription: str) -> dict[str, Any]:
         return {"account": self.history.starts[subscription]["account"], "subscription": subscription}

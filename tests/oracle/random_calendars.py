@@ -13,7 +13,8 @@ from shared.codec import decode_event, encode
 from shared.events import TermsPublished
 from shared.terms import BUILT_IN
 from shared.time import DAY, HOUR, MINUTE
-from tests.oracle.support_hours import DAYS, OpenMinutes, zone_named
+from tests.oracle.clock import zone_named
+from tests.oracle.support_hours import DAYS, OpenMinutes
 
 ZONES = (
     *("Europe/Zurich", "Europe/Zurich", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe"),

@@ -6,7 +6,7 @@ from random import Random
 from typing import Any
 
 from tests.oracle.clock import DAY, HOUR, day_start, later, local_date, month_first, next_month, parse, show
-from tests.oracle.history import BUILT_IN_TERMS
+from tests.oracle.terms import BUILT_IN_TERMS
 
 Line = dict[str, Any]
 MINUTE = 60_000

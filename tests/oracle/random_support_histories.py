@@ -7,10 +7,10 @@ from random import Random
 from typing import Any
 
 from tests.oracle.clock import DAY, HOUR, day_start, later, show
-from tests.oracle.history import BUILT_IN_TERMS
 from tests.oracle.random_histories import EDGES, MINUTE, Line
 from tests.oracle.support import SEVERITIES, allowance
 from tests.oracle.support_hours import hours_of_terms
+from tests.oracle.terms import BUILT_IN_TERMS
 
 ACCOUNTS = ("A-1", "A-2")
 DEPLOYMENTS = ("cloud", "on-premises")

@@ -10,8 +10,8 @@ from fractions import Fraction
 from functools import cache
 from typing import Any, NamedTuple
 
-from tests.oracle.clock import day_start, later, local_date, next_day, parse, show
-from tests.oracle.history import History, Ticket, ends_on, in_force, starts_on
+from tests.oracle.clock import later, next_day, parse, show
+from tests.oracle.history import History, Ticket, ends_on, in_force, starts_on, terms_of
 from tests.oracle.support_hours import MINUTE, OpenMinutes, hours_of_terms
 
 HOUR_MINUTES = 60
@@ -27,11 +27,11 @@ class PlannedEvent(NamedTuple):
 
 
 def allowance(body: dict[str, Any], deployment: str, severity: str) -> int:
-    """Milliseconds of open time: `4h`, or `2bd` of the terms' business day."""
+    """Milliseconds of open time: `30m`, `4h`, or `2bd` of the terms' business day."""
     text = body["support"]["first_response"][deployment][severity]
     if text.endswith("bd"):
         return int(text[:-2]) * int(body["support"]["business_day_minutes"]) * MINUTE
-    return int(text[:-1]) * HOUR_MINUTES * MINUTE
+    return int(text[:-1]) * {"h": HOUR_MINUTES, "m": 1}[text[-1]] * MINUTE
 
 
 @cache
@@ -46,14 +46,14 @@ def plan_events(ticket: Ticket) -> list[PlannedEvent]:
     if ticket.subscription is None or ticket.terms is None:
         about = {"account": opened["account"], "ticket": opened["ticket"]}
         return [PlannedEvent(ticket.events[0][0], True, {"type": "TicketUncovered", **about})]
-    return _TicketPlan(ticket, ticket.terms.body).plan()
+    return [] if ticket.terms.body["support"] is None else _TicketPlan(ticket, ticket.terms.body).plan()
 
 
 class _TicketPlan:
     """Goes through the events of a covered ticket once, from its opening on."""
 
     def __init__(self, ticket: Ticket, body: dict[str, Any]) -> None:
-        self.ticket, self.body, self.support_hours = ticket, body, hours_of_terms(body)
+        self.ticket, self.body = ticket, body
         self.grace = body["support"]["news_grace_minutes"] * MINUTE
         opened = ticket.events[0][1]
         self.about = {name: opened[name] for name in ("account", "subscription", "ticket")}
@@ -62,6 +62,7 @@ class _TicketPlan:
         self.received = parse(opened["received_at"])
         self.severity = opened["severity"]
         self.due, self.at_risk = self._due_and_at_risk(self.received)
+        self.support_hours = hours_of_terms(body, self.severity)  # those that gave the due
         self.planned_risks: set[int] = set()  # each due instant that has a ResponseAtRisk
         self.missed = self.withdrawn = False
         self.response_at: int | None = None  # the earliest response
@@ -78,7 +79,7 @@ class _TicketPlan:
     def _due_and_at_risk(self, since: int) -> tuple[int, int]:
         percent = Fraction(self.body["support"]["at_risk_percent"])
         length = allowance(self.body, self.ticket.deployment, self.severity)
-        return _instants(self.support_hours, since, length, percent)
+        return _instants(hours_of_terms(self.body, self.severity), since, length, percent)
 
     def _plan(self, due: int, kind: str, immediate: bool = True, **more: Any) -> None:
         self.planned.append(PlannedEvent(due, immediate, {"type": kind, **self.about, **more}))
@@ -109,6 +110,7 @@ class _TicketPlan:
                 new = self._due_and_at_risk(at if raised else self.received)
                 if (new[0] < self.due) if raised else (new[0] > self.due):
                     self.due, self.at_risk = new
+                    self.support_hours = hours_of_terms(self.body, self.severity)
             self._plan_due(now)
         elif kind == "FirstResponseSent" and not self.withdrawn:
             at = parse(event["at"])
@@ -149,11 +151,12 @@ class Year:
 
 
 def years_due(history: History, subscription: str, until: int) -> list[tuple[int, date]]:
-    """(due, first day) of the years that begin at or before `until` and before the service window's end."""
+    """(due, first day) of the years with a quota that begin by `until` and before the window's end."""
     origin, ends = starts_on(history, subscription), ends_on(history, subscription)
     due, number = [], 0
-    while day_start(first := later(origin, 12 * number)) <= until and (ends is None or first < ends):
-        due.append((day_start(first), first))
+    while history.day_start(first := later(origin, 12 * number)) <= until and (ends is None or first < ends):
+        if terms_of(history, subscription, first).body["quota"] is not None:
+            due.append((history.day_start(first), first))
         number += 1
     return due
 
@@ -162,7 +165,9 @@ def price_days(history: History, subscription: str) -> list[int]:
     """The midnights at which a new price takes effect."""
     changes = history.changes.get(subscription, [])
     return [
-        day_start(date.fromisoformat(one["effective_on"])) for one in changes if one.get("price") is not None
+        history.day_start(date.fromisoformat(one["effective_on"]))
+        for one in changes
+        if one.get("price") is not None
     ]
 
 
@@ -176,10 +181,13 @@ def year_after(history: History, subscription: str, first: date) -> date:
 
 def quota_minutes(history: History, subscription: str, first: date, today: date) -> int:
     """An hour for each full `chf_per_hour` of the highest annual price of the year's dates up to today."""
+    quota = terms_of(history, subscription, first).body["quota"]
+    if quota is None:
+        return 0
     highest_prices = _highest(history, subscription, first)
-    price = Fraction(highest_prices[min((today - first).days + 1, len(highest_prices)) - 1])
+    price = Fraction(highest_prices[min(max((today - first).days, 0) + 1, len(highest_prices)) - 1])
     annual = price * {"year": 1, "month": 12}[history.starts[subscription]["term"]]
-    hours = annual // Fraction(history.terms_on(first).body["quota"]["chf_per_hour"])
+    hours = annual // Fraction(quota["chf_per_hour"])
     return int(hours) * HOUR_MINUTES
 
 
@@ -209,7 +217,7 @@ def work(history: History, subscription: str, first: date) -> dict[str, int]:
         if ticket.subscription != subscription or ticket.kind() != "account":
             continue
         for minutes, at in ticket.entries().values():
-            day = local_date(at)
+            day = history.local_date(at)
             if first <= day < after and (ends is None or day < ends) and minutes:
                 minutes_by_ticket[name] = minutes_by_ticket.get(name, 0) + minutes
     return minutes_by_ticket
@@ -219,9 +227,10 @@ def recompute_year(
     history: History, subscription: str, first: date, today: date, year: Year | None
 ) -> tuple[Year, list[dict[str, Any]]]:
     """The new state of a year, and the events that lead to it; `year` is None when it opens."""
-    terms = history.terms_on(first)
+    terms = terms_of(history, subscription, first)
     quota = quota_minutes(history, subscription, first, today)
-    used, emitted = work(history, subscription, first), []
+    rule, emitted = terms.body["quota"], []
+    used = {} if rule is None else work(history, subscription, first)
     account = history.starts[subscription]["account"]
     about = {"account": account, "subscription": subscription, "year_starts_on": first.isoformat()}
 
@@ -237,7 +246,8 @@ def recompute_year(
             figures = {"ticket": ticket, "used_minutes": running, "quota_minutes": quota}
             emitted.append({"type": "QuotaUsed", **about, **figures})
     warned = set()
-    for percent in sorted(set(terms.body["quota"]["warn_percent"])):
+    percents = set(rule["warn_percent"]) if rule else year.warned if year else set()
+    for percent in sorted(percents):
         crossed = running > 0 and running * 100 >= percent * quota
         was_warned = year is not None and percent in year.warned
         if crossed:

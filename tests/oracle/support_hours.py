@@ -9,14 +9,14 @@ Where the promise leaves it open: a minute in two intervals of one date is open 
 zero is due at the instant at which it begins, open or not; a holiday with an empty list of hours closes.
 """
 
-import importlib.resources
 import json
 from collections.abc import Iterator
 from datetime import date, datetime, timedelta
 from fractions import Fraction
 from functools import cache
 from typing import Any
-from zoneinfo import ZoneInfo
+
+from tests.oracle.clock import zone_named
 
 MINUTE = 60_000
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
@@ -26,13 +26,6 @@ NEVER = 4000  # days without any open time after which support counts as never o
 
 Intervals = tuple[tuple[int, int], ...]  # seconds of the wall clock, half-open
 Stretches = tuple[tuple[int, int], ...]  # instants in milliseconds, half-open
-
-
-@cache
-def zone_named(name: str) -> ZoneInfo:
-    """The zone by the rules of the pinned package, not of the machine."""
-    with importlib.resources.files("tzdata").joinpath("zoneinfo", *name.split("/")).open("rb") as rules:
-        return ZoneInfo.from_file(rules, key=name)
 
 
 def _offset(zone: str, second: int) -> int:
@@ -160,7 +153,10 @@ def _cached_hours(arguments: str) -> OpenMinutes:
     return OpenMinutes(*json.loads(arguments))
 
 
-def hours_of_terms(body: dict[str, Any]) -> OpenMinutes:
-    """The support hours of a version of the terms."""
+def hours_of_terms(body: dict[str, Any], severity: str | None = None) -> OpenMinutes:
+    """The support hours of a version of the terms; all hours for a severity that is always open."""
     support = body["support"]
-    return _cached_hours(json.dumps([body["zone"], support["week"], support["holidays"]]))
+    if severity in support.get("always_open", []):
+        return _cached_hours(json.dumps(["UTC", {day: [["00:00", "24:00"]] for day in DAYS}, []]))
+    zone = support.get("zone") or body["zone"]
+    return _cached_hours(json.dumps([zone, support["week"], support["holidays"]]))

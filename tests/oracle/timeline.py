@@ -5,15 +5,18 @@ state of a stretch is that of its first millisecond.
 """
 
 from bisect import bisect_right
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from itertools import pairwise
+from typing import Any
 
-from tests.oracle.clock import HOUR, day_start, local_date, month_first, next_day, next_month, parse
-from tests.oracle.history import History, Terms, ends_on, in_force, starts_on, window
+from tests.oracle.clock import HOUR, month_first, next_month, parse, quarter_first
+from tests.oracle.history import History, in_force, window
+from tests.oracle.periods import month_terms
 
 LONG_AGO = -(10**15)
 FAR_AHEAD = 10**15
+NOTHING_EXCLUDED = {"excluded": False}
 
 
 @dataclass(frozen=True)
@@ -94,15 +97,11 @@ def _bridge(history: History, parts: list[tuple[int, int, str]]) -> list[tuple[i
     for i in range(1, len(parts) - 1):
         start, end, state = parts[i]
         if state == "unmeasured" and parts[i - 1][2] == parts[i + 1][2] == "down":
-            hours = history.terms_on(local_date(start)).body["uptime"]["bridge_hours"]
+            uptime = history.terms_on(history.local_date(start)).body["uptime"]  # of the base, on any plan
+            hours = 6 if uptime is None else uptime["bridge_hours"]
             if end - start <= hours * HOUR:
                 bridged[i] = (start, end, "down")
     return _merge(bridged)
-
-
-def month_terms(history: History, subscription: str, first: date) -> Terms:
-    """A month is judged by the terms of the first day of (month and service window)."""
-    return history.terms_on(max(first, starts_on(history, subscription)))
 
 
 def excluded_windows(history: History, target: str) -> list[tuple[int, int, int]]:
@@ -131,22 +130,25 @@ def subscription_stretches(history: History, subscription: str, until: int) -> l
     starts = {target: [part.start for part in timeline] for target, timeline in timelines.items()}
     maintenance = {target: excluded_windows(history, target) for target in timelines}
 
-    edges = {opens, until} | {day_start(date.fromisoformat(change["effective_on"])) for change in changes}
+    edges = {opens, until} | {
+        history.day_start(date.fromisoformat(change["effective_on"])) for change in changes
+    }
     edges |= {edge for timeline in timelines.values() for part in timeline for edge in (part.start, part.end)}
     edges |= {edge for windows in maintenance.values() for start, end, _ in windows for edge in (start, end)}
-    first = month_first(local_date(opens))
-    while day_start(first) < until:
-        edges.add(day_start(first))
+    first = month_first(history.local_date(opens))
+    while history.day_start(first) < until:
+        edges.add(history.day_start(first))
         first = next_month(first)
 
     result = []
     rules = {}  # of each month
     inside = sorted(edge for edge in edges if opens <= edge <= until)
     for start, end in pairwise(inside):
-        day = local_date(start)
+        day = history.local_date(start)
         month = month_first(day)
         if month not in rules:
-            rules[month] = month_terms(history, subscription, month).body["uptime"]["maintenance"]
+            uptime = month_terms(history, subscription, month).body["uptime"]
+            rules[month] = NOTHING_EXCLUDED if uptime is None else uptime["maintenance"]
         rule = rules[month]
         down = excluded_down = any_excluded = unmeasured = reported = outage_may_continue = False
         current = in_force(history, subscription, "targets", day)
@@ -175,19 +177,27 @@ def subscription_stretches(history: History, subscription: str, until: int) -> l
                 reported,
             )
         )
+    return _within_limit(history, result, rules)
+
+
+def _within_limit(history: History, stretches: list[Stretch], rules: dict[date, Any]) -> list[Stretch]:
+    """Downtime in maintenance is down once the limit of its month's rule is used up."""
+    result: list[Stretch] = []
+    for part in stretches:
+        month = month_first(history.local_date(part.start))
+        limit = rules[month].get("limit")
+        if limit is None or not part.continues_outage:
+            result.append(part)
+            continue
+        firsts = {"month": month, "quarter": quarter_first(month), "year": month.replace(month=1)}
+        since = history.day_start(firsts[limit["per"]])
+        used = sum(one.end - one.start for one in result if one.continues_outage and one.start >= since)
+        used_up_at = min(part.end, part.start + max(0, limit["hours"] * HOUR - used))
+        if part.start < used_up_at:
+            result.append(replace(part, end=used_up_at))
+        if used_up_at < part.end:
+            result.append(replace(part, start=used_up_at, state="down", continues_outage=False))
     return result
-
-
-def window_in_month(history: History, subscription: str, first: date) -> int:
-    """`window_ms`: milliseconds of (month and service window) in which there is a target."""
-    ends = ends_on(history, subscription)
-    after = next_month(first) if ends is None else min(next_month(first), ends)
-    total, day = 0, max(first, starts_on(history, subscription))
-    while day < after:
-        if in_force(history, subscription, "targets", day):
-            total += day_start(next_day(day)) - day_start(day)
-        day = next_day(day)
-    return total
 
 
 @dataclass(frozen=True)

@@ -19,8 +19,8 @@ from tests.faults.stories import target_states, tickets
 from tests.faults.stories.probed_targets import add_probed_target
 from tests.faults.stories.story_builder import TERMS, Event, StoryBuilder
 from tests.oracle.clock import later
-from tests.oracle.history import BUILT_IN_TERMS
 from tests.oracle.model import emitted_events
+from tests.oracle.terms import BUILT_IN_TERMS
 
 NOW = date(2026, 11, 1)
 FIRST = date(2024, 1, 1)

@@ -1,0 +1,112 @@
+"""Documents of terms: which are accepted, what an event's type reads of them, and the terms of a plan."""
+
+from dataclasses import dataclass
+from datetime import date
+from typing import Any
+
+from tests.oracle.clock import ZURICH, is_zone
+
+Body = dict[str, Any]
+
+BUILT_IN_TERMS: Body = {
+    "zone": ZURICH,
+    "uptime": {
+        "target_percent": "99.5",
+        "close_after_hours": 6,
+        "bridge_hours": 6,
+        "maintenance": {"excluded": False, "notice_hours": 48},
+        "credit": {"rule": "started-day"},
+    },
+    "outage": {"longer_than_hours": 24, "credit": {"rule": "started-day"}},
+    "support": {
+        "week": {day: [["08:00", "17:00"]] for day in ("mon", "tue", "wed", "thu", "fri")},
+        "business_day_minutes": 540,
+        "holidays": [],
+        "at_risk_percent": 75,
+        "news_grace_minutes": 5,
+        "first_response": {
+            "cloud": {"down": "1h", "serious": "4h", "moderate": "1bd", "limited": "2bd"},
+            "on-premises": {"down": "4h", "serious": "1bd", "moderate": "2bd", "limited": "3bd"},
+        },
+    },
+    "quota": {"chf_per_hour": "1000", "warn_percent": [75, 90, 100]},
+}
+PROMISES = ("uptime", "outage", "support", "quota")
+TERMS_EVENTS = ("TermsPublished", "TermsPublishedV2")
+
+
+@dataclass(frozen=True)
+class Terms:
+    version: str
+    effective_on: date
+    body: Body
+    plan: str | None = None
+
+    def of_plan(self, plan: str | None) -> "Terms":
+        """Each section of the plan replaces that of the base; an unknown plan is the base."""
+        plans = self.body.get("plans", {})
+        if plan not in plans:
+            return self
+        return Terms(self.version, self.effective_on, {**self.body, **plans[plan]}, plan)
+
+
+def read_terms(event: dict[str, Any]) -> Body | None:
+    """The terms that an event publishes; None if they are invalid whatever came before."""
+    body: Body = event["terms"]
+    if event["type"] == "TermsPublished":
+        return _read_first_form(body)
+    if not set(BUILT_IN_TERMS) <= set(body) <= {*BUILT_IN_TERMS, "credits", "plans"}:
+        return None
+    of_plans = [{**body, **sections} for sections in body.get("plans", {}).values()]
+    return body if is_zone(body["zone"]) and all(map(_holds_together, [body, *of_plans])) else None
+
+
+def _read_first_form(body: Body) -> Body | None:
+    """TermsPublished has the fields of the built-in terms and tiers in percent, and ignores all others."""
+    if not _complete(BUILT_IN_TERMS, body) or body["zone"] != ZURICH:
+        return None
+    known, rule = _only(BUILT_IN_TERMS, body), body["uptime"]["credit"]
+    if rule["rule"] == "per-day":
+        return None
+    if rule["rule"] == "tiers":
+        if not all("percent_of_fee" in tier for tier in rule["tiers"]):
+            return None
+        known["uptime"]["credit"]["tiers"] = [
+            {name: tier[name] for name in ("below_percent", "percent_of_fee")} for tier in rule["tiers"]
+        ]
+    rows = known["support"]["first_response"].values()
+    in_minutes = any(allowance.endswith("m") for row in rows for allowance in row.values())
+    return known if not in_minutes and _holds_together(known) else None
+
+
+def _holds_together(body: Body) -> bool:
+    if not all(body[name] is None or _complete(BUILT_IN_TERMS[name], body[name]) for name in PROMISES):
+        return False
+    if body["outage"] is not None and body["uptime"] is None:
+        return False
+    if (support := body["support"]) is None:
+        return True
+    rows, always_open = support["first_response"].values(), support.get("always_open", [])
+    return (
+        any(support["week"].values())
+        and (support.get("zone") is None or is_zone(support["zone"]))
+        and not any(row[severity].endswith("bd") for row in rows for severity in always_open)
+    )
+
+
+def _has_fields(key: str, value: Any) -> bool:
+    return key != "week" and isinstance(value, dict)
+
+
+def _complete(pattern: Body, body: Body | None) -> bool:
+    return body is not None and all(
+        key in body and (not _has_fields(key, value) or _complete(value, body[key]))
+        for key, value in pattern.items()
+    )
+
+
+def _only(pattern: Body, body: Body) -> Body:
+    return {
+        key: _only(value, body[key]) if _has_fields(key, value) else body[key]
+        for key, value in pattern.items()
+    }
