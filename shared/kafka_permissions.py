@@ -93,6 +93,7 @@ ACCESSES = (
         reads=(SUBSCRIPTION_EVENTS, CREDITS, QUOTA, MONTHS, BILLING_CREDITS),
         writes=(SUBSCRIPTION_EVENTS, BILLING_CREDITS, DEAD_LETTERS),
         groups=("billing",),
+        watches=(TERMS_EVENTS,),
     ),
     Access(
         "support",

@@ -10,7 +10,6 @@ from typing import Any
 
 import structlog
 import uvicorn
-from fastapi import FastAPI
 from faststream.kafka import KafkaBroker
 from starlette.types import ASGIApp
 
@@ -79,7 +78,7 @@ class KafkaConnection:
 
 async def run_service(
     config: DatabaseConfig,
-    api: FastAPI,
+    api: ASGIApp,
     address: tuple[str, int],
     tasks: Mapping[str, Task],
     connection: KafkaConnection | None,

@@ -7,8 +7,8 @@ the permission to read it. While it cannot be read, the service works with the t
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 
+import structlog
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from sqlalchemy import Engine, Table
@@ -19,16 +19,19 @@ from shared.kafka_permissions import PermissionMissing, explain_error, permissio
 from shared.read_topic import read_topic
 from shared.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
-from shared.stored_terms import TermsRecord, read_records, store_records
+from shared.stored_terms import TermsRecord, read_accepted_terms, read_records, store_records
+from shared.terms import BUILT_IN
 from shared.topic_reader import RecordsMissing, RecordsUnreadable, follow_partitions, list_partitions
 from shared.topics import TERMS_EVENTS
+
+log = structlog.get_logger()
 
 _RETRY_S = 5.0
 
 
 def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
     """Makes `table` a copy of the topic as it is now, whichever of them was restored. Changes nothing where
-    the broker does not give the whole topic, which `follow_terms` reports. Raises BrokerUnreachable."""
+    the broker does not give the whole topic, which `TermsFollower` reports. Raises BrokerUnreachable."""
     try:
         _copy_topic(kafka, engine, table)
     except (PermissionMissing, RecordsMissing, RecordsUnreadable):
@@ -45,40 +48,75 @@ def _copy_topic(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
         _store(engine, table, published - stored, stored - published)
 
 
-async def follow_terms(
-    connection: KafkaConnection, engine: Engine, table: Table, report: Callable[[str | None], None]
-) -> None:
-    """Stores new records until it is cancelled; `catch_up_with_terms` must have run before `connection` is
-    connected. Calls `report` with why the topic cannot be read, or with None when it has been. Raises the
-    errors of the database."""
-    await connection.connected.wait()
-    kafka, has_failed = connection.kafka, False
-    while True:
-        try:
-            if has_failed:
-                await asyncio.to_thread(_copy_topic, kafka, engine, table)
-            await _follow(connection, engine, table, report)
-        except (KafkaError, OperatorError, OSError, TimeoutError) as error:
-            has_failed = True
-            report(str(explain_error(kafka, error)) or type(error).__name__)
-        await asyncio.sleep(_RETRY_S)
+class TermsFollower:
+    """Follows the topic for one service. `set_zone` is the time zone that its setting fixes, if any.
 
+    `zone` is the time zone that the service works in: that one, or else that of the terms."""
 
-async def _follow(
-    connection: KafkaConnection, engine: Engine, table: Table, report: Callable[[str | None], None]
-) -> None:
-    kafka, topic = connection.kafka, connection.kafka.topic(TERMS_EVENTS)
-    async with follow_partitions(kafka, f"garant-{connection.service}-terms") as reader:
-        if not await list_partitions(reader.consumer, [topic]):
-            raise permission_missing(kafka, f"read {topic}, or there is no such topic")
-        stored = await asyncio.to_thread(_read_stored, engine, table)
-        reader.assign({TopicPartition(topic, 0): stored[-1].offset + 1 if stored else 0})
-        report(None)
+    def __init__(
+        self, connection: KafkaConnection, engine: Engine, table: Table, set_zone: str | None
+    ) -> None:
+        self._connection, self._engine, self._table = connection, engine, table
+        self._set_zone, self._problem = set_zone, ""
+        self._zone_of_terms: str | None = None
+        self._read_zone()
+
+    @property
+    def zone(self) -> str:
+        return self._set_zone or self._zone_of_terms or BUILT_IN.zone
+
+    def catch_up(self) -> None:
+        """Like `catch_up_with_terms`. It must have run before the service is connected."""
+        catch_up_with_terms(self._connection.kafka, self._engine, self._table)
+        self._read_zone()
+
+    async def run(self) -> None:
+        """Stores new records until it is cancelled. Raises the errors of the database."""
+        await self._connection.connected.wait()
+        kafka, service = self._connection.kafka, self._connection.service
         while True:
-            if batch := await reader.fetch():
-                new = {TermsRecord(one.offset, one.timestamp, one.value or b"") for one in batch}
-                await asyncio.to_thread(_store, engine, table, new, set())
-                report(None)
+            try:
+                if self._problem:
+                    await asyncio.to_thread(_copy_topic, kafka, self._engine, self._table)
+                await self._follow()
+            except (KafkaError, OperatorError, OSError, TimeoutError) as error:
+                problem = str(explain_error(kafka, error)) or type(error).__name__
+                if problem != self._problem:
+                    meanwhile = f"{service} works with the terms that it knows, in {self.zone}"
+                    log.warning(f"{service}.terms.unread", error=problem, meanwhile=meanwhile)
+                self._problem = problem
+            await asyncio.sleep(_RETRY_S)
+
+    async def _follow(self) -> None:
+        kafka, service = self._connection.kafka, self._connection.service
+        topic = kafka.topic(TERMS_EVENTS)
+        async with follow_partitions(kafka, f"garant-{service}-terms") as reader:
+            if not await list_partitions(reader.consumer, [topic]):
+                raise permission_missing(kafka, f"read {topic}, or there is no such topic")
+            stored = await asyncio.to_thread(_read_stored, self._engine, self._table)
+            reader.assign({TopicPartition(topic, 0): stored[-1].offset + 1 if stored else 0})
+            await asyncio.to_thread(self._read_zone)  # another instance may have stored the first terms
+            while True:
+                if batch := await reader.fetch():
+                    new = {TermsRecord(one.offset, one.timestamp, one.value or b"") for one in batch}
+                    await asyncio.to_thread(_store, self._engine, self._table, new, set())
+                    await asyncio.to_thread(self._read_zone)
+                if self._problem:
+                    log.info(f"{service}.terms.read")
+                    self._problem = ""
+
+    def _read_zone(self) -> None:
+        with read_transaction(self._engine) as transaction:
+            terms = read_accepted_terms(transaction, self._table)
+        zone, service = terms.zone if terms.accepted else None, self._connection.service
+        if zone not in (None, self._zone_of_terms) and self._set_zone not in (None, zone):
+            setting = f"GARANT_{service.upper()}_ZONE"
+            log.warning(
+                f"{service}.zone.differs",
+                problem=f"{setting} is {self._set_zone}, but months, credits and deadlines "
+                f"follow the terms, in {zone}. Unset {setting} to follow them, too.",
+            )
+        self._zone_of_terms = zone
 
 
 def _read_stored(engine: Engine, table: Table) -> list[TermsRecord]:

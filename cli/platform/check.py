@@ -31,7 +31,7 @@ from shared.database import (
 )
 from shared.errors import OperatorError
 from shared.kafka import BrokerUnreachable, wait_for_broker
-from shared.kafka_permissions import ACCESS
+from shared.kafka_permissions import ACCESS, permission_missing
 from shared.kafka_security import SECURITY_GUIDE, UNREACHABLE
 from shared.settings import KafkaSettings
 from shared.topic_admin import describe_layout, layout_problems
@@ -96,6 +96,9 @@ def check(
             click.echo(f"ok: {one.service}")
     for line in kafka_mistakes:
         click.echo(f"error: kafka: {line}", err=True)
+    for one in () if kafka_mistakes else inputs:
+        if not one.mistakes and one.kafka is not None and (line := check_watched(one.service, one.kafka)):
+            click.echo(f"warning: {one.service}: {line}", err=True)
     for system, (level, line) in found:
         click.echo(f"{level}: {system.user}: {system.name}: {line}", err=level != "ok")
     if kafka_mistakes or refused or any(one.mistakes for one in inputs):
@@ -147,6 +150,20 @@ def _check_layout(service: str, kafka: KafkaSettings) -> tuple[list[str], list[s
     layout = describe_layout(kafka, topics)
     names = [kafka.topic(topic) for topic in topics]
     return layout_problems(kafka, layout, topics), [name for name in names if name not in layout.topics]
+
+
+def check_watched(service: str, kafka: KafkaSettings) -> str | None:
+    """A warning if the service may not read topics that it starts without, as after an upgrade."""
+    if not kafka.secured or not (access := ACCESS[service]).watches:
+        return None
+    try:
+        visible = describe_layout(kafka, (*access.topics, *access.watches)).topics
+    except UNREACHABLE:
+        return None
+    hidden = [name for topic in access.watches if (name := kafka.topic(topic)) not in visible]
+    if not hidden or not visible:  # the topics may be created next
+        return None
+    return str(permission_missing(kafka, f"read {', '.join(hidden)}"))
 
 
 def check_databases(services: Sequence[ServiceInputs]) -> None:

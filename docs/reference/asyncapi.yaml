@@ -665,6 +665,13 @@ operations:
           enum:
           - garant-billing
         bindingVersion: 0.5.0
+  billing.receive.terms.events:
+    action: receive
+    channel:
+      $ref: '#/channels/terms.events'
+    summary: billing (ledger and invoices) reads terms.events
+    tags:
+    - name: billing
   billing.send.subscription.events:
     action: send
     channel:
@@ -2740,8 +2747,7 @@ components:
       - credit
     PerDay:
       title: PerDay
-      description: Each date that an outage of more than `longer_than_minutes` touches earns `hours_of_fee` of its
-        rate.
+      description: Each date that an outage of more than `longer_than_minutes` touches earns `hours_of_fee`.
       type: object
       properties:
         rule:

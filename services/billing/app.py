@@ -1,19 +1,21 @@
 """The billing service: its HTTP API, its consumer, the event outbox and the loop that issues invoices.
 
-When it starts, it first books what Kafka has and its database has lost. From then on it works without Kafka
-too: events wait in the outbox, and invoices are issued.
+When it starts, it first reads the terms, and books what Kafka has and its database has lost. From then on it
+works without Kafka too: events wait in the outbox, and invoices are issued.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
 import structlog
+from fastapi import FastAPI
 from sqlalchemy import Engine
+from starlette.types import Receive, Scope, Send
 
 from services.billing import metrics
 from services.billing.api import build_api
@@ -37,7 +39,13 @@ from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirme
 from services.billing.rounds import run_round
 from services.billing.settings import SUPPORT_TOKEN, TOKEN, BillingSettings
 from services.billing.startup_gate import StartupGate
-from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX, invoice_emails
+from services.billing.tables import (
+    BILLING_DATABASE,
+    CREDIT_OUTBOX,
+    EVENT_OUTBOX,
+    invoice_emails,
+    terms_records,
+)
 from services.billing.work_poller import WorkPoller
 from shared.database import (
     TRANSFERRING_CREDITS,
@@ -56,6 +64,7 @@ from shared.metrics import update_lag
 from shared.service_runner import KafkaConnection, run_service
 from shared.settings import DatabaseSettings, KafkaSettings
 from shared.support_client import SupportClient
+from shared.terms_follower import TermsFollower
 from shared.tokens import caller_token, service_token
 from shared.topics import Topic
 
@@ -92,31 +101,49 @@ async def _run(
     )
     heartbeat, connection = Heartbeat("consumer"), KafkaConnection(kafka, "billing")
     topics = CREDITS_ONLY_TOPICS if settings.rules.credits_only else TOPICS
-    subscriber = subscribe(connection, engine, clock, heartbeat.busy, settings.limits, topics)
-    api = build_api(
-        engine,
-        settings.rules,
-        token,
-        clock,
-        heartbeat.stuck,
-        lambda: connection.problems(subscriber),
-        connector,
-        partitions=kafka.partitions(EVENT_OUTBOX.topic),
-    )
-    api.include_router(
-        limit_preview_routes(engine, settings.limits, clock), dependencies=guarded(TOKEN, token)
-    )
-
+    terms = TermsFollower(connection, engine, terms_records, settings.set_zone)
     gate = StartupGate(kafka, engine)
-    api.add_middleware(gate.guard)
-    restore = partial(gate.open_after, partial(restore_at_start, kafka, engine, settings, clock))
 
+    def current() -> BillingSettings:
+        return settings.in_zone(terms.zone)
+
+    subscriber = subscribe(connection, engine, clock, heartbeat.busy, lambda: current().limits, topics)
+
+    @lru_cache(
+        maxsize=1
+    )  # routes keep their rules, so they are built again when the first terms bring a zone
+    def api_in(zone: str) -> FastAPI:
+        local = settings.in_zone(zone)
+        api = build_api(
+            engine,
+            local.rules,
+            token,
+            clock,
+            heartbeat.stuck,
+            lambda: connection.problems(subscriber),
+            connector,
+            partitions=kafka.partitions(EVENT_OUTBOX.topic),
+        )
+        api.include_router(
+            limit_preview_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token)
+        )
+        return api
+
+    async def api(scope: Scope, receive: Receive, send: Send) -> None:
+        await api_in(terms.zone)(scope, receive, send)
+
+    def catch_up() -> None:
+        terms.catch_up()
+        restore_at_start(kafka, engine, current(), clock)
+
+    api_in(terms.zone)  # ahead of the first request
     poller = WorkPoller(engine)
     tasks = {
         "poller": poller.run(),
-        "consumer": connection.run(restore),
+        "consumer": connection.run(partial(gate.open_after, catch_up)),
+        "terms": terms.run(),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
-        "invoices": _issue_invoices(settings, gate, engine, clock, partial(heartbeat.beat, "invoices")),
+        "invoices": _issue_invoices(current, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }
     if settings.email_invoices:
@@ -129,12 +156,12 @@ async def _run(
         tasks[name] = publish_outbox(connection, engine, outbox, metrics.PUBLISHED, clock, beat, wait)
     if settings.rules.credits_only:
         beat = partial(heartbeat.beat, "credit transfers")
-        tasks["credit transfers"] = _transfer_credits(settings, gate, engine, connector, clock, beat)
-    await run_service(BILLING_DATABASE, api, (settings.host, settings.port), tasks, connection)
+        tasks["credit transfers"] = _transfer_credits(current, gate, engine, connector, clock, beat)
+    await run_service(BILLING_DATABASE, gate.guard(api), (settings.host, settings.port), tasks, connection)
 
 
 async def _issue_invoices(
-    settings: BillingSettings,
+    current: Callable[[], BillingSettings],
     gate: StartupGate,
     engine: Engine,
     clock: Clock,
@@ -142,17 +169,18 @@ async def _issue_invoices(
 ) -> None:
     await gate.wait(beat)
     cache = ChangeCache[Backlog]()
-    issue = partial(
-        issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, cache=cache
-    )
     while True:
+        settings = current()
+        issue = partial(
+            issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, cache=cache
+        )
         await run_round(issue, beat)
         beat()
         await asyncio.sleep(settings.issue_every_s)
 
 
 async def _transfer_credits(
-    settings: BillingSettings,
+    current: Callable[[], BillingSettings],
     gate: StartupGate,
     engine: Engine,
     connector: Connector | None,
@@ -161,9 +189,10 @@ async def _transfer_credits(
 ) -> None:
     """Transfers credits to the system that issues the invoices. On PostgreSQL one instance at a time does."""
     await gate.wait(beat)
-    async with leadership(engine, TRANSFERRING_CREDITS, settings.issue_every_s, beat):
+    async with leadership(engine, TRANSFERRING_CREDITS, current().issue_every_s, beat):
         cache = ChangeCache[list[str]]()
         while True:
+            settings = current()
             await run_round(partial(plan_transfers, engine, clock, cache), beat)
             if connector is not None:
                 await run_round(partial(transfer_credits, engine, connector, settings.zone, clock), beat)

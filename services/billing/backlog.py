@@ -31,7 +31,7 @@ class Backlog(Struct, frozen=True):
 def read_backlog(
     connection: Connection, rules: InvoicingRules, now: Instant, cache: ChangeCache[Backlog]
 ) -> Backlog:
-    """The backlog as of `now`. The `cache` is for these `rules` alone."""
+    """The backlog as of `now`. The `cache` is for these `rules` alone, in whatever time zone."""
     today = local_date(now, rules.zone)
 
     def read() -> Backlog:
@@ -42,4 +42,4 @@ def read_backlog(
             read_ledger_figures(connection, unsettled),
         )
 
-    return cache.read(connection, now, today, read)
+    return cache.read(connection, now, (today, rules.zone), read)

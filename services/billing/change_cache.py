@@ -21,6 +21,7 @@ from services.billing.tables import (
     releases,
     subscription_events,
     subscriptions,
+    terms_records,
     voids,
 )
 from shared.time import HOUR, Instant
@@ -32,13 +33,14 @@ COUNTED = (
     *(invoices, invoice_lines, voids),
     *(ledger_entries, limit_checks, releases),
 )
-"""Append-only tables. A reading that is kept may depend on these, on the dates in `import_holds`, and on
-nothing else that is not in its key."""
+"""Append-only tables. A reading that is kept may depend on these, on the dates in `import_holds`, on the
+terms, and on nothing else that is not in its key."""
 
 _hold = import_holds.c.subscription + cast(import_holds.c.imported_on, String)
 _CONTENTS = select(
     *(select(func.count()).select_from(one).scalar_subquery() for one in COUNTED),
     select(func.aggregate_strings(_hold, " ")).scalar_subquery(),
+    select(func.sum(terms_records.c.appended_at)).scalar_subquery(),
 )
 _TRIGGERS = {
     "sqlite": [f"{one.name}_no_{action}" for one in COUNTED for action in ("update", "delete")],

@@ -58,12 +58,12 @@ def subscribe(
     engine: Engine,
     clock: Clock,
     busy: Callable[[bool], None],
-    limits: CreditLimits,
+    limits: CreditLimits | Callable[[], CreditLimits],
     topics: tuple[Topic, ...] = TOPICS,
 ) -> Any:
     """Makes the broker of `connection` consume `topics` once it is started, and returns its subscriber. See
-    `consume_topics` for `busy`."""
-    consumer = _Consumer(connection, engine, clock, limits)
+    `consume_topics` for `busy`. `limits` may be a function that gives the present ones."""
+    consumer = _Consumer(connection, engine, clock, limits if callable(limits) else lambda: limits)
     return consume_topics(connection, topics, engine, positions, consumer.handle_batch, busy, _MAX_RECORDS)
 
 
@@ -71,7 +71,7 @@ class _Consumer:
     """Handles the records of each topic."""
 
     def __init__(
-        self, connection: KafkaConnection, engine: Engine, clock: Clock, limits: CreditLimits
+        self, connection: KafkaConnection, engine: Engine, clock: Clock, limits: Callable[[], CreditLimits]
     ) -> None:
         self._broker, self._kafka, self._engine = connection.broker, connection.kafka, engine
         self._clock, self._limits = clock, limits
@@ -112,7 +112,7 @@ class _Consumer:
         offsets = {partition_name(CREDITS.name, record.partition): record.offset for record in records}
         received = [one for _, one in readable]
         results = await asyncio.to_thread(
-            book_credits, self._engine, received, self._clock, self._limits, offsets
+            book_credits, self._engine, received, self._clock, self._limits(), offsets
         )
         for (record, one), result in zip(readable, results, strict=True):
             _report(record, CREDITS, "credit", one.credit, result, metrics.CREDITS)

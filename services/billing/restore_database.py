@@ -14,6 +14,7 @@ import structlog
 from sqlalchemy import Connection, Engine, insert, select
 from sqlalchemy.exc import IntegrityError
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.credit_ledger import book_credit
 from services.billing.credit_limits import CreditLimits
 from services.billing.parties import InvoicingRules
@@ -31,7 +32,7 @@ from services.billing.restore_transfers import restore_transfers
 from services.billing.restored_events import book_restored_events
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions import find_held_subscriptions
-from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, positions, subscriptions
+from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, positions, subscriptions, terms_records
 from shared.cloudevents import Origin
 from shared.codec import Undecodable, decode_credit
 from shared.consumer_offsets import partition_name, read_offsets
@@ -48,6 +49,7 @@ from shared.outbox_restore import (
     take_lost_events,
 )
 from shared.settings import KafkaSettings
+from shared.terms_follower import catch_up_with_terms
 from shared.time import Instant
 from shared.topics import CREDITS, SUBSCRIPTION_EVENTS, Topic
 
@@ -85,9 +87,11 @@ def restore_database(
 
     Raises NotAligned, InvalidRequest for a `last_invoice` that is none, and like `read_topic`.
     """
-    rules = settings.rules
     of_subscriptions, of_credits = _read_own_events(kafka, engine)
+    catch_up_with_terms(kafka, engine, terms_records)
     with write_transaction(engine) as connection:
+        settings = settings.in_zone(accepted_terms(connection).zone)
+        rules = settings.rules
         restored = [
             f"{restore_subscription_events(connection, of_subscriptions, rules)} events restored from Kafka",
             f"{restore_credit_events(connection, of_credits, rules)} events restored from Kafka",

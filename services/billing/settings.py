@@ -19,6 +19,7 @@ class BillingSettings(ServiceSettings):
 
     port: int = Field(default=28083, ge=1, le=65_535)
     zone: ZoneName = "Europe/Zurich"
+    """The time zone of invoice dates and daily limits. Unless it is set, the terms decide: see `in_zone`."""
     invoiced_by: InvoicedBy = "garant"
     """Who issues the invoices. If it is not Garant, another system gets the credits to deduct."""
     round_to_5_cents: bool = True
@@ -51,6 +52,15 @@ class BillingSettings(ServiceSettings):
     def _check_limit(cls, text: str) -> str:
         parse_limit(text)
         return text
+
+    @property
+    def set_zone(self) -> str | None:
+        """The time zone, if it was set."""
+        return self.zone if "zone" in self.model_fields_set else None
+
+    def in_zone(self, of_terms: str) -> BillingSettings:
+        """These settings with the time zone of the terms, unless they have one of their own."""
+        return self.model_copy(update={"zone": self.set_zone or of_terms})
 
     @property
     def rules(self) -> InvoicingRules:

@@ -17,4 +17,4 @@ def accepted_terms(connection: Connection) -> TermsVersions:
 
 def local_zone(connection: Connection, settings: SupportSettings) -> str:
     """The time zone of dates and times: GARANT_SUPPORT_ZONE where it is set, else that of the terms."""
-    return settings.zone if "zone" in settings.model_fields_set else accepted_terms(connection).zone
+    return settings.set_zone or accepted_terms(connection).zone

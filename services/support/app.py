@@ -30,13 +30,14 @@ from services.support.notifications.write_notifications import write_notificatio
 from services.support.rejections.consumer import follow_rejections
 from services.support.restore_database import restore_at_start
 from services.support.settings import TOKEN, SupportSettings
-from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE
+from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
 from shared.database import Clock, lock_database_file, migrate, open_engine, wall_clock, write_transaction
 from shared.event_outbox import publish_outbox
 from shared.health import Heartbeat, check_port
 from shared.metrics import update_lag
 from shared.service_runner import KafkaConnection, Task, run_service
 from shared.settings import DatabaseSettings, KafkaSettings
+from shared.terms_follower import TermsFollower
 from shared.tokens import service_token
 
 log = structlog.get_logger()
@@ -76,6 +77,7 @@ async def _run(
     heartbeat, connection = Heartbeat("consumer"), KafkaConnection(kafka, "support")
     may_ingest, mailbox = asyncio.Event(), MailboxState()
     subscriber = subscribe(connection, engine, settings, clock, heartbeat.busy)
+    terms = TermsFollower(connection, engine, terms_records, settings.set_zone)
 
     def ready() -> list[str]:
         email_problems = mailbox_problems(settings, mailbox, watched=may_ingest.is_set())
@@ -84,9 +86,13 @@ async def _run(
     def beat(part: str) -> Callable[[], None]:
         return lambda: heartbeat.beat(part)
 
-    restore = partial(asyncio.to_thread, restore_at_start, kafka, engine, clock)
+    def catch_up() -> None:
+        terms.catch_up()
+        restore_at_start(kafka, engine, clock)
+
     parts: dict[str, Task] = {
-        "consumer": connection.run(restore),
+        "consumer": connection.run(partial(asyncio.to_thread, catch_up)),
+        "terms": terms.run(),
         "outbox": publish_outbox(
             connection,
             engine,

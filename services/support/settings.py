@@ -54,7 +54,7 @@ class SupportSettings(ServiceSettings):
 
     port: int = Field(default=28084, ge=1, le=65_535)
     zone: ZoneName = "Europe/Zurich"
-    """The time zone of dates in emails and on pages."""
+    """The time zone of dates in emails and on pages. Unless it is set, the terms decide: see `local_zone`."""
 
     address: Address = "support@garant.example"
     """The address that customers write to. Every email that we send comes from it."""
@@ -233,6 +233,11 @@ class SupportSettings(ServiceSettings):
             max_bytes=self.max_message_bytes,
             tokens=access_tokens(self, self.imap_login(), self.imap_user or self.address),
         )
+
+    @property
+    def set_zone(self) -> str | None:
+        """The time zone, if it was set."""
+        return self.zone if "zone" in self.model_fields_set else None
 
     def relay(self) -> SmtpRelay | None:
         """The mail relay that takes the emails that we send, if there is one. Raises SettingsInvalid."""

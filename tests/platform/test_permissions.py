@@ -26,6 +26,8 @@ def imported_topics(service: str) -> set[str]:
             if isinstance(node, ast.ImportFrom) and node.module == "shared.topics":
                 found = [getattr(topics, alias.name) for alias in node.names]
                 names |= {topic.name for topic in found if isinstance(topic, Topic)}
+            elif isinstance(node, ast.ImportFrom) and node.module == "shared.terms_follower":
+                names.add(topics.TERMS_EVENTS.name)
     return names
 
 

@@ -28,6 +28,7 @@ from kafka.admin import (
 from kafka.errors import ClusterAuthorizationFailedError
 from structlog.testing import CapturingLogger
 
+from cli.platform.check import check_watched
 from cli.platform.permissions import all_grants, apply_grants
 from services.probe.check_result import SlotResults
 from services.probe.publisher import Publisher, encode_record
@@ -326,20 +327,25 @@ def test_a_service_that_loses_its_permissions_ends_and_continues_once_it_has_the
     assert list(read_topic(auditor, DEAD_LETTERS)) == []
 
 
+def stop_and_take_watched_topics(secure: SecureKafka, installation: Installation, service: str) -> None:
+    settings = secure.super_user(installation.prefix)
+    installation.processes[service].terminate()
+    installation.processes[service].wait(60)
+    admin = KafkaAdminClient(bootstrap_servers=secure.plain)
+    for topic in ACCESS[service].watches:
+        named = ResourcePatternFilter(
+            ResourceType.TOPIC, settings.topic(topic), ACLResourcePatternType.LITERAL
+        )
+        principal = f"User:{user(settings, service)}"
+        admin.delete_acls([ACLFilter(principal, None, ACLOperation.READ, ACLPermissionType.ANY, named)])
+    admin.close()
+
+
 def test_support_works_with_the_permissions_of_before_an_upgrade_and_lists_rejections_with_the_new_ones(
     secure: SecureKafka, installation: Installation
 ) -> None:
     settings = secure.super_user(installation.prefix)
-    installation.processes["support"].terminate()
-    installation.processes["support"].wait(60)
-    admin = KafkaAdminClient(bootstrap_servers=secure.plain)
-    for topic in ACCESS["support"].watches:
-        named = ResourcePatternFilter(
-            ResourceType.TOPIC, settings.topic(topic), ACLResourcePatternType.LITERAL
-        )
-        principal = f"User:{user(settings, 'support')}"
-        admin.delete_acls([ACLFilter(principal, None, ACLOperation.READ, ACLPermissionType.ANY, named)])
-    admin.close()
+    stop_and_take_watched_topics(secure, installation, "support")
     cancelled = encode(MaintenanceCancelled("shop", "M-404", OUTAGE))
     asyncio.run(
         publish(secure.settings("operator", installation.prefix), settings.topic(UPTIME_CHANGES), cancelled)
@@ -349,6 +355,21 @@ def test_support_works_with_the_permissions_of_before_an_upgrade_and_lists_rejec
     eventually(lambda: installation.is_ready("support"))
     secure.grant_permissions(installation.prefix)
     eventually(lambda: "M-404" in str(installation.request("support", "GET", "/rejections")))
+
+
+def test_billing_works_with_the_permissions_of_before_an_upgrade_and_reads_the_terms_with_the_new_ones(
+    secure: SecureKafka, installation: Installation
+) -> None:
+    stop_and_take_watched_topics(secure, installation, "billing")
+    installation.start("billing")
+    eventually(lambda: "garant platform permissions --apply" in installation.log("billing").read_text())
+    eventually(lambda: installation.is_ready("billing"))
+    installation.request("billing", "POST", "/invoices", {"through": "2026-01-01"})
+    as_billing = secure.settings("billing", installation.prefix)
+    assert f"to read {installation.prefix}terms.events" in str(check_watched("billing", as_billing))
+    secure.grant_permissions(installation.prefix)
+    eventually(lambda: "billing.terms.read" in installation.log("billing").read_text())
+    assert check_watched("billing", as_billing) is None
 
 
 async def test_a_service_that_is_refused_for_a_while_logs_when_it_began_and_ended(

@@ -271,6 +271,14 @@ spec:
       - Read
       - Write
       host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: terms.events
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
   quotas:
     producerByteRate: 8388608
     consumerByteRate: 33554432
