@@ -23,6 +23,7 @@ from services.status import metrics
 from services.status.event_publisher import until_applied
 from services.status.history.projection import PageProjection, ProjectionState, UnusableRecord
 from services.status.history.verdicts import Verdict
+from services.status.plans_in_use import note_subscription
 from services.status.snapshot import encode_snapshot
 from services.status.topic_follower import Records, TopicFollower, TopicReplaced
 from shared import topic_reader
@@ -62,6 +63,10 @@ async def follow_partitions(
         yield reader.consumer
 
 
+class _InStep(Exception):
+    """Ends the second reading of the journal."""
+
+
 class EventConsumer:
     """Applies events to `projection`, and saves it at `snapshot_path` every `save_every_s` seconds and at the
     end. Whoever calls the projection must run in the same thread.
@@ -84,10 +89,11 @@ class EventConsumer:
         self._snapshot_path, self._save_every_s = snapshot_path, save_every_s
         self._events = TopicFollower(kafka, "garant-status", (PROBE_TARGETS, UPTIME_CHANGES), clock)
         self._journal = TopicFollower(kafka, "garant-status-journal", (TERMS_EVENTS, JOURNAL), clock)
+        self._earlier = TopicFollower(kafka, "garant-status-subscriptions", (JOURNAL,), clock)
         self._has_verdicts = False
         self._events_read, self._save_now = asyncio.Event(), asyncio.Event()
         self._on_change: Callable[[], None] = lambda: None
-        projection.consumed_until = 0
+        projection.consumed_until, projection.knows_subscriptions = 0, False
         projection.state.partial |= not projection.positions
         self._saved_positions = self._positions()
 
@@ -134,6 +140,7 @@ class EventConsumer:
                     async with asyncio.TaskGroup() as tasks:
                         tasks.create_task(self._follow_events())
                         tasks.create_task(self._follow_journal())
+                        tasks.create_task(self._read_earlier_subscriptions())
                         tasks.create_task(self._save_snapshots())
                 except* TopicReplaced as errors:
                     log.error("status.topic.replaced", why=str(errors.exceptions[0]), next="reads all events")
@@ -141,6 +148,7 @@ class EventConsumer:
                     self.caught_up = self._has_verdicts = False
                     self._events.forget()
                     self._journal.forget()
+                    self._projection.knows_subscriptions = False
                     self._events_read.clear()
         finally:
             if self._saved_positions != self._positions():
@@ -155,8 +163,31 @@ class EventConsumer:
         positions = self._projection.state.journal.positions
         await self._journal.run(positions, self._apply_journal, self._note_progress, RETRY_S, CHECK_EVERY_S)
 
+    async def _read_earlier_subscriptions(self) -> None:
+        """After an upgrade, reads the journal once more for the subscriptions that the snapshot lacks, until
+        it has come as far as `_follow_journal`. The page does not wait for that."""
+        state, positions = self._projection.state.journal, dict[str, int]()
+
+        def note(records: Records) -> None:
+            for _, record in records:
+                note_subscription(state.subscriptions, record.partition, record.offset, record.value or b"")
+
+        def stop_when_in_step() -> None:
+            followed = {name: at for name, at in state.positions.items() if name.startswith(JOURNAL.name)}
+            if all(positions.get(name, 0) >= at for name, at in followed.items()):
+                state.subscriptions.is_in_step = True
+                raise _InStep
+
+        if not state.subscriptions.is_in_step:
+            with contextlib.suppress(_InStep):
+                stop_when_in_step()
+                await self._earlier.run(positions, note, stop_when_in_step, RETRY_S, CHECK_EVERY_S)
+
     def _note_progress(self) -> None:
         events, journal, projection = self._events, self._journal, self._projection
+        projection.knows_subscriptions = (
+            journal.caught_up and projection.state.journal.subscriptions.is_in_step
+        )
         metrics.KAFKA_AWAY.set(bool(events.problem or journal.problem))
         if events.caught_up:
             self._events_read.set()
@@ -204,8 +235,11 @@ class EventConsumer:
             self._on_change()
 
     def _apply_journal(self, records: Records) -> None:
+        subscriptions = self._projection.state.journal.subscriptions
         for topic, record in records:
             if topic is JOURNAL:
+                if subscriptions.is_in_step:
+                    note_subscription(subscriptions, record.partition, record.offset, record.value or b"")
                 self._projection.note_entry(record.partition, record.offset, record.value or b"")
         self._apply_events([(topic, record) for topic, record in records if topic is TERMS_EVENTS])
 
@@ -226,10 +260,11 @@ class EventConsumer:
             return "unusable"
         return "shown" if changed else "unused"
 
-    def _positions(self) -> tuple[dict[str, int], dict[str, int], bool]:
+    def _positions(self) -> tuple[dict[str, int], dict[str, int], bool, bool]:
         """What tells one snapshot from another."""
         state = self._projection.state
-        return dict(state.positions), dict(state.journal.positions), state.partial
+        journal = state.journal
+        return dict(state.positions), dict(journal.positions), state.partial, journal.subscriptions.is_in_step
 
     async def _save_snapshots(self) -> None:
         """Saves also while Kafka is away: a process that starts then writes its pages from the snapshot."""

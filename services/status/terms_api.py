@@ -17,6 +17,7 @@ from services.status.api_responses import Time
 from services.status.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.history.projection import PageProjection
 from services.status.history.verdicts import JudgedTerms, Verdict, accepted_terms
+from services.status.plans_in_use import SubscriptionsAffected, check_subscriptions
 from services.status.tables import published_terms
 from shared.author import current_author
 from shared.calendar import local_date
@@ -89,6 +90,21 @@ def terms_routes(
             verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
             raise Conflict(f"version {event.version} is published already ({verdict}); choose another name")
         _check(projection.judged_terms(), event, now)
+        check_against_subscriptions(event)
+
+    def check_against_subscriptions(event: TermsPublished) -> None:
+        known = projection.state.journal.subscriptions if projection.knows_subscriptions else None
+        earlier = [one.event for one in projection.judged_terms() if _may_count(one)]
+        try:
+            check_subscriptions(known, earlier, event)
+        except SubscriptionsAffected as error:
+            raise _wrong_field(str(error), "terms", error.field) from None
+
+    @routes.post("/terms/check-subscriptions", status_code=204)
+    async def check_only_subscriptions(new: NewTerms) -> None:
+        """Refuses terms that drop a plan in use or change the time zone of subscriptions, whatever their name
+        and date. It is for those who publish on the topic themselves."""
+        check_against_subscriptions(_read_terms(new))
 
     @routes.post("/terms/check", status_code=204)
     async def check(new: NewTerms) -> None:

@@ -27,6 +27,7 @@ from services.status.history.target_history import (
 )
 from services.status.history.verdicts import JudgedTerms, TermsRecords, accepted_terms, has_terms, judge_terms
 from services.status.page_config import PageConfig, add_components
+from services.status.plans_in_use import KnownSubscriptions
 from services.status.site import (
     ConditionChange,
     Group,
@@ -72,6 +73,7 @@ class JournalState(Struct):
     origins: dict[str, tuple[int, int]] = {}
     terms: TermsRecords = msgspec.field(default_factory=TermsRecords)
     to_order: list[tuple[Source, EventOfOneTarget]] = []
+    subscriptions: KnownSubscriptions = msgspec.field(default_factory=KnownSubscriptions)
 
 
 class ProjectionState(Struct):
@@ -100,7 +102,7 @@ class UnusableRecord(ValueError):
 
 class PageProjection:
     """`state` was saved by an earlier projection. While Kafka is away, `consumed_until` says up to when all
-    events were read (ms).
+    events were read (ms). `knows_subscriptions` is False while those in the state may be incomplete.
 
     `config` is the page as the file has it, with the components that staff have added."""
 
@@ -109,6 +111,7 @@ class PageProjection:
     ) -> None:
         self.config = self._file_config = config
         self.consumed_until: int | None = None
+        self.knows_subscriptions = True
         self._silent_after_ms = silent_after_ms
         self._now = page_time(now_ms, "UTC", silent_after_ms)
         self.restart(state)
