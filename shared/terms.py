@@ -285,6 +285,12 @@ class Terms(_Section, frozen=True, dict=True):
     def __hash__(self) -> int:
         return hash((self.zone, self.uptime, self.outage, self.support, self.quota, self.credits))
 
+    @property
+    def bridge_hours(self) -> int:
+        """The longest unmeasured time that counts as down. It is a matter of targets, which plans share, so
+        that of the base applies to all of them."""
+        return DEFAULT_BRIDGE_HOURS if self.uptime is None else self.uptime.bridge_hours
+
     def for_plan(self, plan: str | None) -> Terms:
         """The terms of a subscription on `plan`. Those of no plan, or of an unknown one, are the base."""
         return self._by_plan[plan] if plan in self.plans else self

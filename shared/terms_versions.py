@@ -11,7 +11,6 @@ from shared.events import TermsPublished, TermsPublishedV2
 from shared.terms import (
     BUILT_IN,
     BUILT_IN_VERSION,
-    DEFAULT_BRIDGE_HOURS,
     Allowances,
     SupportTerms,
     Terms,
@@ -55,7 +54,7 @@ class TermsVersions(Struct):
     @property
     def zone(self) -> str:
         """The time zone of all dates, which the first accepted terms fix."""
-        return self.accepted[0].terms.zone if self.accepted else BUILT_IN.zone
+        return _published_zone(self)
 
     def on(self, day: date) -> TermsVersion:
         """The version in force on the local date `day`."""
@@ -65,10 +64,8 @@ class TermsVersions(Struct):
         return _BUILT_IN
 
     def bridge_hours(self, day: date) -> int:
-        """The longest unmeasured time that counts as down when it begins on `day`. It is a matter of targets,
-        which plans share, so it is always that of the base."""
-        uptime = self.on(day).terms.uptime
-        return DEFAULT_BRIDGE_HOURS if uptime is None else uptime.bridge_hours
+        """The longest unmeasured time that counts as down when it begins on `day`."""
+        return self.on(day).terms.bridge_hours
 
     def since(self, day: date) -> list[TermsVersion]:
         """The versions in force on the local date `day` or later."""
@@ -77,6 +74,11 @@ class TermsVersions(Struct):
     def numbered(self, number: int) -> TermsVersion:
         """The version with this number."""
         return self.accepted[number - 1] if number else _BUILT_IN
+
+
+def _published_zone(versions: TermsVersions) -> str:
+    """A comparison with other terms overrules `zone`, and must still accept what the journal has accepted."""
+    return versions.accepted[0].terms.zone if versions.accepted else BUILT_IN.zone
 
 
 _MAX_WAIT_WEEKS = 520
@@ -90,10 +92,10 @@ def publish_terms(versions: TermsVersions, event: TermsPublished, recorded_at: i
     `TermsPublishedV2`, may choose the time zone.
     """
     chooses_zone = not versions.accepted and isinstance(event, TermsPublishedV2)
-    if event.terms.zone != versions.zone and not chooses_zone:
-        raise TermsRejected(f"the time zone is {versions.zone} and cannot be changed to {event.terms.zone}")
+    if event.terms.zone != (zone := _published_zone(versions)) and not chooses_zone:
+        raise TermsRejected(f"the time zone is {zone} and cannot be changed to {event.terms.zone}")
     _check_zone(event.terms.zone)
-    recorded_on = calendar.local_date(recorded_at, versions.zone)
+    recorded_on = calendar.local_date(recorded_at, zone)
     if versions.versions and event.effective_on < recorded_on:
         raise TermsRejected(f"terms recorded on {recorded_on} cannot take effect on {event.effective_on}")
     for terms in event.terms.of_all_plans():

@@ -15,6 +15,7 @@ from services.sla.audit.explanation import Explanation, TargetPeriod
 from services.sla.audit.format_values import format_duration, format_fraction, format_local_time
 from services.sla.audit.probe_evidence import ConfirmedChange
 from services.sla.projections.subscriptions import MonthFigures
+from shared.credit_periods import is_quarter
 from shared.money import format_amount
 from shared.time import format_instant
 
@@ -43,19 +44,21 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
 
 def _promise(console: Console, found: Explanation) -> None:
     _heading(console, "The promise")
-    _lines(console, [f"« {found.promise.page} »", found.promise.plain])
+    _lines(console, filter(None, [f"« {found.promise.page} »", found.promise.plain]))
 
 
 def _what_happened(console: Console, found: Explanation) -> None:
-    _heading(console, "The outage" if found.figures is None else f"The month {found.credit.period}")
+    period = f"The {'quarter' if is_quarter(found.credit.period) else 'month'} {found.credit.period}"
+    _heading(console, "The outage" if found.figures is None else period)
     rows = [
         (name, f"{format_local_time(at, found.zone)}   (UTC {format_instant(at)})")
         for name, at in (("from", found.starts_at), ("to", found.ends_at))
     ]
     if found.figures is None:
         rows.append(("down", format_duration(found.down_ms)))
+        rows += _forgiven(found)
         if not found.counted_ms:
-            rows.append(("", "This was the outage before it was corrected; see the corrections."))
+            rows.append(("", "This was the outage when it was credited; the revisions say what has changed."))
         if found.is_ongoing:
             rows.append(
                 ("", "It had not ended. The credit is for the time until the end of the closed month.")
@@ -66,17 +69,31 @@ def _what_happened(console: Console, found: Explanation) -> None:
 
 
 def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str]]:
-    measured_ms = figures.window_ms - figures.excluded_ms - figures.unmeasured_ms
-    result = {True: "kept", False: "missed", None: "not evaluated, because nothing was measured"}[figures.met]
+    why_not = " for this period" if found.measured_ms else ", because nothing was measured"
+    result = {True: "kept", False: "missed", None: f"not evaluated{why_not}"}
+    as_up = found.terms.uptime is not None and found.terms.uptime.maintenance.counts_as_up
     yield "in service", format_duration(figures.window_ms)
     yield "unmeasured", f"{format_duration(figures.unmeasured_ms)} (neither up nor down)"
-    yield "excluded", f"{format_duration(figures.excluded_ms)} (maintenance)"
-    yield "measured", format_duration(measured_ms)
+    yield (
+        "excluded",
+        f"{format_duration(figures.excluded_ms)} (maintenance{', counted as up' if as_up else ''})",
+    )
+    yield "measured", format_duration(found.measured_ms)
     yield "down", format_duration(figures.down_ms)
-    if found.counted_ms and (elsewhere := figures.down_ms - found.counted_ms):
-        yield "", f"{format_duration(elsewhere)} of it in outages credited separately"
+    yield from _forgiven(found)
+    if found.counted_ms and found.counted_ms != figures.down_ms:
+        if elsewhere := found.credit.calculation.get("in_longer_cuts_ms"):
+            yield "", f"{format_duration(elsewhere)} of it in outages credited separately"
         yield "", f"{format_duration(found.counted_ms)} of it counted here"
-    yield "uptime", f"{figures.uptime_percent or '-'} %: the promise was {result}"
+    yield "uptime", f"{figures.uptime_percent or '-'} %: the promise was {result[figures.met]}"
+
+
+def _forgiven(found: Explanation) -> Iterator[tuple[str, str]]:
+    if found.forgiven_ms:
+        yield (
+            "",
+            f"{format_duration(found.forgiven_ms)} more count as up, by the minimum or step of an outage",
+        )
 
 
 def _states(console: Console, found: Explanation) -> None:
@@ -181,6 +198,8 @@ def _sum(console: Console, found: Explanation, money: str) -> None:
     table.add_row("rounded once, half up", "", Text(format_amount(found.credit.total), "bold"), "")
     _show(console, table)
     _lines(console, [f"So the credit is {money}."])
+    if (claim := found.credit.calculation.get("claim")) is not None:
+        _lines(console, [f"It has to be claimed{' by ' + claim['until'] if claim['until'] else ''}."])
 
 
 def _revisions(console: Console, found: Explanation) -> None:

@@ -33,6 +33,7 @@ from shared.user_input.spreadsheet_output import as_text_cell
 @click.argument("terms", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, exists=True), required=False)
 @click.option("--archive", metavar="LOCATION", help="Use the history in this archive.")
+@click.option("--plan", metavar="NAME", help="As if every subscription had this plan of the terms.")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON with every month and customer.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print the same as CSV, for a spreadsheet.")
 @processes_option
@@ -43,20 +44,21 @@ def what_if(
     as_json: bool,
     as_csv: bool,
     processes: int | None,
+    plan: str | None = None,
 ) -> None:
     """Show what other terms would have changed.
 
     Credits and missed deadlines are compared by month and customer. TERMS is a file like that of `garant
     terms template`. The history is this installation's, or that of a replay FILE. It is replayed with these
     terms in place of all others: from `effective_on` on, or from the beginning if that is left out or still
-    to come. Nothing is published.
+    to come. Dates are those of their time zone, and every credit counts as claimed. Nothing is published.
     """
     if file is not None and archive is not None:
         raise click.UsageError("Give either a FILE or --archive.")
     if file is not None and not file.is_file():
         raise click.UsageError(f"{file} is read several times, which a pipe does not allow: use a file.")
     published = read_terms(terms, version="new", effective_on=date.min, major=False)
-    overruling = overrule_terms(published)
+    overruling = overrule_terms(published, plan)
     journal = FileJournal(file) if file is not None else open_journal(archive)
     try:
         with ReplayProgress() as progress:
@@ -102,7 +104,8 @@ def _print_comparison(comparisons: list[Comparison], terms: TermsVersion) -> Non
         Console(highlight=False, width=max(Console().width, needed)).print(table)
     click.echo(
         "\nCustomers for whom nothing changes are only in the sums. An outage counts in the month in which it"
-        "\nbegan, and a missed deadline in the month in which the ticket was received."
+        "\nbegan, a quarter in its last month, and a missed deadline in the month in which the ticket was"
+        "\nreceived."
     )
 
 

@@ -177,7 +177,7 @@ def test_a_correction_is_shown_with_its_reason_its_author_and_the_revision_it_ca
         ("up", 11 * HOUR),
     ]
     assert (found.down_ms, found.credit.total) == (30 * HOUR, 0)
-    assert "before it was corrected" in page(CORRECTED)
+    assert "the outage when it was credited" in page(CORRECTED)
 
 
 def test_imported_history_is_named_as_such_and_only_its_longest_outages_are_listed() -> None:

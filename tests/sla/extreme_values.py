@@ -21,7 +21,7 @@ class Raw(str):
     """JSON that is written as it stands."""
 
 
-TEXTS = ("08:00", "17:00", "24:00", "1h", "1bd", "9999h", "0bd", "Europe/Zurich")
+TEXTS = ("08:00", "17:00", "24:00", "30m", "1h", "1bd", "9999h", "0bd", "Europe/Zurich")
 IDS = {
     "account": ("A-1", "A-1", "A-2"),
     "subscription": ("S-1", "S-1", "S-2"),
@@ -31,6 +31,7 @@ IDS = {
     "zone": ("Europe/Zurich", "Europe/Zurich", "Pacific/Apia"),
     "currency": ("CHF", "CHF", "EUR"),
 }
+PLANS = ("gold", "free")
 DECIMALS = ("99.5", "99.5", "1000", "0", "100", "0.000000001", "1000000000", "50.5")
 AMOUNTS = ("1200.00", "1200.00", "0.00", "0.01", "-1.00", "999999999999.99", "9999999999999999.99")
 INSTANTS = ("1970-01-01T00:00:00.000Z", "2089-12-31T23:59:59.999Z", "2089-12-31T23:59:59.999Z")
@@ -93,6 +94,10 @@ class Extremes:
                 most = 3 if kind.max_length is None else kind.max_length
                 size = most if rng.random() < 0.01 else min(rng.choice((0, 1, 1, 2, 3)), most)
                 return [self._value(kind.item_type, name.removesuffix("s")) for _ in range(size)]
+            case inspect.DictType():
+                return {plan: self._value(kind.value_type, name) for plan in rng.sample(PLANS, rng.randrange(3))}
+            case inspect.Metadata():  # a subscription's plan, which may be anything
+                return rng.choice((*PLANS, None))
             case inspect.TupleType():
                 return [self._value(one, name) for one in kind.item_types]
             case inspect.IntType():

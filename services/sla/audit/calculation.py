@@ -9,6 +9,7 @@ from typing import Any
 from msgspec import Struct
 
 from services.sla.audit.format_values import format_duration
+from shared.credit_periods import is_quarter
 from shared.errors import OperatorError
 from shared.events import Credit
 
@@ -35,11 +36,20 @@ def calculation_steps(credit: Credit) -> tuple[CalculationStep, ...]:
             )
         case "exact":
             return tuple(_part_of_day(credit, day) for day in calculation["days"])
+        case "per-day":
+            return tuple(_hours(credit, f"an outage on {day['date']}", day) for day in calculation["days"])
+        case "tiers" if "hours_of_fee" in calculation:
+            (day,) = calculation["days"]
+            uptime = calculation["uptime_without_longer_cuts_percent"]
+            return (_hours(credit, f"uptime {uptime} %, at the rate of {day['date']}", day),)
         case "tiers":
             fee, percent = Fraction(calculation["fee"]), Fraction(calculation["percent_of_fee"])
-            what = f"{calculation['percent_of_fee']} % of the month's fee"
+            period = "quarter" if is_quarter(credit.period) else "month"
+            what = f"{calculation['percent_of_fee']} % of the {period}'s fee"
             uptime = calculation["uptime_without_longer_cuts_percent"]
             how = f"uptime {uptime} %, fee {credit.currency} {fee}"
+            if calculation.get("fee_basis") == "twelfth":
+                how += " (a month is a twelfth of the price)"
             return (CalculationStep(what, how, str(fee * percent / 100)),)
         case "none":
             return (CalculationStep("no credit is due any more", "the earlier amount is taken back", "0"),)
@@ -59,10 +69,20 @@ def _started_day(credit: Credit, number: int, day: dict[str, Any]) -> Calculatio
 
 def _part_of_day(credit: Credit, day: dict[str, Any]) -> CalculationStep:
     down_ms, of_ms = day["down_ms"], day["of_ms"]
+    times = credit.calculation.get("times")
     return CalculationStep(
         f"down {format_duration(down_ms)} on {day['date']}, a day of {format_duration(of_ms)}",
-        f"{_describe_rate(credit, day)} x {down_ms} / {of_ms} ms",
-        str(_rate(day) * Fraction(down_ms, of_ms)),
+        f"{_describe_rate(credit, day)} x {down_ms} / {of_ms} ms" + (f" x {times}" if times else ""),
+        str(_rate(day) * Fraction(down_ms, of_ms) * Fraction(times or 1)),
+    )
+
+
+def _hours(credit: Credit, reason: str, day: dict[str, Any]) -> CalculationStep:
+    hours = credit.calculation["hours_of_fee"]
+    return CalculationStep(
+        f"{hours} h of the fee for {reason}",
+        f"{_describe_rate(credit, day)} x {hours} / 24 h",
+        str(_rate(day) * Fraction(hours) / 24),
     )
 
 

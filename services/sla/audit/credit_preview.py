@@ -14,18 +14,21 @@ from typing import Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from services.sla.audit.period_figures import month_of_credit, period_figures
 from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
 from services.sla.projections import credits
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
+from services.sla.projections.periods import period_of, quarter_name
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.timeline import NEVER, Timeline, add_correction
-from services.sla.projections.uptime import next_close
+from services.sla.projections.uptime import left_out_ms, next_close
 from shared import calendar
+from shared.credit_periods import period_dates
 from shared.events import CreditGranted, DowntimeCorrected, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.settings import KafkaSettings
-from shared.time import DAY, MINUTE, Instant, parse_instant
+from shared.time import DAY, MINUTE, Instant
 
 REPORT_OVERDUE_MS = 90 * MINUTE
 """A target that is probed is reported when its state changes, and once an hour."""
@@ -41,9 +44,10 @@ ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 class CreditChange(Struct, frozen=True):
     """A credit's total `before` and `after` the events, and the `highest` between them (hundredths).
 
-    `month` is like "2026-11". `is_due_to_gaps`: the month would have met its commitment if its unmeasured
-    time were known to be up. `held`: billing would hold it because of a daily limit. `has_ended`: its
-    subscription has, so no invoice will deduct it.
+    `month` is like "2026-11"; of a quarter, its last. `is_due_to_gaps`: the period would have met its
+    commitment if its unmeasured time were known to be up. `held`: billing would hold it because of a daily
+    limit. `has_ended`: its subscription has, so no invoice will deduct it. `is_automatic`: it needs no claim,
+    and is not forfeited at the end.
     """
 
     account: str
@@ -61,6 +65,7 @@ class CreditChange(Struct, frozen=True):
     is_due_to_gaps: bool = False
     held: bool = False
     has_ended: bool = False
+    is_automatic: bool = True
 
     @property
     def difference(self) -> int:
@@ -116,7 +121,11 @@ class CreditPreview(Struct, frozen=True):
     @property
     def refunded(self) -> list[CreditChange]:
         """The credits for which billing issues and emails a credit note."""
-        return [change for change in self.changes if change.has_ended and change.difference > 0]
+        return [
+            change
+            for change in self.changes
+            if change.has_ended and change.is_automatic and change.difference > 0
+        ]
 
 
 def preview_credits(
@@ -204,23 +213,22 @@ def _change(
     view: SubscriptionView, credit: CreditGranted, before: int, highest: int, kind: ChangeKind
 ) -> CreditChange:
     ids = credit.account, credit.subscription, credit.credit
-    month, percent, is_due_to_gaps = credit.period, None, False
-    if credit.cause == "outage":
-        month = credits.month_name(calendar.local_date(parse_instant(credit.period), view.zone))
-    else:
-        first = next(day for day in view.subscription.months if credits.month_name(day) == month)
-        figures = view.subscription.months[first].figures
-        allowed_percent = 100 - Fraction(view.terms_of(first).terms.uptime.target_percent)
-        would_be_met = figures.down_ms * 100 <= (figures.window_ms - figures.excluded_ms) * allowed_percent
-        percent, is_due_to_gaps = figures.uptime_percent, figures.met is False and would_be_met
+    month, percent, is_due_to_gaps = month_of_credit(credit, view.zone), None, False
+    if (dates := period_dates(credit.period)) is not None:
+        figures, uptime = period_figures(view, credit.period), view.terms_of(dates[0]).terms.uptime
+        percent = figures.uptime_percent
+        if figures.met is False and uptime is not None:
+            measurable_ms = figures.window_ms - left_out_ms(figures.excluded_ms, uptime)
+            is_due_to_gaps = figures.down_ms * 100 <= measurable_ms * (100 - Fraction(uptime.target_percent))
     amounts = before, int(credit.total), int(highest)
-    return CreditChange(
+    change = CreditChange(
         *ids, credit.cause, credit.period, month, credit.currency, *amounts, kind, percent, is_due_to_gaps
     )
+    return replace(change, is_automatic=credit.calculation.keys().isdisjoint(("claim", "at_end")))
 
 
 def _expected_credits(history: History, events: Sequence[Event], now: int) -> dict[str, CreditChange]:
-    """The uptime credits that the open months would end with if all targets were up from `now` on, for the
+    """The uptime credits that the open periods would end with if all targets were up from `now` on, for the
     subscriptions that `events` concern."""
     targets, names = _named(events, "target"), _named(events, "subscription")
     concerns_all = any(_concerns_all(event) for event in events)
@@ -235,9 +243,10 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
         for target in own - timelines.keys():
             timelines[target] = _staying_up(history.targets.get(target) or Timeline(), now)
         view = SubscriptionView(_copy_credits(subscription), timelines, history.terms, cache)
-        while (closing := next_close(view)) is not None and closing[1] <= today:
+        while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
+            periods = credits.month_name(closing[1]), quarter_name(closing[1])
             for each in credits.on_due(view, closing[0]):
-                if isinstance(each, CreditGranted) and each.period == credits.month_name(closing[1]):
+                if isinstance(each, CreditGranted) and each.period in periods:
                     expected[each.credit] = _change(view, each, 0, each.total, "expected")
     return expected
 
@@ -248,7 +257,7 @@ def _staying_up(timeline: Timeline, now: int) -> Timeline:
     through = max(timeline.through, now) if is_probed else timeline.through
     future = replace(timeline, through=through, corrections=list(timeline.corrections))
     add_correction(
-        future, DowntimeCorrected("", Instant(now), Instant(now + 62 * DAY), "up", "", "", Instant(NEVER))
+        future, DowntimeCorrected("", Instant(now), Instant(now + 124 * DAY), "up", "", "", Instant(NEVER))
     )
     return future
 
@@ -259,6 +268,7 @@ def _copy_credits(subscription: SubscriptionHistory) -> SubscriptionHistory:
         months={month: copy(closed) for month, closed in subscription.months.items()},
         uptime_credits=dict(subscription.uptime_credits),
         outage_credits=dict(subscription.outage_credits),
+        quarter_credits=dict(subscription.quarter_credits or {}),
     )
 
 

@@ -7,29 +7,33 @@ there is no second implementation of the rules here.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import date
 
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
 from services.sla.audit.calculation import CalculationStep, calculation_steps
 from services.sla.audit.credit_revisions import CreditRevision, JournalledEvent, ReplayedCredit
+from services.sla.audit.period_figures import period_figures
 from services.sla.audit.promise import Promise, describe_promise, describe_terms
 from services.sla.projections.availability import (
+    Availability,
     SubscriptionView,
     availability_between,
+    availability_without_limit,
     known_until,
-    month_bounds,
     target_periods,
 )
+from services.sla.projections.credit_amounts import total_ms
 from services.sla.projections.credits import update_credits
-from services.sla.projections.outages import find_outages, terms_of_outage
+from services.sla.projections.maintenance import maintenance_rule
+from services.sla.projections.outages import Outage, find_outages, terms_of_outage
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.terms import TermsVersion
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.uptime import closes_at
+from services.sla.projections.uptime import closes_at, left_out_ms
 from shared import events
-from shared.calendar import local_date
+from shared.calendar import day_start, local_date
+from shared.credit_periods import period_dates
 from shared.errors import OperatorError
 from shared.events import Credit
 from shared.money import Amount
@@ -38,6 +42,7 @@ from shared.time import HOUR, Instant, format_instant, parse_instant
 
 CONTEXT = HOUR
 """How much time before and after an outage is shown (ms)."""
+OVER_LIMIT = "up to the limit: the downtime beyond it counts"
 
 
 class CreditNotInJournal(OperatorError):
@@ -83,14 +88,14 @@ class Explanation(Struct, frozen=True):
     promise: Promise
     starts_at: Instant
     ends_at: Instant
-    """Of the outage, or of the month's part in the service window."""
+    """Of the outage, or of the month's or quarter's part in the service window."""
     down_ms: int
     is_ongoing: bool
     """Whether the outage had not ended yet when the credit was granted."""
     counted_ms: int
     """The part of `down_ms` that this credit is for."""
     figures: MonthFigures | None
-    """Those of the month; None for an outage."""
+    """Those of the month or quarter; None for an outage."""
     target_periods: tuple[TargetPeriod, ...]
     corrections: tuple[events.DowntimeCorrected, ...]
     maintenance: tuple[MaintenanceLine, ...]
@@ -108,6 +113,10 @@ class Explanation(Struct, frozen=True):
     """The offsets at which the replay went on from a checkpoint, whose state it took on trust."""
     replay_notes: tuple[str, ...] = ()
     """Why no checkpoint was used, and what the replay found out about them; sentences for people."""
+    measured_ms: int = 0
+    """The time of the month or quarter that its uptime is a share of."""
+    forgiven_ms: int = 0
+    """Downtime that is not in `down_ms`, because of the terms' minimum or step of an outage."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -125,17 +134,26 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         )
     view = SubscriptionView(history.subscriptions[credit.subscription], history.targets, history.terms)
     credit = _calculate_again(view, credit)
-    if credit.cause == "outage":
-        start, end, down_ms, is_ongoing = _find_outage(view, credit, revisions)
+    measured_ms, forgiven_ms = 0, 0
+    if (dates := period_dates(credit.period)) is None:
+        start, end, down_ms, outage = _find_outage(view, credit, revisions)
+        is_ongoing = outage is not None and not outage.ended
+        if outage is not None and outage.ended and "down_ms" in credit.calculation:
+            end, forgiven_ms = outage.down_spans[-1][1], total_ms(outage.down_spans) - down_ms
         version, figures = terms_of_outage(view, start), None
         shown_from, shown_until = start - CONTEXT, max(end, min(end + CONTEXT, known_until(view)))
     else:
-        month = date.fromisoformat(f"{credit.period}-01")
-        month_start, month_end = month_bounds(view, month)
-        start, end = max(month_start, view.window_start), min(month_end, view.window_end)
-        is_ongoing, version = False, view.terms_of(month)
-        figures = view.subscription.months[month].figures
+        start = max(day_start(dates[0], view.zone), view.window_start)
+        end = min(day_start(dates[1], view.zone), view.window_end)
+        is_ongoing, version = False, view.terms_of(dates[0])
+        figures = period_figures(view, credit.period)
         down_ms, shown_from, shown_until = figures.down_ms, start, end
+        if (uptime := version.terms.uptime) is not None:
+            measured_ms = figures.window_ms - figures.unmeasured_ms - left_out_ms(figures.excluded_ms, uptime)
+        if figures.met is not None:
+            spans = availability_between(view, start, end)
+            forgiven_ms = total_ms((a, b) for a, b, state in spans if state is Availability.DOWN) - down_ms
+    terms = replace(version.terms, plans={})  # what other customers were promised is not this one's business
     periods = list(_target_periods(view, replay, shown_from, shown_until))
     if figures is None:
         periods = [period for period in periods if period.ends_at >= start and period.starts_at <= end]
@@ -144,7 +162,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
     return Explanation(
         credit=credit,
         zone=view.zone,
-        promise=describe_promise(credit.cause, version.terms),
+        promise=describe_promise(credit.cause, terms),
         starts_at=Instant(start),
         ends_at=Instant(end),
         down_ms=down_ms,
@@ -154,8 +172,8 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         target_periods=tuple(periods),
         corrections=tuple(_corrections(view, replay, start, end)),
         maintenance=tuple(_maintenance(view, start, end)),
-        terms=version.terms,
-        terms_used=describe_terms(credit.cause, version),
+        terms=terms,
+        terms_used=describe_terms(credit.cause, version, view.bridge_ms(start) // HOUR),
         steps=calculation_steps(credit),
         revisions=tuple(_revisions(view, revisions, replay)),
         replay_agrees=None
@@ -164,6 +182,8 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         replayed_entries=replay.entries,
         changes=tuple(_changes(view, replay, start, end, periods)),
         checkpoints=replay.checkpoints,
+        measured_ms=measured_ms,
+        forgiven_ms=forgiven_ms,
     )
 
 
@@ -172,11 +192,9 @@ def _calculate_again(view: SubscriptionView, credit: Credit) -> Credit:
 
     History may know more than the last revision: what changes no amount causes none.
     """
-    if credit.cause == "outage":
-        since: int = parse_instant(credit.period)
-    else:
-        since = month_bounds(view, date.fromisoformat(f"{credit.period}-01"))[0]
-    not_granted = replace(view.subscription, uptime_credits={}, outage_credits={})
+    dates = period_dates(credit.period)
+    since = parse_instant(credit.period) if dates is None else day_start(dates[0], view.zone)
+    not_granted = replace(view.subscription, uptime_credits={}, outage_credits={}, quarter_credits=None)
     for event in update_credits(replace(view, subscription=not_granted), since, not_granted.evaluated_at):
         if isinstance(event, Credit) and event.credit == credit.credit:
             return replace(credit, calculation=to_builtins(event.calculation))
@@ -185,11 +203,11 @@ def _calculate_again(view: SubscriptionView, credit: Credit) -> Credit:
 
 def _find_outage(
     view: SubscriptionView, credit: Credit, revisions: Sequence[CreditRevision]
-) -> tuple[int, int, int, bool]:
-    """Returns the outage's start and end, its downtime (ms), and whether it is ongoing.
+) -> tuple[int, int, int, Outage | None]:
+    """Returns the outage's start and end, its downtime (ms), and what history has of it now.
 
-    They are taken from the last calculation that granted something, because an outage that was removed by a
-    correction is no longer in the history.
+    The first three are taken from the last calculation that granted something, because an outage that was
+    removed by a correction is no longer in the history.
     """
     start = parse_instant(credit.period)
     calculations = [credit.calculation, *(revision.credit.calculation for revision in reversed(revisions))]
@@ -199,7 +217,7 @@ def _find_outage(
     evaluated_at = view.subscription.evaluated_at
     spans = availability_between(view, start, max(known_until(view), evaluated_at) + 1)
     outages = find_outages(spans, window_is_over=view.window_end <= evaluated_at)
-    return start, end, down_ms, any(outage.start == start and not outage.ended for outage in outages)
+    return start, end, down_ms, next((outage for outage in outages if outage.start == start), None)
 
 
 _STATE = {
@@ -295,12 +313,15 @@ def _maintenance(view: SubscriptionView, start: int, end: int) -> Iterator[Maint
                 notice_ms=planned.starts_at - planned.announced_at,
                 took_place=ends_at > planned.starts_at,
             )
+            span = view, planned.starts_at, ends_at
+            if excluded == "yes" and availability_between(*span) != availability_without_limit(*span):
+                excluded = OVER_LIMIT
             yield MaintenanceLine(target, name, Instant(planned.starts_at), Instant(ends_at), excluded)
 
 
 def _explain_exclusion(version: TermsVersion, notice_ms: int, took_place: bool) -> str:
     """Says whether the time of a maintenance is excluded, and why."""
-    rule = version.terms.uptime.maintenance
+    rule = maintenance_rule(version)
     if not rule.excluded:
         return f"no: terms {version.version} count maintenance like any other time"
     if not took_place:

@@ -1,15 +1,19 @@
-"""The two promises that earn credits: as published, and in English with the values of the terms."""
+"""The two promises that earn credits: in words, and the values of the terms that decide about them."""
 
 from __future__ import annotations
 
 from msgspec import Struct
 
 from services.sla.projections.terms import TermsVersion
-from shared.terms import Exact, StartedDay, Terms, Tiers
+from shared.locale import Language
+from shared.terms import BUILT_IN, Exact, Maintenance, PerDay, StartedDay, Terms, Tiers, UptimeTerms
+from shared.terms_wording import describe
+from shared.terms_wording.sections import Block, Paragraph
 
 
 class Promise(Struct, frozen=True):
-    """`page` is the published sentence (in French), `plain` says in English what it means under the terms."""
+    """`page` is what the SLA page says, and `plain` adds in English how the customer gets the credit. For the
+    built-in terms, `page` is their published sentence, in French, and `plain` says all that it means."""
 
     page: str
     plain: str
@@ -21,51 +25,96 @@ PAGE = {
     "uptime": "Mais un accident peut toujours arriver, et dans le cas où notre uptime tombe sous les 99.5%, "
     "un avoir sera automatiquement déduit sur votre prochaine facture d'abonnement.",
 }
+_PAGE_IN_ENGLISH = {
+    "outage": "An outage of more than 24 hours earns one day's price for each 24 hours begun. It is deducted "
+    "from the next invoice without asking.",
+    "uptime": "A month with an uptime below 99.5 % earns, for its downtime outside of outages with a credit "
+    "of their own, one day's price for each 24 hours begun. It is deducted from the next invoice without "
+    "asking.",
+}
+_NO_PROMISE = "The terms that apply make no such promise."
 
 
 def describe_promise(cause: str, terms: Terms) -> Promise:
-    """Returns the promise behind a credit of `cause` ("outage" or "uptime") under `terms`."""
-    if cause == "outage":
-        plain = (
-            f"An outage of more than {terms.outage.longer_than_hours} hours earns "
-            f"{_RULE[type(terms.outage.credit)]}. It is deducted from the next invoice without asking."
-        )
-    else:
-        plain = (
-            f"A month with an uptime below {terms.uptime.target_percent} % earns, for its downtime outside "
-            f"of outages with a credit of their own, {_RULE[type(terms.uptime.credit)]}. It is deducted "
-            "from the next invoice without asking."
-        )
-    return Promise(PAGE[cause], plain)
+    """Returns the promise behind a credit of `cause` ("outage" or "uptime") under the `terms` of one plan."""
+    if terms == BUILT_IN:
+        return Promise(PAGE[cause], _PAGE_IN_ENGLISH[cause])
+    promise, payment = word_promise(cause, terms, "en")
+    return Promise(promise or _NO_PROMISE, payment)
 
 
-_RULE: dict[type, str] = {
-    StartedDay: "one day's price for each 24 hours begun",
-    Exact: "the price of exactly that time",
-    Tiers: "a percentage of the month's fee by the uptime reached",
-}
-
-
-def describe_terms(cause: str, version: TermsVersion) -> dict[str, str]:
-    """Returns the values in the terms that decide about a credit of `cause`, each with its meaning."""
-    terms, uptime = version.terms, version.terms.uptime
-    excluded = (
-        f"excluded if announced {uptime.maintenance.notice_hours} h before"
-        if uptime.maintenance.excluded
-        else "counts like any other time"
+def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str]:
+    """What the SLA page says that a credit of `cause` is given for, and how the customer gets it. Both are
+    empty where the terms make no such promise."""
+    sections = {section.key: section for section in describe.describe_terms(terms, language)}
+    if (section := sections.get("outage_credit" if cause == "outage" else "uptime_credit")) is None:
+        return "", ""
+    payment = sections["credits"].blocks if "credits" in sections else ()
+    return _as_sentences(section.blocks[0]), " ".join(
+        _as_sentences(one) for one in payment if one.key == "claim"
     )
-    common = {
+
+
+def _as_sentences(block: Block) -> str:
+    if isinstance(block, Paragraph):
+        return block.text
+    return " ".join([block.caption, *(f"{label} – {value}." for label, value in block.labelled_rows())])
+
+
+def describe_terms(cause: str, version: TermsVersion, bridge_hours: int | None = None) -> dict[str, str]:
+    """Returns the values in the terms that decide about a credit of `cause`, each with its meaning.
+
+    `bridge_hours` are those of the base, where `version` is that of a plan.
+    """
+    terms, uptime, outage = version.terms, version.terms.uptime, version.terms.outage
+    plan = {} if version.plan is None else {"plan": version.plan}
+    if uptime is None or (cause == "outage" and outage is None):
+        return {**plan, "credit": "none", "local time": terms.zone}
+    long_outages = None if outage is None else f"outages of more than {outage.longer_than_hours} h"
+    rows: dict[str, str | None]
+    if cause == "outage" and outage is not None:
+        rows = {"credited": long_outages, "credit": _describe_rule(outage.credit, uptime)}
+    else:
+        rows = {
+            "promised uptime": f"{uptime.target_percent} % of each calendar {uptime.period}",
+            "credit": _describe_rule(uptime.credit, uptime),
+            "credited separately": long_outages,
+            f"{uptime.period} closes": f"{uptime.close_after_hours} h after its end",
+        }
+    bridge_hours = uptime.bridge_hours if bridge_hours is None else bridge_hours
+    rows |= {
         "local time": terms.zone,
-        "maintenance": excluded,
-        "unmeasured time": f"counts as down between downtime, up to {uptime.bridge_hours} h",
+        "maintenance": _describe_maintenance(uptime.maintenance),
+        "unmeasured time": f"counts as down between downtime, up to {bridge_hours} h",
     }
-    if cause == "outage":
-        longer = f"outages of more than {terms.outage.longer_than_hours} h"
-        return {"credited": longer, "credit": _RULE[type(terms.outage.credit)], **common}
-    return {
-        "promised uptime": f"{uptime.target_percent} % of each calendar month",
-        "credit": _RULE[type(uptime.credit)],
-        "credited separately": f"outages of more than {terms.outage.longer_than_hours} h",
-        "month closes": f"{uptime.close_after_hours} h after its end",
-        **common,
-    }
+    if uptime.min_outage_minutes:
+        rows["short outages"] = f"count as up if shorter than {uptime.min_outage_minutes} min"
+    if uptime.step_minutes:
+        rows["length of an outage"] = f"rounded down to a multiple of {uptime.step_minutes} min"
+    if (claim := terms.credits.claim) is not None:
+        rows["claim"] = "at any time" if claim.within_days is None else f"within {claim.within_days} days"
+    if terms.credits.at_end == "forfeited":
+        rows["at the subscription's end"] = "what is left is forfeited"
+    return plan | {name: value for name, value in rows.items() if value is not None}
+
+
+def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, uptime: UptimeTerms) -> str:
+    match rule:
+        case StartedDay():
+            return "one day's price for each 24 hours begun"
+        case Exact():
+            return ("" if rule.times == 1 else f"{rule.times} times ") + "the price of exactly that time"
+        case PerDay():
+            longer = f"an outage of more than {rule.longer_than_minutes} min"
+            return f"the price of {rule.hours_of_fee} h for each day with {longer}"
+        case Tiers() if any(tier.hours_of_fee is not None for tier in rule.tiers):
+            return "a part of the fee by the uptime reached"
+        case Tiers():
+            return f"a percentage of the {uptime.period}'s fee by the uptime reached"
+
+
+def _describe_maintenance(rule: Maintenance) -> str:
+    if not rule.excluded:
+        return "counts like any other time"
+    text = f"{'counts as up' if rule.counts_as_up else 'excluded'} if announced {rule.notice_hours} h before"
+    return text if rule.limit is None else f"{text}, for {rule.limit.hours} h of downtime a {rule.limit.per}"

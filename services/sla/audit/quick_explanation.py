@@ -7,7 +7,6 @@ service's last snapshot, while the whole journal is replayed.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from datetime import date
 from functools import partial
 from typing import Any
 
@@ -32,6 +31,7 @@ from services.sla.checkpoints.store import CheckpointUnusable
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import restore_history
 from shared.calendar import day_start
+from shared.credit_periods import period_dates
 from shared.events import Credit
 from shared.kafka import offsets_since, open_reader
 from shared.settings import KafkaSettings
@@ -142,7 +142,6 @@ def _restore_credit(
 
 
 def _begin(credit: Credit) -> int:
-    """When the outage or, in UTC, the month of a credit begins (ms)."""
-    if credit.cause == "outage":
-        return parse_instant(credit.period)
-    return day_start(date.fromisoformat(f"{credit.period}-01"), "UTC")
+    """When the outage or, in UTC, the month or quarter of a credit begins (ms)."""
+    dates = period_dates(credit.period)
+    return parse_instant(credit.period) if dates is None else day_start(dates[0], "UTC")

@@ -10,8 +10,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from services.sla.audit.partition_replay import replay_batches, useful_processes
+from services.sla.audit.period_figures import month_of_credit
 from services.sla.audit.worker_processes import run_tasks
 from services.sla.projections.history import History
 from services.sla.projections.terms import TermsRejected, TermsVersion, TermsVersions, publish_terms
@@ -25,7 +27,7 @@ from shared.events import (
     ResponseMissed,
     TermsPublished,
 )
-from shared.time import parse_instant
+from shared.terms import Terms
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.audit.journal import Journal
@@ -72,6 +74,11 @@ class OverruledTerms(TermsVersions, kw_only=True):
 
     overruling: TermsVersion
 
+    @property
+    def zone(self) -> str:
+        """That of the overruling terms, for all of history: there is only ever one."""
+        return self.overruling.terms.zone
+
     def on(self, day: date) -> TermsVersion:
         """The version in force on the local date `day`."""
         return self.overruling if day >= self.overruling.effective_on else super().on(day)
@@ -86,15 +93,31 @@ class OverruledTerms(TermsVersions, kw_only=True):
         return self.overruling if number == self.overruling.number else super().numbered(number)
 
 
-def overrule_terms(published: TermsPublished) -> TermsVersion:
-    """Returns the terms as they overrule others. Raises TermsUnusable."""
+def overrule_terms(published: TermsPublished, plan: str | None = None) -> TermsVersion:
+    """Returns the terms as they overrule others; with `plan`, as if every subscription had that plan. Raises
+    TermsUnusable."""
+    terms = published.terms
+    if plan is not None:
+        if plan not in terms.plans:
+            raise TermsUnusable(
+                f"These terms have no plan {plan}; they have {', '.join(terms.plans) or 'none'}."
+            )
+        terms = _for_everybody(terms, plan)
     try:
         publish_terms(TermsVersions(), published, 0)
     except TermsRejected as error:
         raise TermsUnusable(f"These terms cannot be published: {error}") from None
     is_to_come = published.effective_on > date.today()  # noqa: DTZ011 - a day more or less does not matter
     since = date.min if is_to_come else published.effective_on
-    return TermsVersion(published.version, since, published.terms, -1)
+    return TermsVersion(published.version, since, terms, -1)
+
+
+def _for_everybody(terms: Terms, plan: str) -> Terms:
+    """The sections of `plan` as the base. Gaps are bridged by the base's rule under every plan."""
+    own = terms.for_plan(plan)
+    if own.uptime is None:
+        return own
+    return replace(own, uptime=replace(own.uptime, bridge_hours=terms.bridge_hours))
 
 
 def compare_terms(
@@ -143,13 +166,11 @@ def sum_up_partition(
 
 
 def _count(history: History, event: EmittedEvent, figures: FiguresByKey, missed: dict[str, Key]) -> None:
-    """Adds a credit to the month that it is for, or that its outage began in, and a missed deadline to the
-    month in which the ticket was received."""
+    """Adds a credit to the month that it counts in, and a missed deadline to the month in which the ticket
+    was received."""
     match event:
         case CreditGranted():
-            month = event.period
-            if event.cause == "outage":
-                month = _month(history, parse_instant(event.period))
+            month = month_of_credit(event, history.terms.zone)
             figures[month, event.account, event.currency].credits += event.amount
         case ResponseMissed() | ResponseLate():
             currency = history.subscriptions[event.subscription].currency

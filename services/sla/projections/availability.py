@@ -173,7 +173,7 @@ def availability_between(view: SubscriptionView, start: int, end: int) -> list[S
 
     Neighbouring spans have different states.
     """
-    spans = _availability_without_limit(view, start, end)
+    spans = availability_without_limit(view, start, end)
     if (has_limit := view.cache.get(_HAS_LIMIT)) is None:
         has_limit = view.cache[_HAS_LIMIT] = has_maintenance_limit(view.terms)
     if not has_limit:
@@ -190,7 +190,7 @@ def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
         return spans
     start, budget = spans[0][0], MaintenanceBudget(view.zone, view.terms_of)
     new_year = calendar.day_start(calendar.local_date(start, view.zone).replace(month=1, day=1), view.zone)
-    for begins, ends, state in _availability_without_limit(view, new_year, start):
+    for begins, ends, state in availability_without_limit(view, new_year, start):
         if state is Availability.EXCLUDED_DOWN:
             budget.use(begins, ends)
     limited: list[Span] = []
@@ -204,7 +204,8 @@ def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
     return spans if limited == spans else limited  # the same list is the key to what others have computed
 
 
-def _availability_without_limit(view: SubscriptionView, start: int, end: int) -> list[Span]:
+def availability_without_limit(view: SubscriptionView, start: int, end: int) -> list[Span]:
+    """The same as `availability_between`, as if any amount of maintenance could be excluded."""
     start, end = max(start, view.window_start), min(end, view.window_end)
     if start >= end:
         return _NO_SPANS

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import date
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
@@ -13,9 +14,14 @@ from services.console.credit_explanations import CreditExplanations
 from services.console.screens.credits.timeline import draw_timeline
 from services.console.staff_request import RequestContext
 from services.sla.audit.calculation import calculation_steps
+from services.sla.audit.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.format_values import format_fraction
+from services.sla.audit.promise import word_promise
 from shared.codec import decode_credit
+from shared.credit_periods import is_quarter
 from shared.events import Credit
+from shared.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
+from shared.terms_wording.locale import terms_locale
 
 _WAIT_S = 5.0
 """How long a request for more of an explanation waits. The browser asks again."""
@@ -42,36 +48,53 @@ def _read_sum(request: RequestContext, credit: Credit) -> Sum:
     days = calculation.get("days")
     lines = []
     for number, step in enumerate(calculation_steps(credit)):
-        if days:
-            what, how = _describe_day(request, credit.cause, credit.currency, number + 1, days[number])
-        else:
-            what, how = _describe_rule(request, credit.currency, calculation)
+        what, how = _describe_day(request, credit, number) if days else _describe_rule(request, credit)
         lines.append(SumLine(what, how, format_fraction(Fraction(step.exact))))
     return Sum(lines, format_fraction(Fraction(calculation.get("exact", "0"))))
 
 
-def _describe_day(
-    request: RequestContext, cause: str, currency: str, number: int, day: dict[str, Any]
-) -> tuple[str, str]:
+def _describe_day(request: RequestContext, credit: Credit, index: int) -> tuple[str, str]:
     """Describes what is credited at the rate of one day, and that rate."""
-    locale = request.locale
+    locale, calculation = request.locale, credit.calculation
+    day = calculation["days"][index]
     name = locale.short_day(date.fromisoformat(day["date"]))
-    how = locale.text("sum_rate", price=locale.money(day["price"], currency), days=day["term_days"])
+    how = locale.text("sum_rate", price=locale.money(day["price"], credit.currency), days=day["term_days"])
     if "of_ms" in day:
         down, length = locale.duration(day["down_ms"]), locale.duration(day["of_ms"])
-        return locale.text("sum_part_of_day", time=down, day=name), f"{how} × {down} / {length}"
-    return locale.text(f"sum_started_day_{cause}", n=number, day=name), how
+        times = f" × {_number(request, calculation['times'])}" if "times" in calculation else ""
+        return locale.text("sum_part_of_day", time=down, day=name), f"{how} × {down} / {length}{times}"
+    if "hours_of_fee" in calculation:
+        hours = _number(request, calculation["hours_of_fee"])
+        if calculation["rule"] == "per-day":
+            return locale.text("sum_per_day", hours=hours, day=name), f"{how} × {hours} / 24"
+        uptime = locale.percent(calculation["uptime_without_longer_cuts_percent"])
+        return locale.text("sum_tier_hours", hours=hours, uptime=uptime), f"{how} × {hours} / 24"
+    return locale.text(f"sum_started_day_{credit.cause}", n=index + 1, day=name), how
 
 
-def _describe_rule(request: RequestContext, currency: str, calculation: dict[str, Any]) -> tuple[str, str]:
-    """Describes a credit that is a part of the month's fee, or none any more."""
-    locale = request.locale
+def _number(request: RequestContext, value: str) -> str:
+    return terms_locale(request.locale.language).number(Decimal(value))
+
+
+def _describe_rule(request: RequestContext, credit: Credit) -> tuple[str, str]:
+    """Describes a credit that is a part of the period's fee, or none any more."""
+    locale, calculation = request.locale, credit.calculation
     if calculation["rule"] != "tiers":
         return locale.text("sum_none"), ""
     percent = locale.percent(calculation["percent_of_fee"])
     uptime = locale.percent(calculation["uptime_without_longer_cuts_percent"])
     fee = format_fraction(Fraction(calculation["fee"]))
-    return locale.text("sum_tier", percent=percent, uptime=uptime), f"{currency} {fee} × {percent}"
+    what = "sum_tier_quarter" if is_quarter(credit.period) else "sum_tier"
+    return locale.text(what, percent=percent, uptime=uptime), f"{credit.currency} {fee} × {percent}"
+
+
+def _quote_promise(request: RequestContext, found: Explanation) -> str:
+    """The promise in the words of the SLA page; empty where the terms that apply no longer make it."""
+    locale, cause = request.locale, found.credit.cause
+    if found.terms == BUILT_IN:  # they have a published page of their own
+        percent = locale.percent(str(BUILT_IN_UPTIME.target_percent))
+        return locale.text(f"promise_{cause}", percent=percent, hours=BUILT_IN_OUTAGE.longer_than_hours)
+    return " ".join(word_promise(cause, found.terms, locale.language)).strip()
 
 
 def add_explanation(
@@ -91,6 +114,8 @@ def add_explanation(
         "sum": _read_sum(request, credit),
         "task": task,
         "found": found,
+        "promise": found and _quote_promise(request, found),
+        "over_limit": OVER_LIMIT,
         "evidence": task.found.evidence if task.found else [],
         "timeline": task.found and draw_timeline(request, task.found),
         "more": f"{path.removesuffix('/explanation')}/explanation?after={task.step}",

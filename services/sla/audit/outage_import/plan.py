@@ -106,7 +106,7 @@ def _plan_target(
     """Adds the target's corrections to `ups` and `downs`."""
 
     def bridge_ms(instant: int) -> int:
-        return terms.on(calendar.local_date(instant, terms.zone)).terms.uptime.bridge_hours * HOUR
+        return terms.bridge_hours(calendar.local_date(instant, terms.zone)) * HOUR
 
     start, end = wanted[0].starts_at, wanted[-1].ends_at
     reported = spans_between(replace(timeline, corrections=[]), start, end, bridge_ms)

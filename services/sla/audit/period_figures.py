@@ -1,0 +1,43 @@
+"""From the period in a credit's id back to the months that it is about."""
+
+from __future__ import annotations
+
+from msgspec.structs import asdict
+
+from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.periods import month_name, quarter_name
+from services.sla.projections.subscriptions import MonthFigures
+from shared.calendar import add_months, local_date
+from shared.credit_periods import is_quarter, period_dates
+from shared.events import Credit
+from shared.time import parse_instant
+
+
+def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
+    """The figures of a month or a quarter that has had a credit. A quarter that has no verdict any more has
+    the sums of its closed months."""
+    name = quarter_name if is_quarter(period) else month_name
+    months = [closed.figures for month, closed in view.subscription.months.items() if name(month) == period]
+    if not is_quarter(period):
+        return months[0]
+    for figures in months:
+        if figures.quarter is not None:
+            return MonthFigures(**asdict(figures.quarter), terms=figures.terms)
+    return MonthFigures(
+        sum(figures.window_ms for figures in months),
+        sum(figures.excluded_ms for figures in months),
+        sum(figures.unmeasured_ms for figures in months),
+        sum(figures.down_ms for figures in months),
+        None,
+        None,
+        months[0].terms,
+    )
+
+
+def month_of_credit(credit: Credit, zone: str) -> str:
+    """The month that a credit is counted in, like "2026-11": its own, the last of its quarter, or the one in
+    which its outage began."""
+    dates = period_dates(credit.period)
+    return month_name(
+        local_date(parse_instant(credit.period), zone) if dates is None else add_months(dates[1], -1)
+    )
