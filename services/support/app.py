@@ -31,6 +31,7 @@ from services.support.rejections.consumer import follow_rejections
 from services.support.restore_database import restore_at_start
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
+from services.support.tickets.without_support import watch_new_tickets
 from shared.database import Clock, lock_database_file, migrate, open_engine, wall_clock, write_transaction
 from shared.event_outbox import publish_outbox
 from shared.health import Heartbeat, check_port
@@ -102,6 +103,7 @@ async def _run(
             beat("outbox"),
         ),
         "notifications": write_notifications(engine, settings, clock, beat("notifications")),
+        "new tickets": watch_new_tickets(engine, settings, clock, beat("new tickets")),
         "rejections": follow_rejections(connection, engine, clock),
         "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges")),
     }

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from datetime import date
+from typing import Literal
 
 from sqlalchemy import ColumnElement, Connection, select
 
 from services.support.accepted_terms import accepted_terms
 from services.support.tables import plan_changes, subscriptions
 from shared.terms import Terms
+from shared.terms_versions import TermsVersions
 
 PlansByDate = dict[date, str | None]
 """The plans of a subscription by the date from which each applies; None is the base."""
@@ -47,3 +49,9 @@ def read_plan(connection: Connection, subscription: str, day: date) -> str | Non
 def read_terms(connection: Connection, subscription: str, day: date) -> Terms:
     """The terms that a subscription has on `day`, with the sections of its plan."""
     return accepted_terms(connection).on(day).terms.for_plan(read_plan(connection, subscription, day))
+
+
+def is_always_promised(versions: TermsVersions, section: Literal["support", "quota"]) -> bool:
+    """Whether every plan of every version has this section, so that nobody's plan needs to be looked up."""
+    every = (terms for version in versions.versions for terms in version.terms.of_all_plans())
+    return all(getattr(terms, section) is not None for terms in every)

@@ -381,7 +381,7 @@ def test_an_email_in_quarantine_becomes_a_ticket_or_is_discarded(page: Page) -> 
 
     expect(page.get_by_label("Customer")).to_have_value("demo")
     page.get_by_role("button", name="Create ticket").click()
-    expect(page.get_by_text("The first response time counts from when it was received")).to_be_visible()
+    expect(page.get_by_text("Any deadline counts from when it was received")).to_be_visible()
     assert find_ticket(wanted)["account"] == "demo"
 
     page.keyboard.press("g")

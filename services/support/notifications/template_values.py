@@ -38,9 +38,10 @@ def quota_values(
     as_of: Instant,
     language: Language,
     zone: str,
+    response_times: bool = True,
 ) -> dict[str, Any]:
     """The quota of a subscription year from `since` to the day before `until`; `renews`: another year
-    follows."""
+    with a quota follows; `response_times`: whether the email says that they stay as they are."""
     locale, left = email_locale(language), quota_minutes - used_minutes
     share = used_minutes * 100 // quota_minutes if quota_minutes else None
     return {
@@ -55,6 +56,7 @@ def quota_values(
         "since": locale.day(since),
         "until": locale.day(until - _DAY),
         "renews": locale.day(until) if renews else "",
+        "response_times": response_times,
         "as_of": format_instant(as_of, zone, language),
     }
 

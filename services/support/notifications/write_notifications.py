@@ -20,6 +20,7 @@ from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
 from services.support.notifications.pending_notifications import PENDING, make_id, set_state
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
+from services.support.plans import read_terms
 from services.support.settings import SupportSettings
 from services.support.tables import notifications, quotas, subscriptions, terms, tickets
 from shared import events
@@ -183,8 +184,12 @@ def _find_quota(
     renews = ends_on is None or ends_on > year_ends_on
     until = year_ends_on if ends_on is None else min(year_ends_on, ends_on)
     zone = local_zone(connection, settings)
-    if until <= local_date(now, zone):
+    today = local_date(now, zone)
+    if until <= today:
         raise ObsoleteNotification("the subscription year is over")
+    response_times = read_terms(connection, event.subscription, today).support is not None
+    if renews and read_terms(connection, event.subscription, year_ends_on).quota is None:
+        renews = response_times = False  # other terms follow, of which this email says nothing
     return lambda language: quota_values(
         event.subscription,
         event.percent,
@@ -196,6 +201,7 @@ def _find_quota(
         as_of=now,
         language=language,
         zone=zone,
+        response_times=response_times,
     )
 
 

@@ -1,6 +1,7 @@
 """Acknowledge a new ticket by email: when the first response is due, or that none is promised.
 
-The email waits for the deadline that the SLA service works out. It does not count as a first response.
+The email waits for the deadline that the SLA service works out, unless the terms promise none
+(`without_support.py`). It does not count as a first response.
 """
 
 from __future__ import annotations
@@ -37,8 +38,8 @@ def acknowledge_ticket(
     connection: Connection, settings: SupportSettings, ticket: Row[Any], due_at: int | None, clock: Clock
 ) -> AcknowledgementResult:
     """Tell the person who opened the ticket (a row of `tickets`) once when the first response is due (ms),
-    or, where that is None, that no subscription covers it. One address gets at most
-    `acknowledgements_per_hour`."""
+    or, where that is None, that no subscription covers it; of a ticket without support, only that it has
+    arrived. One address gets at most `acknowledgements_per_hour`."""
     if ticket.acknowledged:
         return "unwanted"
     connection.execute(update(tickets).where(tickets.c.ticket == ticket.ticket).values(acknowledged=True))
@@ -68,17 +69,24 @@ def _queue_acknowledgement(
 ) -> AcknowledgementResult:
     if _count_recent(connection, to.address, clock) >= settings.acknowledgements_per_hour:
         return "too-many"
-    purpose = "uncovered" if due_at is None else "acknowledgement"
-    rendered = render_acknowledgement(settings, ticket, to, due_at, clock(), local_zone(connection, settings))
+    purpose = "uncovered" if due_at is None and not ticket.without_support else "acknowledgement"
+    zone = local_zone(connection, settings)
+    rendered = render_acknowledgement(settings, ticket, to, due_at, clock(), zone, ticket.without_support)
     queued = queue_ticket_email(connection, settings, ticket, to, purpose, rendered, clock, key, _HEADERS)
     return "written" if queued else "nobody"
 
 
 def render_acknowledgement(
-    settings: SupportSettings, ticket: Row[Any], to: Recipient, due_at: int | None, now: int, zone: str = ""
+    settings: SupportSettings,
+    ticket: Row[Any],
+    to: Recipient,
+    due_at: int | None,
+    now: int,
+    zone: str = "",
+    without_support: bool = False,
 ) -> RenderedEmail:
-    """The email's text, with the deadline `due_at` (ms), or that there is none. `zone` is by default that of
-    the settings."""
+    """The email's text, with the deadline `due_at` (ms), or that no subscription covers the ticket. For one
+    `without_support` it says neither. `zone` is by default that of the settings."""
     zone = zone or settings.zone
     values: dict[str, Any] = {
         "subject": reply_subject(ticket.ticket, ticket.subject or ""),
@@ -86,15 +94,15 @@ def render_acknowledgement(
         "ticket": ticket.ticket,
         "sender": settings.sender_name,
     }
-    if due_at is None:
+    if due_at is None and not without_support:
         values["subscription_ended"] = ticket.account != UNKNOWN_ACCOUNT
         return render_email("uncovered", to.language, values)
     values |= {
         "severity": severity_names(to.language)[ticket.severity],
         "names": severity_keywords(to.language),
-        "due": format_instant(due_at, zone, to.language),
+        "due": "" if due_at is None else format_instant(due_at, zone, to.language),
         "zone": zone,
-        "late": due_at <= now,
+        "late": due_at is not None and due_at <= now,
     }
     return render_email("acknowledgement", to.language, values)
 

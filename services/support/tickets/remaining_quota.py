@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from datetime import UTC, date, datetime
+from collections.abc import Callable
+from datetime import date
 
 from pydantic import BaseModel, Field
-from sqlalchemy import Connection, case, func, select
+from sqlalchemy import ColumnElement, Connection, case, func, select
 
+from services.support.accepted_terms import accepted_terms
+from services.support.plans import is_always_promised, plan_on, read_plans
 from services.support.tables import quotas, subscriptions
-from shared.calendar import term_of
+from shared.calendar import local_date, term_of
 
 _FULL = 1e9
 """The used share of a quota of nothing."""
@@ -37,8 +40,9 @@ def list_remaining_quotas(
     limit: int | None = None,
 ) -> list[RemainingQuota]:
     """The latest year of each subscription that has not ended, the fullest first, at most `limit`; those of
-    one account, or one subscription, if it is given."""
-    today = datetime.fromtimestamp(now / 1_000, UTC).date()
+    one account, or one subscription, if it is given. One whose present year has no quota is left out."""
+    versions = accepted_terms(connection)
+    today, lists_all = local_date(now, versions.zone), is_always_promised(versions, "quota")
     latest = (
         select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))
         .group_by(quotas.c.subscription)
@@ -57,9 +61,9 @@ def list_remaining_quotas(
         .where(subscriptions.c.ends_on.is_(None) | (subscriptions.c.ends_on > today))
         .where(*(quotas.c[name] == value for name, value in wanted.items() if value is not None))
         .order_by(used_share.desc(), included - used, quotas.c.subscription)
-        .limit(limit)
+        .limit(limit if lists_all else None)
     )
-    return [
+    found = [
         RemainingQuota(
             account=row.account,
             subscription=row.subscription,
@@ -72,3 +76,31 @@ def list_remaining_quotas(
         )
         for row in rows
     ]
+    if lists_all:
+        return found
+    chosen = (subscriptions.c[name] == value for name, value in wanted.items() if value is not None)
+    has_quota = read_quota_promises(connection, *chosen)
+    # Where the SLA service counts in the present year, it knows best.
+    return [
+        one
+        for one in found
+        if (today < one.year_ends_on and (one.quota_minutes or one.used_minutes))
+        or has_quota(one.subscription, today)
+    ][:limit]
+
+
+def read_quota_promises(
+    connection: Connection, *conditions: ColumnElement[bool]
+) -> Callable[[str | None, date], bool]:
+    """Returns a function that says whether a subscription has a quota in the year that contains a date. It
+    knows the rows of `subscriptions` that meet the conditions; any other has the base on that date."""
+    versions, all_plans = accepted_terms(connection), read_plans(connection, *conditions)
+
+    def has_quota(subscription: str | None, day: date) -> bool:
+        if (plans := all_plans.get(subscription or "")) is None:
+            return versions.on(day).terms.quota is not None
+        starts_on = min(plans)
+        year_starts_on = term_of(max(day, starts_on), starts_on, 12)[0]
+        return versions.on(year_starts_on).terms.for_plan(plan_on(plans, year_starts_on)).quota is not None
+
+    return has_quota

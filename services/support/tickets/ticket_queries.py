@@ -45,12 +45,18 @@ class Ticket(BaseModel):
     language: str
     origin: str
     covered: bool | None = Field(description="Whether a first response is promised; null: not known yet")
+    without_support: bool = Field(
+        default=False,
+        description="Its subscription is active and its work counts, but its terms promise no response time",
+    )
     deadline_revision: int = Field(
         description="How many deadlines the SLA service has worked out for it; 0: none yet"
     )
     at_risk_at: Time | None
     response: str = Field(description="waiting, at-risk, met, missed or late, as the SLA service says")
-    late_by_ms: int | None = Field(description="Open time after the due instant")
+    late_by_ms: int | None = Field(
+        description="Open time after the due instant; elapsed time where its severity is always open"
+    )
     waiting_for_customer: bool = Field(description="Whether we wrote last")
     assignee: str | None = Field(description="The staff id of whoever takes care of it")
     assigned_at: Time | None

@@ -8,11 +8,18 @@ from typing import Any
 from pydantic import BaseModel, Field
 from sqlalchemy import ColumnElement, Connection, case, func, or_, select
 
+from services.support.accepted_terms import accepted_terms
 from services.support.api_fields import Time
 from services.support.email.outbox import UNDELIVERED, ListedEmail
-from services.support.tables import messages, outgoing_emails, tickets, work_entries
-from services.support.tickets.remaining_quota import RemainingQuota, list_remaining_quotas
+from services.support.plans import is_always_promised
+from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
+from services.support.tickets.remaining_quota import (
+    RemainingQuota,
+    list_remaining_quotas,
+    read_quota_promises,
+)
 from services.support.tickets.ticket_queries import Ticket, ticket_at
+from shared.calendar import local_date
 
 LIST_LENGTH = 200
 """How many of each kind are listed; the counts beside them are of all."""
@@ -129,14 +136,31 @@ def _count(
 
 
 def _unclassified_work(connection: Connection) -> Sequence[Any]:
-    """A row for each ticket with such work, the most minutes first."""
+    """A row for each ticket with such work, the most minutes first. Work without a quota is left out."""
     minutes = func.sum(work_entries.c.minutes).label("minutes")
-    columns = (tickets.c.ticket, tickets.c.account, tickets.c.subject, tickets.c.status)
-    return connection.execute(
-        select(*columns, minutes)
+    columns = (
+        tickets.c.ticket,
+        tickets.c.account,
+        tickets.c.subject,
+        tickets.c.status,
+        tickets.c.subscription,
+    )
+    first, last = func.min(work_entries.c.at).label("first"), func.max(work_entries.c.at).label("last")
+    rows = connection.execute(
+        select(*columns, minutes, first, last)
         .join(work_entries, work_entries.c.ticket == tickets.c.ticket)
         .where(tickets.c.kind == "unclassified")
         .group_by(*columns)
         .having(minutes > 0)
         .order_by(minutes.desc(), tickets.c.ticket)
     ).all()
+    versions = accepted_terms(connection)
+    if is_always_promised(versions, "quota"):
+        return rows
+    theirs = select(tickets.c.subscription).where(tickets.c.kind == "unclassified")
+    has_quota = read_quota_promises(connection, subscriptions.c.subscription.in_(theirs))
+    return [
+        row
+        for row in rows
+        if any(has_quota(row.subscription, local_date(at, versions.zone)) for at in (row.first, row.last))
+    ]
