@@ -9,7 +9,7 @@ from __future__ import annotations
 import calendar as _calendar
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib import resources
 from zoneinfo import ZoneInfo
 
@@ -25,14 +25,22 @@ class UnknownZone(ValueError):
 @lru_cache(maxsize=64)
 def zone(name: str) -> ZoneInfo:
     """The zone `name`, e.g. "Europe/Zurich". Raises UnknownZone."""
-    package, _, key = ("tzdata.zoneinfo." + name.replace("/", ".")).rpartition(".")
-    try:
-        if not name or name.startswith(".") or ".." in name:
-            raise FileNotFoundError(name)
-        with resources.files(package).joinpath(key).open("rb") as file:
-            return ZoneInfo.from_file(file, key=name)
-    except (OSError, ValueError, ModuleNotFoundError):
-        raise UnknownZone(f"{name!r} is not a time zone; use a name like Europe/Zurich") from None
+    if name not in list_zones():  # a disk would find a file under other spellings, too
+        raise UnknownZone(f"{name!r} is not a time zone; use a name like Europe/Zurich")
+    with resources.files("tzdata").joinpath(f"zoneinfo/{name}").open("rb") as file:
+        return ZoneInfo.from_file(file, key=name)
+
+
+@cache
+def list_zones() -> tuple[str, ...]:
+    """Every zone of the package `tzdata`, by name."""
+    return tuple(sorted(resources.files("tzdata").joinpath("zones").read_text().split()))
+
+
+def spell_zone(text: str) -> str:
+    """The name of the zone that `text` is in any case, or with dots for slashes. Raises UnknownZone."""
+    typed = text.replace(".", "/").casefold()
+    return zone(next((name for name in list_zones() if name.casefold() == typed), text)).key
 
 
 @lru_cache(maxsize=65_536)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import tomllib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from functools import lru_cache
 from importlib.resources import files
@@ -182,11 +182,16 @@ def _instant(locale: Locale, second: int, zone_name: str) -> str:
     return f"{locale.short_day(day)}, {time.removesuffix(':00')}{offset}".replace(" ", _HARD_BLANK)
 
 
+def format_offset(local: datetime) -> str:
+    """How far a local time is from UTC: "UTC+2", "UTC-3:30"."""
+    written = f"{local:%z}"
+    return f"UTC{written[0]}{int(written[1:3])}:{written[3:5]}".removesuffix(":00")
+
+
 def _local_time(second: int, zone_name: str) -> tuple[date, str, str]:
     """Local date and time, and the offset from UTC in the hour that autumn has twice."""
     local = datetime.fromtimestamp(second, tz=UTC).astimezone(zone(zone_name))
     offset = ""
     if local.replace(fold=0).utcoffset() != local.replace(fold=1).utcoffset():
-        hours = round((local.utcoffset() or timedelta()) / timedelta(hours=1))
-        offset = f"{_HARD_BLANK}(UTC{hours:+d})"
+        offset = f"{_HARD_BLANK}({format_offset(local)})"
     return local.date(), f"{local:%H:%M:%S}", offset

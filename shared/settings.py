@@ -18,7 +18,7 @@ from pydantic import (
 from pydantic_core import ErrorDetails
 from pydantic_settings import BaseSettings, SettingsConfigDict, SettingsError
 
-from shared.calendar import zone
+from shared.calendar import spell_zone
 from shared.errors import OperatorError
 from shared.private_files import DEFAULT_HOME
 from shared.topics import Spread, Topic
@@ -80,7 +80,7 @@ class HomeSettings(Settings):
     home: Path = DEFAULT_HOME
 
 
-ZoneName = Annotated[str, AfterValidator(lambda name: zone(name).key)]
+ZoneName = Annotated[str, AfterValidator(spell_zone)]
 """The name of a time zone, like Europe/Zurich."""
 
 

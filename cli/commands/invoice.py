@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, datetime
 from pathlib import Path
 from typing import Any
 
@@ -156,6 +156,14 @@ def _decide_waiting(decision: str, subscription: str | None, every: bool, author
     return f"{decided['terms']} billing period(s) of {decided['subscriptions']} subscription(s)"
 
 
+def _today() -> date:
+    """Today in the time zone of the terms; without any, on this machine."""
+    from shared.calendar import zone
+    from shared.terms_zone import ask_zone
+
+    return datetime.now(zone(name) if (name := ask_zone()) else None).date()
+
+
 @app.command("issue")
 @click.option("--through", type=DATE, metavar="YYYY-MM-DD", help="Today if left out; may be in the future.")
 @click.option(
@@ -170,7 +178,7 @@ def issue_invoices(through: str | None, subscription: str | None, final: bool = 
         invoice = BILLING.post(f"/subscriptions/{quote_path(subscription)}/final-invoice", {})
         click.echo(f"issued: {invoice['number']}")
         return
-    last = through or date.today().isoformat()  # noqa: DTZ011 - the person's today
+    last = through or _today().isoformat()
     answer = BILLING.post("/invoices", {"through": last, "subscription": subscription})
     click.echo(f"issued: {', '.join(answer['issued'])}" if answer["issued"] else "nothing to issue")
     if answer["waiting"]:

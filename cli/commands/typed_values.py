@@ -59,7 +59,9 @@ def _read_instant(text: str) -> str:
     instant = read_moment(text, "UTC")
     if instant == read_moment(text, "Etc/GMT-1"):  # it names its offset
         return format_instant(instant)
-    zone_name = os.environ.get(_ZONE_SETTING) or _USUAL_ZONE
+    from shared.terms_zone import ask_zone
+
+    zone_name = os.environ.get(_ZONE_SETTING) or ask_zone() or _USUAL_ZONE
     here = datetime.fromtimestamp(instant / SECOND, UTC).replace(tzinfo=None).astimezone()
     instant = read_moment(text, zone_name)
     if round(here.timestamp() * SECOND) != instant:

@@ -50,9 +50,10 @@ def read_period(observed_from: str, observed_until: str, zone: str) -> tuple[int
     """The observed period (ms). Without a `zone` its dates are those of the terms. Raises BadParameter."""
     from services.sla.audit.outage_import.period import read_period_end
     from shared.terms import BUILT_IN
+    from shared.terms_zone import ask_zone
     from shared.user_input.dates import read_moment
 
-    name, now = check_zone(zone) or BUILT_IN.zone, time.time_ns() // 1_000_000
+    name, now = check_zone(zone) or ask_zone() or BUILT_IN.zone, time.time_ns() // 1_000_000
     start = _read("--observed-from", lambda: read_moment(observed_from, name))
     end = _read("--observed-until", lambda: read_period_end(observed_until, name, now))
     if not start < end <= now:

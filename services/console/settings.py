@@ -37,7 +37,7 @@ class ConsoleSettings(Settings):
     dashboards_url: str = ""
     """Where staff find the dashboards in Grafana; the console has a link to them."""
     zone: ZoneName = "Europe/Zurich"
-    """The time zone in which instants are shown."""
+    """The time zone in which instants are shown. Unless it is set, the terms decide: see `ConsoleZone`."""
     session_key: SecretStr = SecretStr("")
     oidc_issuer: str = ""
     """The identity provider, such as https://login.example.com/realms/staff."""

@@ -17,6 +17,7 @@ from fastapi.responses import HTMLResponse, RedirectResponse, Response
 from starlette.datastructures import FormData, UploadFile
 
 from services.console.colleagues import read_colleagues
+from services.console.console_zone import ConsoleZone
 from services.console.customers import Customers
 from services.console.forms import Form
 from services.console.page_renderer import read_locale, render_page
@@ -47,6 +48,7 @@ class Console:
 
     def __init__(self, settings: ConsoleSettings, sessions: Sessions, clock: Clock) -> None:
         self.settings, self.sessions, self.clock = settings, sessions, clock
+        self.zone = ConsoleZone(settings, clock)
         self.calls = ThreadPoolExecutor(32, "call")
         """For services that are asked at the same time."""
         self.imports = ThreadPoolExecutor(2, "import")
@@ -63,7 +65,6 @@ class RequestContext:
         self.request, self.console, self.session = request, console, session
         self.now = console.clock()
         """This instant, in ms."""
-        self.zone = console.settings.zone
         known = {screen.name for screen in find_screens()}
         name = request.url.path.split("/")[1]
         self.screen = name if name in known else "layout"
@@ -79,6 +80,11 @@ class RequestContext:
         if self.session is None:
             raise SignInNeeded
         return self.session.person
+
+    @cached_property
+    def zone(self) -> str:
+        """The time zone of every instant and date on the page, and in its form."""
+        return self.console.zone.read()
 
     @cached_property
     def colleagues(self) -> dict[str, str]:
@@ -242,6 +248,7 @@ async def read_context(request: Request) -> RequestContext:
         token = request.headers.get("garant-form") or str(form.get("form", ""))
         if not console.sessions.accepts(token, session):
             raise ForeignForm
+        console.zone.doubt()
     return RequestContext(request, console, session, form)
 
 

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from functools import cache
-from importlib import resources
-
+from shared.calendar import list_zones as list_zones
 from shared.user_input.words import nearest, word_keys
 
 _ABBREVIATIONS = {
@@ -19,12 +17,6 @@ _ABBREVIATIONS = {
     "Europe/Zurich": ("CEST", "MEZ", "MESZ"),
 }
 """What SLA pages write. Some mean several zones, so they are only ever suggested."""
-
-
-@cache
-def list_zones() -> tuple[str, ...]:
-    """Every zone of the package `tzdata`, by name."""
-    return tuple(sorted(resources.files("tzdata").joinpath("zones").read_text().split()))
 
 
 def suggest_zone(typed: str) -> str | None:

@@ -8,8 +8,12 @@ from zoneinfo import ZoneInfo
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from pydantic import TypeAdapter
 
+from services.sla.audit.format_values import format_local_time
+from services.support.translations import email_locale
 from shared import calendar
+from shared.settings import ZoneName
 from shared.time import parse_instant
 
 ZURICH = "Europe/Zurich"
@@ -74,11 +78,40 @@ def test_the_local_date_is_that_of_the_clock_around_its_changes(day, zone):
 
 
 @pytest.mark.parametrize(
-    "name", ["", "Mars/Olympus", "Europe", ".Zurich", "../etc", "Europe/Zurich/", "leapseconds", "a\0b"]
+    "name",
+    [
+        *("", "Mars/Olympus", "Europe", ".Zurich", "../etc", "Europe/Zurich/", "leapseconds", "a\0b"),
+        *("Europe.Zurich", "zone.tab", "europe/zurich", "Europe//Zurich", "localtime"),
+    ],
 )
 def test_an_unknown_zone_is_refused(name: str) -> None:
     with pytest.raises(calendar.UnknownZone, match="is not a time zone; use a name like Europe/Zurich"):
         calendar.zone(name)
+
+
+@pytest.mark.parametrize("typed", ["Europe/Zurich", "Europe.Zurich", "europe/ZURICH"])
+def test_a_setting_may_spell_a_zone_as_some_disks_did(typed):
+    assert TypeAdapter(ZoneName).validate_python(typed) == "Europe/Zurich"
+
+
+def test_a_date_that_the_clocks_skip_has_no_instant():
+    assert starts("2011-12-30", "Pacific/Apia") == starts("2011-12-31", "Pacific/Apia")
+    assert calendar.local_date(starts("2011-12-30", "Pacific/Apia"), "Pacific/Apia") == date(2011, 12, 31)
+
+
+@pytest.mark.parametrize(
+    ("at", "zone", "on_screens", "in_explanations"),
+    [
+        ("2027-04-03T14:45:00.000Z", "Australia/Lord_Howe", "01:45 (UTC+11)", "01:45:00 UTC+11"),
+        ("2027-04-03T15:15:00.000Z", "Australia/Lord_Howe", "01:45 (UTC+10:30)", "01:45:00 UTC+10:30"),
+        ("2027-11-07T05:00:00.000Z", "America/St_Johns", "01:30 (UTC-3:30)", "01:30:00 NST"),
+        ("2027-11-07T05:00:00.000Z", "Asia/Kathmandu", "10:45", "10:45:00 UTC+5:45"),
+    ],
+)
+def test_offsets_are_written_with_their_minutes(at, zone, on_screens, in_explanations):
+    shown = email_locale("en").instant(parse_instant(at), zone).replace("\N{NO-BREAK SPACE}", " ")
+    assert shown.endswith(on_screens)
+    assert format_local_time(parse_instant(at), zone).endswith(in_explanations)
 
 
 @pytest.mark.parametrize(

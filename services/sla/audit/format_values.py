@@ -7,6 +7,7 @@ from decimal import Decimal
 from fractions import Fraction
 
 from shared.calendar import zone
+from shared.locale import format_offset
 from shared.time import HOUR, MINUTE, SECOND
 
 
@@ -15,7 +16,8 @@ def format_local_time(ms: int, zone_name: str) -> str:
     are any."""
     local = datetime.fromtimestamp(ms // SECOND, tz=zone(zone_name))
     rest = f".{ms % SECOND:03d}" if ms % SECOND else ""
-    return f"{local:%a %d %b %Y %H:%M:%S}{rest} {local:%Z}"
+    name = f"{local:%Z}"  # many zones have no abbreviation, but something like "+0545"
+    return f"{local:%a %d %b %Y %H:%M:%S}{rest} {name if name.isalpha() else format_offset(local)}"
 
 
 def format_duration(ms: int) -> str:

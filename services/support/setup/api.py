@@ -8,6 +8,7 @@ from fastapi import APIRouter, Response
 from pydantic import BaseModel, Field
 from sqlalchemy import BigInteger, Column, Engine, String, Table, select
 
+from services.support.accepted_terms import accepted_terms
 from services.support.email.oauth_grant import Login
 from services.support.settings import SupportSettings
 from services.support.tables import metadata
@@ -37,6 +38,9 @@ class SetupResponse(BaseModel):
     provider: str | None = Field(default=None, description="The preset: `microsoft` or `google`")
     imap_login: Login | None = Field(default=None, description="null where no mailbox is read")
     smtp_login: Login | None = Field(default=None, description="null where there is no login to a relay")
+    terms_zone: str | None = Field(
+        default=None, description="The time zone of the terms; null until there are any"
+    )
 
 
 def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
@@ -48,6 +52,7 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
         """How emails come and go, and which steps of the setup were skipped."""
         with read_transaction(engine) as connection:
             skipped = sorted(connection.execute(select(skipped_steps.c.step)).scalars())
+            terms = accepted_terms(connection)
         return SetupResponse(
             address=None if domain_of(settings.address) == DEMO_MAIL_DOMAIN else settings.address,
             sends=bool(settings.smtp_host),
@@ -58,6 +63,7 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
             provider=settings.mail_provider or None,
             imap_login=settings.imap_login(),
             smtp_login=settings.smtp_login(),
+            terms_zone=terms.zone if terms.accepted else None,
         )
 
     @routes.put("/skipped/{step}", status_code=204)

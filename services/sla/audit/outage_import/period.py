@@ -9,12 +9,12 @@ from shared.user_input.errors import UnreadableValue
 
 def read_zone(text: str) -> str:
     """The name of a time zone, in any case. Raises UnreadableValue."""
-    from zoneinfo import available_timezones
-
-    names = {name.casefold(): name for name in available_timezones()}
-    if text.strip().casefold() not in names:
-        raise UnreadableValue("zone", text, "is not a time zone; write it like UTC or Europe/Zurich")
-    return names[text.strip().casefold()]
+    try:
+        return calendar.spell_zone(text.strip())
+    except calendar.UnknownZone:
+        raise UnreadableValue(
+            "zone", text, "is not a time zone; write it like UTC or Europe/Zurich"
+        ) from None
 
 
 def read_period_end(text: str, zone: str, now: int) -> int:
