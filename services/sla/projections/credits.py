@@ -12,8 +12,8 @@ from typing import Any, Literal
 from msgspec.structs import asdict
 
 from services.sla.projections.availability import SubscriptionView, month_bounds
-from services.sla.projections.credit_amounts import CreditAmount, DownSpan
-from services.sla.projections.findings import findings_since
+from services.sla.projections.credit_amounts import CreditAmount
+from services.sla.projections.findings import Findings, findings_since
 from services.sla.projections.outages import outage_credit, outage_period, terms_of_outage
 from services.sla.projections.periods import month_name as month_name
 from services.sla.projections.periods import quarter_name
@@ -79,7 +79,7 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
             credits += _revise_credit(subscription, "uptime", granted, month, month_name(month), amount)
     if quarters or subscription.quarter_credits:
         credits += _update_quarter_credits(view, calendar.quarter_of(first_month), quarters)
-    return [*months, *_update_outage_credits(view, start, findings.long_outages), *credits]
+    return [*months, *_update_outage_credits(view, start, findings), *credits]
 
 
 def _update_quarter_credits(
@@ -95,15 +95,16 @@ def _update_quarter_credits(
     return credits
 
 
-def _update_outage_credits(
-    view: SubscriptionView, start: int, long_outages: list[list[DownSpan]]
-) -> list[Credit]:
+def _update_outage_credits(view: SubscriptionView, start: int, findings: Findings) -> list[Credit]:
     """Updates the credits of the outages from `start` on (ms)."""
     subscription = view.subscription
     credits: list[Credit] = []
-    if not long_outages and not subscription.outage_credits:
+    if not findings.long_outages and not subscription.outage_credits:
         return credits
-    outages = {down_spans[0][0]: outage_credit(view, down_spans) for down_spans in long_outages}
+    outages = {
+        spans[0][0]: outage_credit(view, spans, findings.ends.get(spans[0][0]))
+        for spans in findings.long_outages
+    }
     granted = subscription.outage_credits
     # When the first terms bring another time zone, the service window can begin after a credited outage did.
     known = items_since(granted, start if start > view.window_start else -NEVER, by_key)

@@ -36,6 +36,8 @@ class Findings(Struct, frozen=True):
     """By the month and all that its period depends on."""
     outages: list[list[DownSpan]] = []
     """The down spans that count of each outage, long or short."""
+    ends: dict[int, int] = {}
+    """By the start of an outage that does not count in full, its real end (ms)."""
 
     def of_month(self, view: SubscriptionView, month: date) -> tuple[MonthFigures, Shortfall | None]:
         """The figures of a closed month, and what the period that ends with it earns a credit for."""
@@ -87,12 +89,13 @@ def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
 
 
 def _count_outages(view: SubscriptionView, spans: list[Span], outages: list[list[DownSpan]]) -> Findings:
-    counted, forgiven = [], list[DownSpan]()
+    counted, forgiven, ends = [], list[DownSpan](), {}
     for outage in outages:
         if kept := counted_downtime(view, outage):
             counted.append(kept)
         if kept != outage:
             forgiven += clip(outage, kept[-1][1], outage[-1][1]) if kept else outage
+            ends[outage[0][0]] = outage[-1][1]
     if forgiven:
         spans = overlay(spans, forgiven, Availability.UP)
-    return Findings(spans, [each for each in counted if is_long(view, each)], outages=counted)
+    return Findings(spans, [each for each in counted if is_long(view, each)], outages=counted, ends=ends)

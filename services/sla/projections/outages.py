@@ -113,8 +113,11 @@ def terms_of_outage(view: SubscriptionView, start: int) -> TermsVersion:
     return view.terms_on(calendar.local_date(start, view.zone))
 
 
-def outage_credit(view: SubscriptionView, down_spans: list[DownSpan]) -> CreditAmount:
-    """The credit that a long outage earns."""
+def outage_credit(
+    view: SubscriptionView, down_spans: list[DownSpan], ended_at: int | None = None
+) -> CreditAmount:
+    """The credit that a long outage earns. Where the step has cut it short, the time to claim it runs from
+    when it really `ended_at` (ms)."""
     version = terms_of_outage(view, down_spans[0][0])
     rule = version.terms.outage
     assert rule is not None  # noqa: S101 - or the outage would not be long
@@ -134,7 +137,7 @@ def outage_credit(view: SubscriptionView, down_spans: list[DownSpan]) -> CreditA
             "longer_than_ms": rule.longer_than_hours * HOUR,
             **rates,
             # Of an outage that was cut off at a month's end, this is the first date of the next month.
-            **credit_conditions(version, calendar.local_date(down_spans[-1][1], view.zone)),
+            **credit_conditions(version, calendar.local_date(ended_at or down_spans[-1][1], view.zone)),
         },
     )
 

@@ -1,0 +1,132 @@
+"""Explanations, previews and comparisons under the terms of other vendors."""
+
+from __future__ import annotations
+
+import io
+from decimal import Decimal
+from fractions import Fraction
+
+import pytest
+from msgspec.structs import replace
+from rich.console import Console
+
+from cli.audit.explanation_page import print_explanation
+from services.sla.audit.credit_preview import preview_partition
+from services.sla.audit.explanation import OVER_LIMIT
+from shared import terms as t
+from shared.codec import decode_entry_with_event, encode
+from shared.time import HOUR, MINUTE, format_instant
+from tests.audit.example_journal import explanation
+from tests.audit.test_what_if import amounts, month_with_outage, what_if
+from tests.sla.other_terms import promise, run_november, run_quarter, subscribed, tiers, uptime
+from tests.sla.story import announced, changed, corrected, instant, totals
+
+OUTAGE = "2026-11-10 06:00", "2026-11-10 12:00"
+MONTH, QUARTER = "S-1/uptime/2026-11", "S-1/uptime/2026-Q4"
+BY_QUARTER = uptime(period="quarter", credit=tiers(("99.9", "10")))
+
+
+def explain(story, credit=MONTH):
+    entries = map(decode_entry_with_event, story.entries)
+    found = explanation([(format_instant(one.recorded_at), one.event) for one in entries], credit)
+    print_explanation(Console(file=(out := io.StringIO()), width=300), found, [])
+    assert found.replay_agrees
+    return found, " ".join(out.getvalue().split())
+
+
+@pytest.mark.parametrize(
+    ("rule", "words"),
+    [
+        (t.Exact(Decimal(10)), "10 times the pro rata fee"),
+        (t.PerDay(5, Decimal("1.5")), "for each calendar day"),
+        (t.Tiers((t.Tier(Decimal("99.9"), hours_of_fee=Decimal(36)),)), "The fee for 36 hours"),
+        (tiers(("99.9", "10"), ("99", "25")), "Below 99% – 25% of the monthly fee"),
+    ],
+)
+def test_the_promise_is_that_of_the_terms_and_the_steps_add_up(rule, words):
+    found, text = explain(run_november(promise(uptime(credit=rule)), OUTAGE))
+    assert words in text
+    assert "below 99.9%" in text
+    assert "99.5" not in text
+    assert (
+        sum(Fraction(step.exact) for step in found.steps) == Fraction(found.credit.calculation["exact"]) > 0
+    )
+
+
+def test_a_quarter_is_explained_with_its_plan_and_its_claim_and_no_other_plan():
+    plans = {"gold": t.Plan(BY_QUARTER, credits=t.CreditTerms(claim=t.Claim(30))), "secret": t.Plan(None)}
+    found, text = explain(run_quarter(promise(plans=plans), OUTAGE, plan="gold"), QUARTER)
+    assert (found.measured_ms, found.figures.met, found.terms_used["plan"]) == (2209 * HOUR, False, "gold")
+    for words in (
+        "The quarter 2026-Q4",
+        "10 % of the quarter's fee",
+        "claimed by 2027-01-30",
+        "have to claim",
+    ):
+        assert words in text
+    assert b"secret" not in encode(explain(run_november(promise(plans=plans), OUTAGE))[0])
+
+
+@pytest.mark.parametrize(
+    ("plan", "words"), [("free", "make no such promise"), ("monthly", "not evaluated for this period")]
+)
+def test_a_credit_whose_promise_was_taken_away_is_still_explained(plan, words):
+    story = run_quarter(
+        promise(BY_QUARTER, plans={"free": t.Plan(None), "monthly": t.Plan(uptime())}), OUTAGE
+    )
+    story.record(changed("2026-10-01", plan=plan))
+    found, text = explain(story, QUARTER)
+    assert found.credit.total == 0
+    assert words in text
+
+
+def test_what_the_minimum_the_step_and_the_limit_did_is_explained():
+    maintenance = t.Maintenance(True, 0, True, t.MaintenanceLimit(1, "month"))
+    terms = promise(uptime(min_outage_minutes=5, step_minutes=60, maintenance=maintenance))
+    outages = ("2026-11-03 10:00", "2026-11-03 10:04"), ("2026-11-10 06:00", "2026-11-10 12:30")
+    found, text = explain(run_november(terms, *outages, before=[announced(*OUTAGE)]))
+    assert (found.down_ms, found.forgiven_ms, found.measured_ms) == (5 * HOUR, 34 * MINUTE, 720 * HOUR)
+    assert [one.excluded for one in found.maintenance] == [OVER_LIMIT]
+    assert "34 min more count as up" in text
+
+
+def test_an_outage_is_shown_to_its_real_end():
+    terms = promise(uptime(step_minutes=60), outage=t.OutageTerms(4, t.Exact()))
+    story = run_november(terms, ("2026-11-10 06:00", "2026-11-10 12:30"))
+    found, _ = explain(story, *totals(story.emitted))
+    assert (found.ends_at, found.down_ms) == (instant("2026-11-10 12:30"), 6 * HOUR)
+    assert found.forgiven_ms == 30 * MINUTE
+
+
+def test_a_preview_expects_the_credit_of_the_open_quarter():
+    story = subscribed(promise(BY_QUARTER), "2026-10-01", price="36500.00", term="year")
+    story.observe("2026-10-01 00:00", "2026-10-12 00:00")
+    correction = corrected("2026-10-10 06:00", "2026-10-10 12:00", "down")
+    (change,) = preview_partition(story.projection, [correction], story.now).changes
+    assert (change.credit, change.kind, change.month, change.after) == (
+        QUARTER,
+        "expected",
+        "2026-12",
+        92_000,
+    )
+
+
+def test_what_if_counts_a_quarter_in_its_last_month(tmp_path):
+    result = what_if(tmp_path, run_quarter(promise(), OUTAGE), promise(BY_QUARTER), "--json")
+    assert amounts(result) == [("2026-11", "25.00", "0.00"), ("2026-12", "0.00", "920.00")]
+
+
+def test_what_if_has_the_dates_of_the_other_zone(tmp_path):
+    story = run_quarter(promise(), ("2026-11-30 14:00", "2026-11-30 20:00"))
+    story.pass_time("2027-01-02 00:00")
+    result = what_if(tmp_path, story, replace(promise(), zone="Pacific/Auckland"), "--json")
+    assert amounts(result) == [("2026-11", "25.00", "0.00"), ("2026-12", "0.00", "25.00")]
+
+
+def test_what_if_puts_everybody_on_a_plan(tmp_path):
+    terms = replace(t.BUILT_IN, plans={"gold": t.Plan(outage=t.OutageTerms(24, t.Exact(Decimal(2))))})
+    assert amounts(what_if(tmp_path, month_with_outage(), terms, "--json")) == [("2026-11", "6.58", "6.58")]
+    result = what_if(tmp_path, month_with_outage(), terms, "--json", "--plan", "gold")
+    assert amounts(result) == [("2026-11", "6.58", "8.22")]
+    refused = what_if(tmp_path, month_with_outage(), terms, "--plan", "Gold")
+    assert "have no plan Gold; they have gold" in str(refused.exception) + refused.output

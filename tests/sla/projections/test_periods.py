@@ -1,0 +1,158 @@
+"""Quarters, plans, and months without a promise: which terms judge which period."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+
+from msgspec.structs import replace
+
+from shared.terms import BUILT_IN, OutageTerms, Plan, StartedDay
+from shared.time import HOUR
+from tests.sla.other_terms import promise, publish, run_november, run_quarter, subscribed, tiers, uptime
+from tests.sla.story import (
+    Story,
+    cancelled,
+    changed,
+    corrected,
+    credits,
+    months,
+    observed,
+    started,
+    state,
+    totals,
+)
+
+BY_QUARTER = uptime(period="quarter")
+QUARTERLY = promise(BY_QUARTER)
+IN_OCTOBER = "2026-10-10 06:00", "2026-10-10 12:00"
+IN_NOVEMBER = "2026-11-10 06:00", "2026-11-10 12:00"
+Q4 = "S-1/uptime/2026-Q4"
+GOLD = promise(plans={"gold": Plan(uptime=uptime(credit=tiers(("99.9", "50")))), "free": Plan(uptime=None)})
+
+
+def verdicts(emitted):
+    return [(one.month, one.met, one.quarter and one.quarter.met) for one in months(emitted)]
+
+
+def test_months_close_without_a_verdict_and_the_last_has_the_quarters():
+    story = run_quarter(QUARTERLY, IN_OCTOBER)
+    assert verdicts(story.emitted) == [
+        ("2026-10", None, None),
+        ("2026-11", None, None),
+        ("2026-12", None, False),
+    ]
+    quarter = months(story.emitted)[-1].quarter
+    assert (quarter.window_ms, quarter.down_ms, quarter.uptime_percent) == (2209 * HOUR, 6 * HOUR, "99.728")
+    assert totals(story.emitted) == {Q4: "25.00"}
+
+
+def test_a_bad_month_earns_nothing_in_a_good_quarter():
+    assert totals(run_quarter(QUARTERLY, ("2026-10-10 06:00", "2026-10-10 08:00")).emitted) == {}
+
+
+def test_a_tier_is_a_share_of_the_quarters_fee():
+    terms = promise(uptime(period="quarter", credit=tiers(("99.9", "10"))))
+    assert totals(run_quarter(terms, IN_NOVEMBER, starts_on="2026-10-21").emitted) == {Q4: "720.00"}
+
+
+def test_a_correction_of_any_month_revises_the_quarter():
+    story = run_quarter(QUARTERLY, IN_OCTOBER)
+    revised = story.record(corrected(*IN_OCTOBER, "up"))
+    assert verdicts(revised) == [("2026-10", None, None), ("2026-12", None, True)]
+    assert credits(revised) == [("uptime/2026-Q4", "-25.00", "0.00")]
+
+
+def test_the_quarter_ends_with_the_last_month_in_service():
+    story = run_quarter(QUARTERLY, IN_OCTOBER)
+    assert verdicts(story.record(cancelled("2026-11-20"))) == [
+        ("2026-11", None, False),
+        ("2026-12", None, None),
+    ]
+    assert verdicts(story.record(cancelled(None))) == [("2026-11", None, None), ("2026-12", None, False)]
+    assert credits(story.emitted) == [("uptime/2026-Q4", "25.00", "25.00")]
+
+
+def test_the_quarter_ends_with_the_last_month_that_has_a_target():
+    story = run_quarter(QUARTERLY, IN_OCTOBER, before=[changed("2026-11-01", targets=())])
+    assert (verdicts(story.emitted), totals(story.emitted)) == ([("2026-10", None, False)], {Q4: "25.00"})
+
+
+def test_the_first_day_in_service_decides_between_month_and_quarter():
+    monthly_later = run_quarter(QUARTERLY, IN_NOVEMBER, before=[publish(promise(), "later", "2026-11-01")])
+    quarterly_later = run_quarter(promise(), IN_NOVEMBER, before=[publish(QUARTERLY, "later", "2026-11-01")])
+    assert totals(monthly_later.emitted) == {Q4: "25.00"}
+    assert totals(quarterly_later.emitted) == {"S-1/uptime/2026-11": "25.00"}
+
+
+def test_a_backdated_plan_moves_the_credit_from_the_quarter_to_the_month():
+    terms = promise(BY_QUARTER, plans={"monthly": Plan(uptime=uptime())})
+    story = run_quarter(terms, IN_NOVEMBER, starts_on="2026-11-01")
+    assert credits(story.record(changed("2026-11-01", plan="monthly"))) == [
+        ("uptime/2026-11", "25.00", "25.00"),
+        ("uptime/2026-Q4", "-25.00", "0.00"),
+    ]
+    story.record(changed("2026-11-01", plan=None))
+    assert totals(story.emitted) == {Q4: "25.00"}
+
+
+def test_subscriptions_on_one_target_each_have_their_plan():
+    plans = {"S-2": "gold", "S-3": "free", "S-4": "unknown"}
+    others = [
+        replace(started(name, price="3000.00", term="month"), plan=plan) for name, plan in plans.items()
+    ]
+    story = run_november(GOLD, IN_NOVEMBER, before=others)
+    assert totals(story.emitted) == {
+        "S-1/uptime/2026-11": "25.00",
+        "S-2/uptime/2026-11": "1500.00",
+        "S-4/uptime/2026-11": "25.00",
+    }
+    assert [month.subscription for month in months(story.emitted)] == ["S-1", "S-2", "S-4"]
+
+
+def test_a_month_has_the_plan_of_its_first_day_and_an_outage_that_of_its_own():
+    terms = promise(plans={"gold": Plan(uptime(target_percent=Decimal(1)), OutageTerms(4, StartedDay()))})
+    later = "2026-11-20 06:00", "2026-11-20 12:00"
+    story = run_november(terms, IN_NOVEMBER, later, before=[changed("2026-11-15", plan="gold")])
+    assert totals(story.emitted) == {
+        "S-1/uptime/2026-11": "25.00",
+        "S-1/outage/2026-11-20T05:00:00.000Z": "100.00",
+    }
+
+
+def test_without_a_promise_no_month_closes_and_nothing_is_due():
+    story = run_november(GOLD, IN_NOVEMBER, plan="free")
+    assert (story.emitted, story.projection.next_due) == ([], None)
+
+
+def test_months_close_again_once_there_is_a_promise():
+    story = run_quarter(GOLD, IN_OCTOBER, plan="free", before=[changed("2026-11-15", plan=None)])
+    assert verdicts(story.emitted) == [("2026-12", True, None)]
+
+
+def test_a_month_that_loses_its_promise_is_restated_with_nothing():
+    story = run_november(GOLD, IN_NOVEMBER)
+    (month,) = months(story.record(changed("2026-11-01", plan="free")))
+    assert (month.revision, month.window_ms, month.met, totals(story.emitted)) == (2, 0, None, {})
+
+
+def test_gaps_are_bridged_by_the_base_under_every_plan():
+    terms = promise(uptime=None, plans={"gold": Plan(uptime=uptime(bridge_hours=0))})
+    story = subscribed(terms, plan="gold")
+    story.at("2026-11-30 00:00").record(
+        state("2026-11-01 00:00", "up"),
+        state("2026-11-10 00:00", "down"),
+        state("2026-11-10 01:00", "unmeasured"),
+        state("2026-11-10 07:00", "down"),
+        state("2026-11-10 08:00", "up"),
+        observed("2026-11-30 00:00"),
+    )
+    assert [month.down_ms for month in months(story.pass_time("2026-12-01 06:00"))] == [8 * HOUR]
+
+
+def test_an_outage_from_before_the_window_in_the_new_zone_is_not_paid_twice():
+    story = Story().at("2026-11-01 00:00")
+    story.record(started())
+    story.observe("2026-10-31 00:00", "2026-11-05 00:00", ("2026-10-31 12:00", "2026-11-02 12:00"))
+    assert list(totals(story.emitted)) == ["S-1/outage/2026-10-31T23:00:00.000Z"]
+    story.record(publish(replace(BUILT_IN, zone="America/New_York")))
+    assert list(totals(story.emitted)) == ["S-1/outage/2026-11-01T04:00:00.000Z"]
