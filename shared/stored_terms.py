@@ -27,6 +27,7 @@ from sqlalchemy import (
 from shared.codec import Undecodable, decode_event
 from shared.database import lock_name, upsert_all
 from shared.events import TermsPublished
+from shared.kafka import MAX_EVENT_BYTES
 from shared.terms_versions import TermsRejected, TermsVersions, publish_terms
 from shared.time import plausible_instant
 
@@ -54,6 +55,8 @@ def judge_records(records: Iterable[TermsRecord]) -> TermsVersions:
     """The terms that are accepted of `records`, which are in the topic's order."""
     versions = TermsVersions()
     for record in records:
+        if len(record.value) > MAX_EVENT_BYTES:  # it does not get into the journal
+            continue
         with suppress(Undecodable, TermsRejected):  # the SLA service reports them
             if isinstance(event := decode_event(record.value), TermsPublished):
                 publish_terms(versions, event, plausible_instant(record.appended_at))

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from sqlalchemy import Engine
 
 from services.status.api_requests import NewIncident, NewMaintenance, NewUpdate
-from services.status.history.maintenance import is_excluded
+from services.status.history.maintenance import exclusion_at, is_excluded
 from services.status.history.projection import PageProjection
 from services.status.incidents import find_incident
 from services.status.pages.renderer import PageRenderer, asset, asset_name
@@ -87,6 +87,7 @@ def preview_routes(
             is_excluded(new.starts_at, now, projection.state.terms),
             in_every_language(new.title),
             in_every_language(new.text),
+            exclusion=exclusion_at(new.starts_at, projection.state.terms),
         )
         return render("maintenance.html", language, assets, work=window)
 

@@ -68,10 +68,11 @@ class Figure(Struct, frozen=True):
     excluded_ms: int = 0
     unmeasured_ms: int = 0
     down_ms: int = 0
+    excluded_is_up: bool = False
 
     @property
     def measured_ms(self) -> int:
-        return self.window_ms - self.excluded_ms - self.unmeasured_ms
+        return self.window_ms - (0 if self.excluded_is_up else self.excluded_ms) - self.unmeasured_ms
 
     @property
     def uptime_percent(self) -> str | None:
@@ -82,7 +83,7 @@ class Figure(Struct, frozen=True):
     @property
     def coverage_percent(self) -> str | None:
         """How much of the time that counts was measured, rounded down to three decimals."""
-        counted_ms = self.window_ms - self.excluded_ms
+        counted_ms = self.measured_ms + self.unmeasured_ms
         return format_percent(self.measured_ms, counted_ms) if counted_ms > 0 else None
 
 
@@ -95,15 +96,28 @@ class Day(Struct, frozen=True):
     corrected: bool = False
 
 
+class Quarter(Struct, frozen=True):
+    """A calendar quarter that is judged as a whole, as far as it has come."""
+
+    uptime_percent: str | None
+    met: bool | None
+    over: bool
+
+
 class Month(Struct, frozen=True):
-    """A calendar month and the uptime promised for it. `met` is None where nothing was measured."""
+    """A calendar month and the uptime promised for it, if any. `met` is None where nothing was measured or
+    promised, or the promise is `per_quarter`: then the quarter's latest month has the `quarter`.
+    `uncounted_ms` is downtime that the terms' minimum or step of an outage leaves out of `figure`."""
 
     month: date
     figure: Figure
-    target_percent: str
+    target_percent: str | None
     met: bool | None
     over: bool = True
     corrected: bool = False
+    per_quarter: bool = False
+    quarter: Quarter | None = None
+    uncounted_ms: int = 0
 
 
 class ConditionChange(Struct, frozen=True):
@@ -190,6 +204,9 @@ class Phase(StrEnum):
     CANCELLED = "cancelled"
 
 
+Exclusion = Literal["all", "limited", "no promise"]
+
+
 class MaintenanceWindow(Struct, frozen=True):
     """Planned maintenance of components. `ends_at` is the earlier end where it was cut short."""
 
@@ -206,6 +223,8 @@ class MaintenanceWindow(Struct, frozen=True):
     """What staff wrote about it, as about an incident; empty where they announced only the time."""
     moved: bool = False
     """Whether it was announced again, for other times."""
+    exclusion: Exclusion = "all"
+    """How much of it the terms can exclude."""
 
 
 Status = Literal["investigating", "identified", "monitoring", "resolved"]
@@ -269,6 +288,8 @@ class Site(Struct, frozen=True):
     changes: Mapping[date, tuple[ConditionChange, ...]]
     consumed_until: int | None = None
     """While Kafka is away: up to when all events were read."""
+    decides_credits: bool = True
+    """Whether every customer's credits follow from figures like these."""
 
     @property
     def as_of(self) -> int:

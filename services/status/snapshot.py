@@ -15,6 +15,7 @@ import structlog
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.page_config import PageConfig
 from shared.codec import encode_state, state_decoder
+from shared.topics import TERMS_EVENTS
 
 log = structlog.get_logger()
 
@@ -29,12 +30,22 @@ def open_projection(config: PageConfig, path: Path, now_ms: int, silent_after_ms
     """The projection saved at `path`, or a new one where that cannot be used."""
     state: ProjectionState | None = None
     try:
-        state = decode_snapshot(path.read_bytes())
+        state = _check_terms(decode_snapshot(path.read_bytes()))
     except FileNotFoundError:
         log.info("status.snapshot.none", path=str(path), next="reads all events")
     except (ValueError, msgspec.DecodeError, OSError) as error:
         log.warning("status.snapshot.unusable", path=str(path), why=str(error), next="reads all events")
-    return PageProjection(config, now_ms, silent_after_ms, state)
+    projection = PageProjection(config, now_ms, silent_after_ms, state)
+    projection.state.journal.terms.knows_v2 = True
+    return projection
+
+
+def _check_terms(state: ProjectionState) -> ProjectionState:
+    """Raises ValueError where an earlier release has skipped a record that may have terms."""
+    terms, read = state.journal.terms, state.journal.positions.get(f"{TERMS_EVENTS.name}/0", 0)
+    if not terms.knows_v2 and len(terms.published) < read:
+        raise ValueError(f"an earlier release has skipped a record of {TERMS_EVENTS.name}")
+    return state
 
 
 def encode_snapshot(state: ProjectionState) -> bytes:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import date
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from services.status.site import Condition, FailureCause, Phase
 from shared.cloudevents import Origin
 from shared.codec import encode
 from shared.events import Evidence, TargetsObserved, TargetStateChanged
+from shared.events.terms import terms_event
 from shared.time import HOUR, MINUTE
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 from tests.sla.story import (
@@ -372,6 +374,18 @@ def test_components_are_refreshed_one_at_a_time() -> None:
     assert len(list(page.projection.refresh(now))) == 5
     assert len(list(page.projection.refresh(now))) == 0
     assert page.at(now) == ProjectedPage(targets, "2026-11-20 00:00").record(*events).at(now)
+
+
+def test_first_terms_in_another_time_zone_move_every_day() -> None:
+    page = shop(state("2026-11-20 00:00", "up"), observed("2026-11-21 12:00"))
+    assert [one.day.day for one in page.component("2026-11-21 12:00").days] == [20, 21]
+    page.record(
+        terms_event("t", date(2027, 1, 1), False, terms_with(zone="Asia/Tokyo")), at="2026-11-21 12:00"
+    )
+    site = page.at("2026-11-21 12:00")
+    assert site.zone == "Asia/Tokyo"
+    hours = {one.day.day: one.figure.window_ms / HOUR for one in site.components["shop"].days}
+    assert hours == {20: 24, 21: 20}
 
 
 def test_terms_in_another_time_zone_move_no_day() -> None:

@@ -84,11 +84,12 @@ def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
     key = id(spans), window_is_over, closed_end  # `spans` stays in the cache, so its id is not used again
     if (findings := view.cache.get(key)) is None:
         outages = down_spans_to_credit(find_outages(spans, window_is_over), closed_end)
-        view.cache[key] = findings = _count_outages(view, spans, outages)
+        view.cache[key] = findings = count_outages(view, spans, outages)
     return findings
 
 
-def _count_outages(view: SubscriptionView, spans: list[Span], outages: list[list[DownSpan]]) -> Findings:
+def count_outages(view: SubscriptionView, spans: list[Span], outages: list[list[DownSpan]]) -> Findings:
+    """Applies the minimum and the step to `outages`, which are the down spans of those in `spans`."""
     counted, forgiven, ends = [], list[DownSpan](), {}
     for outage in outages:
         if kept := counted_downtime(view, outage):

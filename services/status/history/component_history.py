@@ -7,7 +7,6 @@ as they are.
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from datetime import date, timedelta
 from itertools import groupby
@@ -16,8 +15,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.projections.availability import (
-    UNMEASURED_STATES,
-    Availability,
     Span,
     SubscriptionView,
     availability_between,
@@ -26,12 +23,18 @@ from services.sla.projections.availability import (
 from services.sla.projections.subscriptions import ByDate, SubscriptionHistory
 from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline
-from services.sla.projections.uptime import month_figures
 from services.status.history.conditions import (
     ConditionSpan,
     component_outages,
     condition_changes,
     conditions_between,
+)
+from services.status.history.figures import (
+    changes_earlier_months,
+    counted_spans,
+    figure_between,
+    first_month_needed,
+    judge_month,
 )
 from services.status.history.maintenance import is_running
 from services.status.history.target_history import TargetHistory, is_corrected, staff_corrections
@@ -44,13 +47,10 @@ from services.status.site import (
     ConditionChange,
     Correction,
     Day,
-    Figure,
     Month,
 )
 from shared import calendar
 from shared.time import MINUTE
-
-_EXCLUDED = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN)
 
 
 class PageTime(Struct, frozen=True):
@@ -164,9 +164,15 @@ def refresh_month(history: ComponentHistory, terms: TermsVersions, now: PageTime
     view = _view(history.config, timelines, calendar.local_date(first_known, now.zone), terms)
     month = calendar.month_of(now.today)
     end = calendar.next_day_start(now.today, now.zone)
-    spans = availability_between(view, calendar.day_start(month, now.zone), end)
-    counted_until = _counted_until(timelines, fresh_since, now)
-    return _month(history, view, spans, month, counted_until, counted_until)
+    start = (
+        _first_instant(view, timelines, now)
+        if changes_earlier_months(terms)
+        else month_bounds(view, month)[0]
+    )
+    spans = availability_between(view, start, end)
+    until = _counted_until(timelines, fresh_since, now)
+    counted = counted_spans(view, spans, until)
+    return _mark_corrected(history, view, judge_month(view, spans, counted, month, now.today, until, until))
 
 
 def _corrections(history: ComponentHistory, now: PageTime) -> tuple[Correction, ...]:
@@ -204,7 +210,8 @@ def _first_instant(view: SubscriptionView, timelines: Iterable[Timeline], now: P
     """From where on the past is looked at: from before the months shown, as an outage may have begun
     there."""
     oldest = min((each.changed_at[0] for each in timelines if each.changed_at), default=NEVER)
-    return max(view.window_start, min(now.shown_from, oldest))
+    needed = calendar.day_start(first_month_needed(view.terms, now.first_month), now.zone)
+    return max(view.window_start, min(needed, oldest))
 
 
 def _counted_until(timelines: Iterable[Timeline], fresh_since: int, now: PageTime) -> int:
@@ -237,11 +244,15 @@ def _count(
     days = {day: one for day, one in history.days.items() if oldest <= day < min(changed_on, tomorrow)}
     for day in calendar.dates(max(changed_on, oldest), tomorrow):
         days[day] = _day(history, view, spans, day, until, settled)
-    changed_month = calendar.month_of(changed_on)
+    changed_month = calendar.month_of(
+        view.subscription.starts_on if changes_earlier_months(view.terms) else changed_on
+    )
     months = {m: one for m, one in history.months.items() if now.first_month <= m < changed_month}
-    month = max(changed_month, now.first_month)
+    month, counted = max(changed_month, now.first_month), counted_spans(view, spans, until)
     while month <= now.today:
-        months[month] = _month(history, view, spans, month, until, settled)
+        months[month] = _mark_corrected(
+            history, view, judge_month(view, spans, counted, month, now.today, until, settled)
+        )
         month = calendar.next_month(month)
     history.days, history.months, history.settled_until = days, months, settled
 
@@ -250,46 +261,13 @@ def _day(
     history: ComponentHistory, view: SubscriptionView, spans: list[Span], day: date, until: int, settled: int
 ) -> Day:
     start, end = calendar.day_start(day, view.zone), calendar.next_day_start(day, view.zone)
-    totals = dict.fromkeys(Availability, 0)
-    for begins, ends, status in _clipped(spans, start, min(end, until)):
-        totals[status] += ends - begins
-    figure = Figure(
-        sum(totals.values()),
-        sum(totals[status] for status in _EXCLUDED),
-        sum(totals[status] for status in UNMEASURED_STATES),
-        totals[Availability.DOWN],
-    )
+    figure = figure_between(view, spans, calendar.month_of(day), start, min(end, until))
     return Day(day, figure, settled >= end, any(is_corrected(each, start, end) for each in history.targets))
 
 
-def _month(
-    history: ComponentHistory,
-    view: SubscriptionView,
-    spans: list[Span],
-    month: date,
-    until: int,
-    settled: int,
-) -> Month:
-    """The month against the promise that was in force on its first day."""
-    start, end = month_bounds(view, month)
-    judged_by = view.terms_of(month)
-    found = month_figures(view, month, _clipped(spans, start, min(end, until)), judged_by.version)
-    figure = Figure(found.window_ms, found.excluded_ms, found.unmeasured_ms, found.down_ms)
-    corrected = any(is_corrected(each, start, end) for each in history.targets)
-    target_percent = str(judged_by.terms.uptime.target_percent)
-    return Month(month, figure, target_percent, found.met, settled >= end, corrected)
-
-
-def _clipped(spans: list[Span], start: int, end: int) -> list[Span]:
-    """What of `spans` lies in [start, end)."""
-    first = max(bisect_right(spans, start, key=lambda span: span[0]) - 1, 0)
-    found = []
-    for begins, ends, status in spans[first:]:
-        if begins >= end or start >= end:
-            break
-        if ends > start:
-            found.append((max(begins, start), min(ends, end), status))
-    return found
+def _mark_corrected(history: ComponentHistory, view: SubscriptionView, month: Month) -> Month:
+    start, end = month_bounds(view, month.month)
+    return replace(month, corrected=any(is_corrected(each, start, end) for each in history.targets))
 
 
 def _by_month(changes: Sequence[ConditionChange], zone: str) -> dict[date, tuple[ConditionChange, ...]]:

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from datetime import date
 
 from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
 from services.status.page_config import ComponentConfig
-from services.status.site import MaintenanceText, MaintenanceWindow, Phase, in_every_language
+from services.status.site import Exclusion, MaintenanceText, MaintenanceWindow, Phase, in_every_language
 from shared import calendar
+from shared.terms import UptimeTerms
 from shared.time import HOUR
 
 NO_TEXT = MaintenanceText({}, {}, NEVER)
@@ -76,6 +76,7 @@ def _combined(
         in_every_language(text.title) if text.title else {},
         in_every_language(text.text) if text.text else {},
         announced_at > text.announced_at,
+        exclusion_at(starts_at, terms),
     )
 
 
@@ -91,9 +92,28 @@ def _ends_at(part: PlannedMaintenance) -> int:
 def is_excluded(starts_at: int, announced_at: int, terms: TermsVersions) -> bool:
     """Whether the time of a maintenance does not count: the terms of its month say so, and it was
     announced early enough (ms)."""
-    month: date = calendar.month_of(calendar.local_date(starts_at, terms.zone))
-    rule = terms.on(month).terms.uptime.maintenance
-    return rule.excluded and starts_at - announced_at >= rule.notice_hours * HOUR
+    uptime = _promise_at(starts_at, terms)
+    if uptime is None or not uptime.maintenance.excluded:
+        return False
+    return starts_at - announced_at >= uptime.maintenance.notice_hours * HOUR
+
+
+def exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
+    """How much of a maintenance that starts then (ms) can be excluded."""
+    if (uptime := _promise_at(starts_at, terms)) is None:
+        return "no promise"
+    return "all" if uptime.maintenance.limit is None else "limited"
+
+
+def _promise_at(instant: int, terms: TermsVersions) -> UptimeTerms | None:
+    """That of the instant's month, or of its quarter where that is judged as a whole."""
+    month = calendar.month_of(calendar.local_date(instant, terms.zone))
+    of_quarter = terms.on(calendar.quarter_of(month)).terms.uptime
+    return (
+        of_quarter
+        if of_quarter is not None and of_quarter.period == "quarter"
+        else terms.on(month).terms.uptime
+    )
 
 
 def is_running(targets: Iterable[TargetHistory], now: int) -> bool:

@@ -17,6 +17,7 @@ from msgspec import Struct
 from services.sla.projections.terms import TermsRejected, TermsVersions, publish_terms
 from services.sla.projections.timeline import NEVER, extend_observation
 from services.status.history.component_history import ComponentHistory, page_time, refresh
+from services.status.history.figures import decides_credits, first_month_needed
 from services.status.history.maintenance import planned_maintenance
 from services.status.history.target_history import (
     EventOfOneTarget,
@@ -303,12 +304,14 @@ class PageProjection:
         return since < NEVER and bool(public)
 
     def _apply_terms(self, event: TermsPublished, timestamp_ms: int) -> bool:
+        terms, zone = self.state.terms, self.state.terms.zone
         self.state.recorded_at = max(self.state.recorded_at, plausible_instant(timestamp_ms))
         try:
-            publish_terms(self.state.terms, event, self.state.recorded_at)
+            publish_terms(terms, event, self.state.recorded_at)
         except TermsRejected:
             return False
-        self._mark_changed(self._components, calendar.day_start(event.effective_on, self.state.terms.zone))
+        since = calendar.day_start(event.effective_on, zone) if terms.zone == zone else -NEVER
+        self._mark_changed(self._components, since)
         return True
 
     def _mark_changed(self, components: Iterable[ComponentHistory], since: int) -> None:
@@ -319,8 +322,9 @@ class PageProjection:
     @property
     def _needed_from(self) -> int:
         """What says nothing about this instant (ms) or later is forgotten: it is a month before the first
-        shown."""
-        return calendar.day_start(calendar.add_months(self._now.first_month, -1), self.state.terms.zone)
+        that the page depends on."""
+        first = first_month_needed(self.state.terms, self._now.first_month)
+        return calendar.day_start(calendar.add_months(first, -1), self.state.terms.zone)
 
     def refresh(self, now_ms: int) -> Iterator[None]:
         """Brings the components up to date for a page at `now_ms`, one in each step: a long history takes
@@ -364,6 +368,7 @@ class PageProjection:
             tuple(one for one in maintenance if one.ends_at > self._now.shown_from),
             {month: self._changes[month] for month in sorted(self._changes, reverse=True)},
             self._consumed_until(),
+            decides_credits=decides_credits(self.state.terms.on(self._now.today).terms),
         )
 
     def _collect_changes(self) -> None:

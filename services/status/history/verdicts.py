@@ -18,7 +18,7 @@ from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.terms import TermsVersions, publish_terms
 from shared.codec import decode_entry_with_event
-from shared.events import EventRejected, Source, TermsPublished
+from shared.events import EventRejected, Source, TermsPublished, TermsPublishedV2
 from shared.topics import TERMS_EVENTS
 
 Verdict = Literal["not judged yet", "accepted", "partly rejected", "rejected"]
@@ -26,10 +26,12 @@ Verdict = Literal["not judged yet", "accepted", "partly rejected", "rejected"]
 
 class TermsRecords(Struct):
     """`published` has the terms on `terms.events` by their offset. `entries` has for every journal partition
-    its entries with terms, each with its offset."""
+    its entries with terms, each with its offset. `knows_v2`: they were not read by a release that skips
+    `TermsPublishedV2`."""
 
-    published: dict[int, TermsPublished] = {}
+    published: dict[int, TermsPublished | TermsPublishedV2] = {}
     entries: dict[int, list[tuple[int, bytes]]] = {}
+    knows_v2: bool = False
 
 
 class JudgedTerms(Struct):

@@ -189,8 +189,8 @@ def _maintenance_entry(work: MaintenanceWindow, site: Site, locale: Locale) -> F
         lines.append(locale.text("affected", names=locale.listing(names)))
     if work.phase is not Phase.CANCELLED and work.text:
         lines += ["", displayable(locale.pick(work.text)), ""]
-    if work.phase is not Phase.CANCELLED:
-        lines.append(locale.text("excluded_yes" if work.excluded else "excluded_no"))
+    if work.phase is not Phase.CANCELLED and (note := locale.maintenance_note(work)):
+        lines.append(note)
     changed_at = {Phase.RUNNING: work.starts_at, Phase.DONE: work.ends_at}.get(work.phase, 0)
     return FeedEntry(
         id=_urn(f"maintenance/{work.id}"),

@@ -9,7 +9,7 @@ from typing import Any
 from markupsafe import Markup
 
 from services.status.pages.plain_text import one_line
-from services.status.site import Texts
+from services.status.site import MaintenanceWindow, Texts
 from shared import locale
 from shared.locale import LANGUAGES, Language
 from shared.time import format_instant
@@ -42,6 +42,14 @@ class Locale(locale.Locale):
     def label(self, texts: Texts, fallback: str = "") -> str:
         """A name in one harmless line, `fallback` where it is empty."""
         return one_line(self.pick(texts)) or fallback
+
+    def maintenance_note(self, work: MaintenanceWindow) -> str:
+        """Whether downtime in `work` counts; "" where no uptime is promised."""
+        if work.exclusion == "no promise":
+            return ""
+        if not work.excluded:
+            return self.text("excluded_no")
+        return self.text("excluded_limited" if work.exclusion == "limited" else "excluded_yes")
 
     def time(self, ms: int, zone_name: str, id: str = "") -> Markup:
         """An instant as a <time> element with the local time and UTC; the stylesheet shows the chosen one."""

@@ -61,7 +61,7 @@ class SiteFiles:
         self._components = tuple(renderer.shown_values(one) for one in site.components.values())
         self._head = (site.vendor, site.product, site.url, site.contact, site.zone)
         self._frame = (
-            *(*self._head, site.silent, silence),
+            *(*self._head, site.silent, silence, site.decides_credits),
             *(asset_name("style.css"), site.month_at(site.written_at)),
         )
         """What every page shows."""

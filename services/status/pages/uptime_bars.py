@@ -56,7 +56,7 @@ def shown_values(component: Component) -> tuple[object, ...]:
         (one.day, one.over, one.corrected, _shown_figure(one.figure)) for one in days[-1:]
     ]
     current += [
-        (one.month, one.over, one.corrected, _shown_figure(one.figure), one.met, one.target_percent)
+        (replace(one, figure=Figure(0), uncounted_ms=bool(one.uncounted_ms)), _shown_figure(one.figure))
         for one in months[:1]
     ]
     as_of = None if component.condition is Condition.UP else component.as_of
@@ -124,7 +124,7 @@ def _shapes(day: Day, x: int) -> list[tuple[str, str]]:
         for kind, ms in parts.items()
         if ms > 0
     }
-    is_partly_up = figure.measured_ms > figure.down_ms
+    is_partly_up = figure.window_ms > sum(parts.values())
     too_high = sum(heights.values()) - (_HEIGHT - 4 if is_partly_up else _HEIGHT)
     if heights and (too_high > 0 or not is_partly_up):
         heights[max(heights, key=heights.__getitem__)] -= too_high

@@ -103,7 +103,7 @@ class TargetResponse(BaseModel):
 class MonthResponse(BaseModel):
     month: str
     uptime_percent: str | None
-    promised_percent: str
+    promised_percent: str | None = Field(description="null: no uptime is promised")
     met: bool | None
     down_ms: int
 

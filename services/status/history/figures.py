@@ -1,0 +1,130 @@
+"""The figures of a component's days, months and quarters, under the base of the terms.
+
+A day shows all downtime. A month counts it as credits do: without what the terms' minimum and step of an
+outage leave out.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from datetime import date
+
+from msgspec.structs import replace
+
+from services.sla.projections.availability import (
+    UNMEASURED_STATES,
+    Availability,
+    Span,
+    SubscriptionView,
+    month_bounds,
+)
+from services.sla.projections.findings import count_outages
+from services.sla.projections.maintenance import maintenance_rule
+from services.sla.projections.outages import find_outages
+from services.sla.projections.periods import period_bounds
+from services.sla.projections.terms import TermsVersions
+from services.sla.projections.uptime import month_figures
+from services.status.site import Figure, Month, Quarter
+from shared import calendar
+from shared.terms import Terms, Tiers, UptimeTerms
+
+_EXCLUDED = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN)
+
+
+def promises(terms: TermsVersions) -> list[UptimeTerms]:
+    """What the base of each version promises of uptime."""
+    return [one.terms.uptime for one in terms.since(date.min) if one.terms.uptime is not None]
+
+
+def first_month_needed(terms: TermsVersions, month: date) -> date:
+    """The first month that the figures of `month` may depend on, but for an outage that lasts into it."""
+    periods: set[str] = {one.period for one in promises(terms)}
+    periods |= {one.maintenance.limit.per for one in promises(terms) if one.maintenance.limit is not None}
+    if "year" in periods:
+        return month.replace(month=1)
+    return calendar.quarter_of(month) if "quarter" in periods else month
+
+
+def changes_earlier_months(terms: TermsVersions) -> bool:
+    """Whether what happens in a month can change what is shown of the one before."""
+    return any(
+        one.period == "quarter" or one.min_outage_minutes or one.step_minutes for one in promises(terms)
+    )
+
+
+def decides_credits(terms: Terms) -> bool:
+    """Whether every customer's credits follow from figures that are counted like the page's."""
+    if terms.uptime is None or any(one.uptime != terms.uptime for one in terms.of_all_plans()):
+        return False
+    return terms.uptime.credit != Tiers(()) or terms.outage is not None
+
+
+def counted_spans(view: SubscriptionView, spans: list[Span], until: int) -> list[Span]:
+    """`spans` with the downtime that does not count as up; an outage ends at `until` at the latest."""
+    if not any(one.min_outage_minutes or one.step_minutes for one in promises(view.terms)):
+        return spans
+    so_far = clip_spans(spans, view.window_start, until)
+    return count_outages(view, so_far, [one.down_spans for one in find_outages(so_far, False)]).spans
+
+
+def figure_between(view: SubscriptionView, spans: list[Span], month: date, start: int, end: int) -> Figure:
+    """How [start, end) was spent, by the terms of `month`."""
+    totals = dict.fromkeys(Availability, 0)
+    for begins, ends, status in clip_spans(spans, start, end):
+        totals[status] += ends - begins
+    return Figure(
+        sum(totals.values()),
+        sum(totals[status] for status in _EXCLUDED),
+        sum(totals[status] for status in UNMEASURED_STATES),
+        totals[Availability.DOWN],
+        maintenance_rule(view.terms_of(month)).counts_as_up,
+    )
+
+
+def judge_month(
+    view: SubscriptionView,
+    spans: list[Span],
+    counted: list[Span],
+    month: date,
+    today: date,
+    until: int,
+    settled: int,
+) -> Month:
+    """The month up to `until` against the promise of its period. `counted` is from `counted_spans`. What
+    ended before `settled` is over."""
+    start, end = month_bounds(view, month)
+    figure = figure_between(view, counted, month, start, min(end, until))
+    judged_by = view.terms_of(month)
+    if (uptime := judged_by.terms.uptime) is None:
+        return Month(month, figure, None, None, settled >= end)
+    all_of_it = figure if counted is spans else figure_between(view, spans, month, start, min(end, until))
+    # As if it ended with this month, so that the present quarter is judged as far as it has come.
+    so_far = replace(view.subscription, ends_on=calendar.next_month(calendar.month_of(today)))
+    first, last = period_bounds(view, month)
+    in_period = clip_spans(counted, first, min(last, until))
+    found = month_figures(replace(view, subscription=so_far), month, in_period, judged_by.version)
+    quarter = None
+    if found.quarter is not None:
+        quarter = Quarter(found.quarter.uptime_percent, found.quarter.met, settled >= last)
+    return Month(
+        month,
+        figure,
+        str(uptime.target_percent),
+        found.met,
+        settled >= end,
+        per_quarter=view.quarter_terms(month) is not None,
+        quarter=quarter,
+        uncounted_ms=all_of_it.down_ms - figure.down_ms,
+    )
+
+
+def clip_spans(spans: list[Span], start: int, end: int) -> list[Span]:
+    """What of `spans` lies in [start, end)."""
+    first = max(bisect_right(spans, start, key=lambda span: span[0]) - 1, 0)
+    found = []
+    for begins, ends, status in spans[first:]:
+        if begins >= end or start >= end:
+            break
+        if ends > start:
+            found.append((max(begins, start), min(ends, end), status))
+    return found
