@@ -11,6 +11,7 @@ from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_op
 from cli.commands.output import print_json, print_rows
 from cli.commands.typed_values import AMOUNT, DATE
 from shared.api_client import BILLING, STATUS, SUPPORT, quote_path
+from shared.plan_names import fetch_plans
 
 app = click.Group(help="Start, change and end subscriptions.")
 
@@ -19,10 +20,15 @@ _COLUMNS = ("subscription", "account", "price", "currency", "term", "starts_on",
 
 @app.command("list")
 @account_option
+@click.option("--plan", help="Only those on this plan of the terms.")
+@click.option("--no-plan", is_flag=True, help="Only those on no plan.")
 @json_option
-def list_subscriptions(account: str | None, as_json: bool) -> None:
+def list_subscriptions(
+    account: str | None, as_json: bool, plan: str | None = None, no_plan: bool = False
+) -> None:
     """List subscriptions as they are today."""
-    print_rows(BILLING.get_all("/subscriptions", account=account), _COLUMNS, as_json)
+    rows = BILLING.get_all("/subscriptions", account=account, plan=_choose_plan(plan, no_plan))
+    _print(*rows, as_json=as_json)
 
 
 @app.command("show")
@@ -56,6 +62,7 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     help="A target covered by the SLA; may be repeated.",
 )
 @click.option("--deployment", type=DEPLOYMENTS, default="cloud", show_default=True)
+@click.option("--plan", help="A plan of the terms. Without it, their base applies.")
 @click.option("--currency", default="CHF", show_default=True)
 @click.option("--term", type=click.Choice(["year", "month"]), default="year", show_default=True)
 @click.option(
@@ -91,8 +98,9 @@ def import_subscriptions(
 
     The header names the columns: subscription, account, price, currency, term, starts_on, ends_on,
     deployment, targets, language, invoice_from, name, street, building_number, postal_code, town, country,
-    vat_number, reference, email, contacts. What differs from a known subscription changes today. Columns that
-    the file does not have change nothing. FILE may be - for standard input.
+    vat_number, reference, email, contacts, and plan if your terms have plans. What differs from a known
+    subscription changes today. Columns that the file does not have change nothing. FILE may be - for standard
+    input.
 
     Billing periods that began before the import are not invoiced until you decide (`garant invoice waiting`),
     unless invoice_from says otherwise. If a row is refused, the others are imported; the exit status is 1.
@@ -103,7 +111,7 @@ def import_subscriptions(
     from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
 
     try:
-        sheet = read_sheet(file.read(MAX_TABLE_BYTES + 1))
+        sheet = read_sheet(file.read(MAX_TABLE_BYTES + 1), lambda: bool(fetch_plans(BILLING)))
     except TableUnreadable as error:
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
     services = Services(BILLING, SUPPORT, STATUS)
@@ -140,6 +148,8 @@ def _mention_waiting_invoices() -> None:
     multiple=True,
     help="A target from then on, instead of the current ones; may be repeated.",
 )
+@click.option("--plan", help="A plan of the terms.")
+@click.option("--no-plan", is_flag=True, help="Go back to the base of the terms.")
 @key_option
 def change_subscription(
     subscription: str,
@@ -148,13 +158,19 @@ def change_subscription(
     deployment: str | None,
     targets: tuple[str, ...],
     key: str | None,
+    plan: str | None = None,
+    no_plan: bool = False,
 ) -> None:
-    """Change the price, deployment or targets from a date on."""
+    """Change the price, deployment, targets or plan from a date on.
+
+    A change in the past recalculates the credits since then. Tickets keep their deadlines.
+    """
     body = {
         "effective_on": effective_on,
         "price": price,
         "deployment": deployment,
         "targets": targets or None,
+        "plan": _choose_plan(plan, no_plan),
     }
     _print(BILLING.post(f"/subscriptions/{quote_path(subscription)}/changes", body, key))
 
@@ -196,5 +212,24 @@ def list_quota_warnings(subscription: str, as_json: bool) -> None:
     print_rows(BILLING.get(f"/subscriptions/{quote_path(subscription)}/quota-warnings"), columns, as_json)
 
 
-def _print(subscription: dict[str, Any]) -> None:
-    print_rows([subscription], _COLUMNS)
+def _choose_plan(plan: str | None, no_plan: bool) -> str | None:
+    """What billing is sent: "" is the base of the terms."""
+    if plan == "" or (plan is not None and no_plan):
+        raise click.UsageError("Give either --plan with the name of a plan, or --no-plan.")
+    return "" if no_plan else plan
+
+
+def _print(*subscriptions: dict[str, Any], as_json: bool = False) -> None:
+    has_plans = any(_describe_plan(one) for one in subscriptions)
+    print_rows(subscriptions, (*_COLUMNS, "plan") if has_plans else _COLUMNS, as_json, plan=_describe_plan)
+
+
+def _describe_plan(subscription: dict[str, Any]) -> str:
+    """Such as "silver, gold from 2027-03-01"."""
+    plan = subscription.get("plan")
+    parts = [f"{plan} (not in the terms: the base applies)" if subscription.get("plan_unknown") else plan]
+    for change in subscription.get("coming", ()):
+        if change.get("plan") != plan:
+            plan = change.get("plan")
+            parts.append(f"{plan or 'none'} from {change['effective_on']}")
+    return ", ".join(filter(None, parts))

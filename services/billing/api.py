@@ -11,12 +11,14 @@ from datetime import date
 from typing import Annotated, Any
 
 from fastapi import APIRouter, FastAPI, Query, Response
+from fastapi.exceptions import RequestValidationError
 from sqlalchemy import Engine, Row
 
 from services.billing import api_requests as requests
 from services.billing import api_responses as responses
 from services.billing import metrics
-from services.billing.closed_months import list_months
+from services.billing.accepted_terms import accepted_terms
+from services.billing.closed_months import describe_months, list_months
 from services.billing.connectors.connector import Connector
 from services.billing.credit_balances import LedgerEntry
 from services.billing.credits_api import credit_routes, ledger_routes, review_routes
@@ -31,6 +33,7 @@ from services.billing.invoices import Invoice, list_invoices, read_invoice
 from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
 from services.billing.overview import overview_routes
 from services.billing.parties import InvoicingRules
+from services.billing.plans import PlanMissing, list_plans
 from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.restore_api import restore_routes
 from services.billing.seller.api import seller_routes
@@ -39,6 +42,7 @@ from services.billing.subscriptions import (
     check_account,
     check_subscription,
     list_events,
+    list_on_plan,
     list_subscription_ids,
     read_subscription,
     read_subscriptions,
@@ -113,15 +117,22 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         invoice_from: date | None = None,
         last_event: int | None = None,
     ) -> responses.SubscriptionResponse:
-        subscription, is_new = record_event(engine, event, clock, key, invoice_from, last_event)
+        try:
+            subscription, is_new = record_event(engine, event, clock, key, invoice_from, last_event)
+        except PlanMissing as error:
+            raise RequestValidationError(
+                [{"loc": ("body", "plan"), "msg": str(error), "type": "value_error"}]
+            ) from None
         response.status_code = 201 if is_new else 200
-        return responses.SubscriptionResponse.on_day(subscription, today())
+        with read_transaction(engine) as connection:
+            versions = accepted_terms(connection)
+        return responses.SubscriptionResponse.on_day(subscription, today(), versions)
 
     def account_of(subscription: str) -> str:
         with read_transaction(engine) as connection:
             return read_subscription(connection, subscription).started.account
 
-    @routes.post("/subscriptions", status_code=201)
+    @routes.post("/subscriptions", status_code=201, response_model_exclude_unset=True)
     def start(
         body: requests.StartSubscription,
         response: Response,
@@ -137,19 +148,21 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         set_invoice_from(engine, subscription, body.invoice_from, clock)
         return Response(status_code=204)
 
-    @routes.post("/subscriptions/{subscription}/changes", status_code=201)
+    @routes.post("/subscriptions/{subscription}/changes", status_code=201, response_model_exclude_unset=True)
     def change(
         subscription: AnyId,
         body: requests.ChangeSubscription,
         response: Response,
         key: IdempotencyKey = None,
     ) -> responses.SubscriptionResponse:
-        """Changes price, deployment or targets from a date on. The next invoice settles what that changes in
-        a term that is invoiced already."""
+        """Changes price, deployment, targets or plan from a date on. The next invoice settles what that
+        changes in a term that is invoiced already. The terms must have the plan for as long as it is kept."""
         event = body.to_event(account_of(subscription), subscription)
         return record(event, key, response, last_event=body.last_event)
 
-    @routes.post("/subscriptions/{subscription}/cancellation", status_code=201)
+    @routes.post(
+        "/subscriptions/{subscription}/cancellation", status_code=201, response_model_exclude_unset=True
+    )
     def cancel(
         subscription: AnyId,
         body: requests.CancelSubscription,
@@ -160,7 +173,7 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         event = body.to_event(account_of(subscription), subscription)
         return record(event, key, response, last_event=body.last_event)
 
-    @routes.delete("/subscriptions/{subscription}/cancellation")
+    @routes.delete("/subscriptions/{subscription}/cancellation", response_model_exclude_unset=True)
     def withdraw_cancellation(
         subscription: AnyId, response: Response, key: IdempotencyKey = None
     ) -> responses.SubscriptionResponse:
@@ -171,15 +184,26 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         response.status_code = 200
         return resumed
 
-    @routes.get("/subscriptions", responses=PAGED)
+    @routes.get("/subscriptions", responses=PAGED, response_model_exclude_unset=True)
     def list_all(
         page: Annotated[requests.SubscriptionQuery, Query()], cut: CutPage
     ) -> list[responses.SubscriptionResponse]:
-        """Lists subscriptions by id: all, or those of an account."""
+        """Lists subscriptions by id: all, or those of an account or on a plan."""
+        day, chosen = today(), (page.after, page.limit + 1, page.account)
         with read_transaction(engine) as connection:
-            ids = cut(list_subscription_ids(connection, page.after, page.limit + 1, page.account), page, str)
-            subscriptions = read_subscriptions(connection, ids)
-        return [responses.SubscriptionResponse.on_day(subscriptions[id], today()) for id in ids]
+            if page.plan is None:
+                ids = cut(list_subscription_ids(connection, *chosen), page, str)
+            else:
+                ids = cut(list_on_plan(connection, page.plan or None, day, *chosen), page, str)
+            subscriptions, versions = read_subscriptions(connection, ids), accepted_terms(connection)
+        return [responses.SubscriptionResponse.on_day(subscriptions[id], day, versions) for id in ids]
+
+    @routes.get("/plans")
+    def plans() -> list[responses.PlanResponse]:
+        """Lists the plans that the terms have today, or in a version for a later date."""
+        day = today()
+        with read_transaction(engine) as connection:
+            return [responses.PlanResponse(plan=one) for one in list_plans(accepted_terms(connection), day)]
 
     @routes.get("/dependents")
     def dependents(
@@ -201,19 +225,19 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
             recorded = list_events(connection, page.account, page.subscription, page.after, page.limit + 1)
         return cut(recorded, page, lambda one: one.sequence)
 
-    @routes.get("/months", response_model=list[responses.MonthResponse])
-    def months(account: AnyId, since: requests.Day) -> Rows:
+    @routes.get("/months", response_model=list[responses.MonthResponse], response_model_exclude_unset=True)
+    def months(account: AnyId, since: requests.Day) -> list[dict[str, Any]]:
         """Lists the uptime of an account's subscriptions by month, from the month of `since` on. A month
         appears once it is closed."""
         with read_transaction(engine) as connection:
-            return list_months(connection, account, since)
+            return describe_months(connection, list_months(connection, account, since))
 
-    @routes.get("/subscriptions/{subscription}")
+    @routes.get("/subscriptions/{subscription}", response_model_exclude_unset=True)
     def show(subscription: AnyId, on: date | None = None) -> responses.SubscriptionResponse:
         """Shows a subscription as it is today, or as it was or will be on a local date."""
         with read_transaction(engine) as connection:
-            found = read_subscription(connection, subscription)
-        return responses.SubscriptionResponse.on_day(found, on or today())
+            found, versions = read_subscription(connection, subscription), accepted_terms(connection)
+        return responses.SubscriptionResponse.on_day(found, on or today(), versions)
 
     return routes
 

@@ -10,6 +10,7 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field, StringConstra
 
 from services.billing.credit_ledger import MAX_IN_QUERY
 from shared.events import MAX_TARGETS, SubscriptionCancelled, SubscriptionChanged, SubscriptionStarted
+from shared.events.subscriptions import MAX_PLAN
 from shared.http import AnyId, Text
 from shared.money import parse_amount
 from shared.paging import PageById, PageByNumber
@@ -27,6 +28,8 @@ Id = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][A-Za-z0-9._:@-]{0,9
 Targets = Annotated[list[Id], Field(max_length=MAX_TARGETS), AfterValidator(_check_distinct)]
 Money = Annotated[str, StringConstraints(pattern=r"^[0-9]{1,12}(\.[0-9]{1,2})?$")]
 SignedMoney = Annotated[str, StringConstraints(pattern=r"^-?[0-9]{1,12}(\.[0-9]{1,2})?$")]
+PlanName = Annotated[Text, StringConstraints(max_length=MAX_PLAN)]
+"""The name of a plan in the terms; empty for their base."""
 Reason = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=3)]
 _Author = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=1, max_length=200)]
 
@@ -61,6 +64,7 @@ class StartSubscription(RequestBody):
     term: Literal["year", "month"]
     starts_on: Day
     language: Literal["fr", "de", "it", "en"]
+    plan: PlanName | None = Field(default=None, description="A plan of the terms; without it, their base")
     invoice_from: Day | None = Field(
         default=None,
         description="For a customer of another system before: invoice only terms that start from then on",
@@ -78,6 +82,10 @@ class ChangeSubscription(RequestBody):
     price: Money | None = None
     deployment: Literal["cloud", "on-premises"] | None = None
     targets: Targets | None = None
+    plan: PlanName | None = Field(
+        default=None,
+        description='A plan of the terms; null or "" for their base. Leave it out to keep the plan',
+    )
     last_event: LastEvent = None
 
     def to_event(self, account: str, subscription: str) -> SubscriptionChanged:
@@ -88,6 +96,7 @@ class ChangeSubscription(RequestBody):
             price=UNSET if self.price is None else parse_amount(self.price),
             deployment=UNSET if self.deployment is None else self.deployment,
             targets=UNSET if self.targets is None else tuple(self.targets),
+            plan=self.plan if "plan" in self.model_fields_set else UNSET,
         )
 
 
@@ -187,6 +196,7 @@ class SubscriptionQuery(PageById):
     """The subscriptions to list."""
 
     account: AnyId | None = None
+    plan: PlanName | None = Field(default=None, description="Only those on this plan today; empty: on none")
 
 
 class SubscriptionEventQuery(PageByNumber):

@@ -15,8 +15,10 @@ from pydantic import BaseModel, BeforeValidator, Field
 from services.billing.credit_balances import CreditStatus
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_schedule import HELD, PendingInvoice
+from services.billing.plans import terms_on
 from services.billing.subscription_state import Subscription
 from shared.money import format_amount
+from shared.terms_versions import TermsVersions
 from shared.time import format_instant
 
 Money = Annotated[str, BeforeValidator(lambda value: value if value is None else format_amount(value))]
@@ -48,9 +50,16 @@ class ComingChange(BaseModel):
     deployment: str
     targets: list[str]
     price: str
+    plan: str | None = None
+
+
+class PlanResponse(BaseModel):
+    plan: str
 
 
 class SubscriptionResponse(BaseModel):
+    """The fields about plans are left out unless the terms have plans, or the subscription ever had one."""
+
     account: str
     subscription: str
     deployment: str
@@ -62,14 +71,25 @@ class SubscriptionResponse(BaseModel):
     ends_on: date | None
     language: str
     coming: list[ComingChange] = Field(description="What will change, the next first")
+    plan: str | None = Field(default=None, description="null: the base of the terms")
+    plan_unknown: bool = Field(default=False, description="The terms lack `plan`, so their base applies")
+    promised_percent: str | None = Field(default=None, description="The uptime promised; null: none is")
 
     @classmethod
-    def on_day(cls, subscription: Subscription, today: date) -> SubscriptionResponse:
+    def on_day(
+        cls, subscription: Subscription, today: date, versions: TermsVersions | None = None
+    ) -> SubscriptionResponse:
         """The subscription on `today`, or on its first day if that is to come."""
         day = max(today, subscription.started.starts_on)
         later = sorted({one.effective_on for one in subscription.changes if one.effective_on > day})
+        fields = structs.asdict(subscription.started)
+        del fields["plan"]
+        if versions is not None and (subscription.has_plans or versions.on(day).terms.plans):
+            plan, terms = subscription.plan_on(day), terms_on(subscription, day, versions)
+            promised = terms.terms.uptime and str(terms.terms.uptime.target_percent)
+            fields |= {"plan": plan, "plan_unknown": plan != terms.plan, "promised_percent": promised}
         return cls(
-            **structs.asdict(subscription.started) | _state_on(subscription, day),
+            **fields | _state_on(subscription, day),
             ends_on=subscription.ends_on,
             coming=[ComingChange(effective_on=one, **_state_on(subscription, one)) for one in later],
         )
@@ -81,7 +101,7 @@ def _state_on(subscription: Subscription, day: date) -> dict[str, Any]:
         "deployment": subscription.deployment_on(day),
         "targets": list(subscription.targets_on(day)),
         "price": format_amount(subscription.price_on(day)),
-    }
+    } | ({"plan": subscription.plan_on(day)} if subscription.has_plans else {})
 
 
 class SubscriptionEventResponse(BaseModel):
@@ -94,17 +114,28 @@ class SubscriptionEventResponse(BaseModel):
     event: Annotated[dict[str, Any], BeforeValidator(json.decode)]
 
 
+class QuarterResponse(BaseModel):
+    """A calendar quarter that is judged as a whole."""
+
+    quarter: str = Field(description='For example "2027-Q2"')
+    measured_ms: int
+    down_ms: int
+    uptime_percent: str | None = Field(description="null where nothing was measured")
+    met: bool | None = Field(description="Whether the promise was kept")
+
+
 class MonthResponse(BaseModel):
     """A closed month of a subscription."""
 
     subscription: str
     month: Annotated[str, BeforeValidator(lambda day: f"{day:%Y-%m}")]
     revision: int
-    measured_ms: int = Field(description="How long was measured, without excluded time")
+    measured_ms: int = Field(description="Without excluded time, unless the terms count that as up")
     down_ms: int
     uptime_percent: str | None = Field(description="null where nothing was measured")
-    met: bool | None = Field(description="Whether the promise was kept")
+    met: bool | None = Field(description="Whether the promise was kept; null also where it is about quarters")
     terms: str = Field(description="The version of the terms that the month is judged by")
+    quarter: QuarterResponse | None = Field(default=None, description="Only on the last month of a quarter")
 
 
 class CreditResponse(BaseModel):

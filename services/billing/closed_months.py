@@ -6,13 +6,18 @@ from collections.abc import Collection, Iterable, Sequence
 from datetime import date
 from typing import Any
 
+from msgspec import json, structs
 from sqlalchemy import Connection, Engine, Row, or_, select
 
+from services.billing.accepted_terms import accepted_terms
+from services.billing.plans import uptime_promise
+from services.billing.subscriptions import read_subscriptions
 from services.billing.tables import closed_months, positions, values_of
 from shared.calendar import month_of
 from shared.codec import Undecodable, decode_emitted_event
 from shared.database import upsert_all, write_transaction
 from shared.events import MonthClosed
+from shared.events.sla import QuarterFigures
 
 
 def decode_closed_month(data: bytes) -> MonthClosed:
@@ -37,6 +42,7 @@ def store_closed_months(
         | {
             "month": date.fromisoformat(f"{event.month}-01"),
             "measured_ms": event.window_ms - event.excluded_ms - event.unmeasured_ms,
+            "quarter": event.quarter and json.encode(event.quarter).decode(),
             "credits_partition": credits_partition,
             "credits_offset": credits_offset,
         }
@@ -47,16 +53,22 @@ def store_closed_months(
 
 
 def find_booked_months(
-    connection: Connection, months: Collection[date], subscriptions: Collection[str] | None = None
+    connection: Connection,
+    months: Collection[date],
+    subscriptions: Collection[str] | None = None,
+    *,
+    with_quarter: bool = False,
 ) -> set[tuple[str, date]]:
     """Those of `months` that are closed and whose credits are booked, each with its subscription: of all, or
-    of these `subscriptions`."""
+    of these `subscriptions`; `with_quarter` only those that have the figures of their quarter."""
     c = closed_months.c
     booked = (
         select(c.subscription, c.month)
         .outerjoin(positions, positions.c.partition == c.credits_partition)
         .where(c.month.in_(months), or_(c.credits_offset < 0, positions.c.offset >= c.credits_offset))
     )
+    if with_quarter:
+        booked = booked.where(c.quarter.is_not(None))
     rows = connection.execute(
         booked if subscriptions is None else booked.where(c.subscription.in_(subscriptions))
     )
@@ -68,3 +80,29 @@ def list_months(connection: Connection, account: str, since: date) -> Sequence[R
     c = closed_months.c
     query = select(closed_months).where(c.account == account, c.month >= month_of(since))
     return connection.execute(query.order_by(c.subscription, c.month)).all()
+
+
+def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[dict[str, Any]]:
+    """The rows of `list_months` with the time that their uptime is a share of, and with their quarters.
+
+    An event does not say whether excluded time counts as up, and it may be stored before billing has read its
+    subscription or its terms. So that is looked up here.
+    """
+    versions = accepted_terms(connection)
+    subscriptions = read_subscriptions(connection, list({one.subscription for one in months}))
+    described = []
+    for row in months:
+        subscription = subscriptions.get(row.subscription)
+        promise = subscription and uptime_promise(subscription, row.month, versions)
+        counts_as_up = promise is not None and promise.maintenance.counts_as_up
+        month = {name: value for name, value in row._mapping.items() if name != "quarter"}
+        month["measured_ms"] += (row.excluded_ms or 0) if counts_as_up else 0
+        if row.quarter is not None:
+            figures = json.decode(row.quarter, type=QuarterFigures)
+            left_out = figures.unmeasured_ms + (0 if counts_as_up else figures.excluded_ms)
+            month["quarter"] = structs.asdict(figures) | {
+                "quarter": f"{row.month.year}-Q{(row.month.month + 2) // 3}",
+                "measured_ms": figures.window_ms - left_out,
+            }
+        described.append(month)
+    return described

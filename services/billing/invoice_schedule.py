@@ -19,7 +19,7 @@ from itertools import takewhile
 from msgspec import Struct, structs
 from sqlalchemy import Connection, func, or_, select, union
 
-from services.billing.closed_months import find_booked_months
+from services.billing.awaited_months import find_awaited_months
 from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.customers import find_parties
 from services.billing.final_invoices import (
@@ -40,7 +40,7 @@ from services.billing.subscriptions import (
     read_subscription_pages,
 )
 from services.billing.tables import import_holds, invoice_starts, invoices, subscriptions, voids
-from shared.calendar import add_months, day_start, local_date, month_of, next_month
+from shared.calendar import day_start, local_date, next_month
 from shared.time import HOUR, Instant
 
 MAX_TERMS_AT_ONCE = 2
@@ -184,19 +184,17 @@ def _describe_pending(
     uninvoiced: Sequence[_Uninvoiced],
     held: Collection[str],
 ) -> Iterator[PendingInvoice]:
-    months = {one.id: _month_to_wait_for(one, terms[0]) for one, terms, _ in uninvoiced}
-    closed = find_booked_months(connection, {month for month in months.values() if month}, list(months))
+    awaited = find_awaited_months(connection, [(one, terms[0]) for one, terms, _ in uninvoiced])
     parties = find_parties(connection, rules, {one.payer for one, _, _ in uninvoiced}, today)
-    holds = read_holds(connection, list(months))
+    holds = read_holds(connection, [one.id for one, _, _ in uninvoiced])
     for subscription, terms, final in uninvoiced:
         problem = InvoiceBlocked(HELD) if subscription.id in held else parties.get(subscription.payer)
-        month, hold = months[subscription.id], holds.get(subscription.id)
-        is_closed = month is None or (subscription.id, month) in closed
+        hold = holds.get(subscription.id)
         invoice = PendingInvoice(
             subscription,
             terms[0],
             sum(start <= today and start < end for start, end in terms),
-            waits_for_month=None if is_closed else month,
+            waits_for_month=awaited.get(subscription.id),
             issue_at=_stop_waiting_at(terms[0][0], rules),
             blocked_by=str(problem) if isinstance(problem, InvoiceBlocked) else None,
             released_terms=sum(hold.is_released(term) for term in terms) if hold else 0,
@@ -321,20 +319,6 @@ def _uninvoiced_terms(
             yield term
 
 
-def _last_month_before(subscription: Subscription, term_start: date) -> date | None:
-    """The last month that ended before the term and in which the subscription had targets; None where there
-    is none. Months are closed in order, so when this one is closed, all before it are."""
-    month = add_months(month_of(term_start), -1)
-    while next_month(month) > subscription.started.starts_on:
-        first = max(month, subscription.started.starts_on)
-        changes = (change.effective_on for change in subscription.changes)
-        days = {first, *(day for day in changes if first < day < next_month(month))}
-        if any(subscription.runs_on(day) and subscription.targets_on(day) for day in days):
-            return month
-        month = add_months(month, -1)
-    return None
-
-
 def is_last_month_closed(connection: Connection, subscription: Subscription) -> bool:
     """Whether every month of a subscription that has an end is closed and its credits are booked."""
     return bool(list_fully_closed(connection, [subscription]))
@@ -342,11 +326,6 @@ def is_last_month_closed(connection: Connection, subscription: Subscription) -> 
 
 def list_fully_closed(connection: Connection, some: Collection[Subscription]) -> list[Subscription]:
     """Those of a page of subscriptions for which `is_last_month_closed`."""
-    ended = [(one, _month_to_wait_for(one, (one.ends_on, one.ends_on))) for one in some if one.ends_on]
-    closed = find_booked_months(connection, {month for _, month in ended if month}, [one.id for one in some])
-    return [one for one, month in ended if month is None or (one.id, month) in closed]
-
-
-def _month_to_wait_for(subscription: Subscription, term: Term) -> date | None:
-    """The last month whose credits belong on the invoice of `term`; for a final invoice the last of all."""
-    return _last_month_before(subscription, term[0] if term[0] < term[1] else next_month(month_of(term[0])))
+    ended = [(one, (one.ends_on, one.ends_on)) for one in some if one.ends_on]
+    awaited = find_awaited_months(connection, ended)
+    return [one for one, _ in ended if one.id not in awaited]

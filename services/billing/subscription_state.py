@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from datetime import date
 
-from msgspec import Struct
+from msgspec import UNSET, Struct
 from msgspec.structs import replace
 
 from shared.calendar import term_start
@@ -61,6 +61,23 @@ class Subscription(Struct, frozen=True):
         for change in self._changes_by(day):
             targets = change.targets if isinstance(change.targets, tuple) else targets
         return targets
+
+    def plan_on(self, day: date) -> str | None:
+        """The plan on `day`, whether the terms have it or not; None: the base of the terms."""
+        plan = self.started.plan
+        for change in self._changes_by(day):
+            plan = plan if change.plan is UNSET else change.plan
+        return plan
+
+    @property
+    def plan_days(self) -> list[date]:
+        """The dates on which a change sets the plan."""
+        return [change.effective_on for change in self.changes if change.plan is not UNSET]
+
+    @property
+    def has_plans(self) -> bool:
+        """Whether any of its events names a plan."""
+        return self.started.plan is not None or bool(self.plan_days)
 
     def _changes_by(self, day: date) -> list[SubscriptionChanged]:
         """The changes that have taken effect by `day`, in the order in which they did."""
@@ -116,8 +133,8 @@ def apply_event(subscription: Subscription | None, event: SubscriptionEvent) -> 
 
 def _check_change(subscription: Subscription, change: SubscriptionChanged) -> None:
     values = (change.price, change.deployment, change.targets)
-    if not any(isinstance(value, Amount | str | tuple) for value in values):
-        raise InvalidRequest("nothing changes: give a price, a deployment or targets")
+    if change.plan is UNSET and not any(isinstance(value, Amount | str | tuple) for value in values):
+        raise InvalidRequest("nothing changes: give a price, a deployment, targets or a plan")
     if isinstance(change.price, Amount) and change.price < 0:
         raise InvalidRequest("a price cannot be negative")
     if change.effective_on < subscription.started.starts_on:

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import date
-from itertools import groupby
+from itertools import groupby, islice
 from typing import Any
 
 from sqlalchemy import Connection, Engine, Row, Select, func, insert, select
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.credit_ledger import MAX_IN_QUERY
+from services.billing.plans import assigns_plan, check_plan
 from services.billing.subscription_state import Subscription, apply_event, fold_events
 from services.billing.tables import (
     EVENT_OUTBOX,
@@ -47,7 +49,8 @@ def record_event(
     subscription, see `set_invoice_from`. `last_event` is the number of the last event that the caller knows
     of, and `is_published` says that another system has published the event, so that we do not. Raises
     Conflict where the key or the id was used for something else, or there is a newer event, NotFound where
-    the subscription was never started, and InvalidRequest like `apply_event`.
+    the subscription was never started, and InvalidRequest like `apply_event` and `check_plan`. What is
+    published already may have any plan.
     """
     with write_transaction(engine) as connection:
         lock_name(connection, event.subscription)
@@ -67,6 +70,8 @@ def record_event(
         after = apply_event(before, event)
         if after == before and idempotency_key is None:
             return after, False  # the same end again, or a withdrawal where nothing is cancelled
+        if not is_published and assigns_plan(before, event):
+            check_plan(before, event, after, accepted_terms(connection))
         if before is None:
             connection.execute(
                 insert(subscriptions).values(subscription=event.subscription, account=event.account)
@@ -193,6 +198,18 @@ def list_subscription_ids(
         check_account(connection, account)
         ids = ids.where(c.account == account)
     return list(connection.execute(ids).scalars())
+
+
+def list_on_plan(
+    connection: Connection, plan: str | None, day: date, after: str, limit: int, account: str | None = None
+) -> list[str]:
+    """Like `list_subscription_ids`, but only those that have `plan` on `day`, or on their first day if that
+    is later."""
+    pages = read_subscription_pages(connection, list_subscription_ids(connection, after, None, account))
+    every = (one for page in pages for one in page.values())
+    return list(
+        islice((one.id for one in every if one.plan_on(max(day, one.started.starts_on)) == plan), limit)
+    )
 
 
 def check_account(connection: Connection, account: str) -> None:

@@ -257,10 +257,14 @@ closed_months = Table(
     Column("terms", String(200), nullable=False),
     Column("credits_partition", String(300), nullable=False),
     Column("credits_offset", BigInteger, nullable=False),
+    Column("excluded_ms", BigInteger),
+    Column("quarter", Text),
 )
 """The months that the SLA service has closed, with their latest figures. `met`: whether the promise in
-`terms` was kept; NULL, like the uptime, where nothing was measured. A month's credits are booked once billing
-has read `credits_partition` up to `credits_offset`."""
+`terms` was kept; NULL, like the uptime, where nothing was measured, and in a quarter that is judged as a
+whole, whose last month has its figures in `quarter`, as JSON. `measured_ms` is without `excluded_ms`, which
+earlier releases did not store. A month's credits are booked once billing has read `credits_partition` up to
+`credits_offset`."""
 
 voids = Table(
     "voids",

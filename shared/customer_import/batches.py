@@ -35,12 +35,13 @@ class ImportRow(Struct):
 
 
 def prepare_row(row: SheetRow) -> ImportRow:
-    """An empty `deployment` is the cloud, empty `targets` are none, and an empty `ends_on` is no end."""
+    """An empty `deployment` is the cloud, empty `targets` are none, an empty `plan` is the base of the
+    terms, and an empty `ends_on` is no end."""
     values = {**{name: "" for name in ADDRESS_COLUMNS if name in row.empty}, **row.values}
     customer = {name: values.pop(name) for name in ADDRESS_COLUMNS if name in values}
     contacts = values.pop("contacts", [])
     values.pop("targets", None)
-    if_empty: dict[str, Any] = {"deployment": "cloud", "targets": []}
+    if_empty: dict[str, Any] = {"deployment": "cloud", "targets": [], "plan": ""}
     body = {name: value for name, value in if_empty.items() if name in row.empty} | values
     body |= {"customer": customer, "continues": "ends_on" in row.empty}
     result = RowResult(row.line, row.subscription, values.get("account", ""), problems=list(row.problems))

@@ -73,6 +73,15 @@ COLUMNS = {
 }
 """Each column with its other headers. Where a file has two of them, the earlier one here is read."""
 
+PLAN_COLUMN = {
+    "plan": _words(
+        "SLA plan, SLA level, service level, service plan, support plan, plan name, tier, SLA-Stufe, "
+        "Servicestufe, Tarifplan, Tarif, Paket, plan SLA, niveau de service, formule, forfait, offre, "
+        "piano SLA, livello di servizio, piano tariffario, piano, pacchetto"
+    )
+}
+"""A column only where the terms have plans. Other vendors' files use these headers for something else."""
+
 ADDRESS_COLUMNS = (
     "name",
     "street",

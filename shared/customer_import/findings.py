@@ -25,6 +25,14 @@ MESSAGES = {
     ),
     "ambiguous_target": "several targets are named {target!r}; write one of their IDs: {targets}",
     "contact_taken": "{address} belongs to a contact of account {account}; remove it there or here",
+    "unknown_plan": (
+        "the terms have no plan {typed!r}; write one of theirs ({plans}), or leave the cell empty for none. "
+        "If the column means something else, rename it"
+    ),
+    "plan_ends": (
+        "version {version} of the terms has no plan {plan!r} on {day}; choose another plan, or publish terms "
+        "that keep it"
+    ),
     # A warning, or a reason where only known targets are allowed
     "unknown_target": "no target {target!r} is monitored; add it, or correct the name",
     "misspelled_target": "no target {target!r} is monitored; did you mean {nearest!r}?",
@@ -40,11 +48,13 @@ MESSAGES = {
         "{subscription} ends at 00:00 on {ends_on}, a day before its billing period does; write {next_day} "
         "to include that day"
     ),
+    "plan_begins_later": "the terms have the plan {plan!r} from {day}, so it applies from then",
     "contact_removed": "{address} was removed from the contacts, and is not added again",
     "contacts_kept": "account {account} keeps its contacts that are not in the file: {count}",
     # Warnings about the file
     "ignored_column": "the column {header!r} is unknown, and is not imported",
     "misspelled_column": "the column {header!r} is unknown, and is not imported; did you mean {nearest!r}?",
+    "no_plans": "the column {header!r} is not imported, because the terms have no plans",
     "targets_unchecked": "the targets were not checked: {reason}",
     "country_assumed": "billing addresses without a country are taken to be in Switzerland: {count}",
     "credits_may_follow": (

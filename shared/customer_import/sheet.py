@@ -10,13 +10,15 @@ from typing import Any
 
 from msgspec import Struct, structs
 
-from shared.customer_import.columns import COLUMNS, DEPLOYMENTS, TERMS
+from shared.customer_import.columns import COLUMNS, DEPLOYMENTS, PLAN_COLUMN, TERMS
 from shared.customer_import.findings import Finding, finding
+from shared.events.subscriptions import MAX_PLAN
 from shared.money import format_amount
 from shared.user_input.addresses import NamedAddress, read_addresses
 from shared.user_input.countries import read_country
 from shared.user_input.dates import DateOrder, find_date_order, read_date
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
+from shared.user_input.headers import KnownColumns
 from shared.user_input.numbers import (
     DecimalMark,
     find_currency,
@@ -56,9 +58,13 @@ class Sheet(Struct, frozen=True):
     warnings: list[Finding]
 
 
-def read_sheet(data: bytes) -> Sheet:
-    """Reads a CSV or xlsx file. Raises TableUnreadable."""
+def read_sheet(data: bytes, has_plans: Callable[[], bool] = lambda: False) -> Sheet:
+    """Reads a CSV or xlsx file. A column for the plan is read only if the terms have any, which `has_plans`
+    is asked only then. Raises TableUnreadable."""
     table = read_table(data, COLUMNS, required=("subscription",))
+    plan_headers = KnownColumns(PLAN_COLUMN)
+    if plan_headers.count(table.ignored_columns) and has_plans():
+        table = read_table(data, COLUMNS | PLAN_COLUMN, required=("subscription",))
     readers = _choose_readers(table)
     rows = _mark_duplicates([_read_row(row, readers) for row in table.rows])
     absent = {
@@ -68,7 +74,9 @@ def read_sheet(data: bytes) -> Sheet:
         for word in (name, *(one for one in COLUMNS[name] if len(one) > 5))  # short words resemble anything
     }
     warnings = [
-        finding("misspelled_column", header=header, nearest=absent[close])
+        finding("no_plans", header=header)
+        if "plan" not in table.columns and plan_headers.count([header])
+        else finding("misspelled_column", header=header, nearest=absent[close])
         if (close := nearest(header, absent))
         else finding("ignored_column", header=header)
         for header in table.ignored_columns
@@ -110,6 +118,7 @@ def _choose_readers(table: Table) -> dict[str, Callable[[str], Any]]:
         "term": partial(read_choice, choices=TERMS),
         "deployment": partial(read_choice, choices=DEPLOYMENTS),
         "targets": str,
+        "plan": partial(_read_text, most=MAX_PLAN),
         "language": read_language,
         "country": read_country,
         "email": _read_email,
@@ -141,8 +150,8 @@ def _read_row(row: Row, readers: dict[str, Callable[[str], Any]]) -> SheetRow:
     return SheetRow(row.line, subscription, values, empty, tuple(problems))
 
 
-def _read_text(text: str) -> str:
-    if len(text) > _MAX_TEXT:
+def _read_text(text: str, most: int = _MAX_TEXT) -> str:
+    if len(text) > most:
         raise UnreadableValue("text", text, "is too long; shorten it")
     return " ".join(text.split())
 

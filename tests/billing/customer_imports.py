@@ -20,6 +20,7 @@ from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.customer_import.report import Report
 from shared.customer_import.run_import import Services, apply_import, preview_import
 from shared.customer_import.sheet import read_sheet
+from shared.plan_names import fetch_plans
 from shared.time import DAY
 from tests.billing.helper import Billing
 from tests.billing.seller import rules_with_seller
@@ -33,6 +34,10 @@ ADDRESS = "name,postal_code,town,email"
 MUSTER = "Muster AG,8000,Zürich,billing@muster.example"
 
 
+def _read(lines):
+    return read_sheet("\n".join(lines).encode(), lambda: bool(fetch_plans(BILLING)))
+
+
 class Vendor:
     """An installation on 15 January 2026."""
 
@@ -40,10 +45,10 @@ class Vendor:
         self.billing, self.support, self.rules, self._folder = billing, support, rules, folder
 
     def preview(self, *lines: str, **options) -> Report:
-        return preview_import(read_sheet("\n".join(lines).encode()), SERVICES, **options)
+        return preview_import(_read(lines), SERVICES, **options)
 
     def apply(self, *lines: str, services: Services = SERVICES, **options) -> Report:
-        return apply_import(read_sheet("\n".join(lines).encode()), services, **options)
+        return apply_import(_read(lines), services, **options)
 
     def run(self, data: str | bytes, *options: str) -> Result:
         file = self._folder / "customers"

@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BaseModel, Field, StringConstraints, field_validator, model_validator
 
-from services.billing.api_requests import Day, Id, Money, RequestBody, Targets
+from services.billing.api_requests import Day, Id, Money, PlanName, RequestBody, Targets
 from services.billing.api_responses import Money as MoneyText
 from services.billing.credit_ledger import MAX_IN_QUERY
 from shared.customer_import.columns import ADDRESS_COLUMNS
@@ -35,6 +35,9 @@ class ImportRow(RequestBody):
     deployment: Literal["cloud", "on-premises"] | None = None
     targets: Targets | None = None
     language: Language | None = None
+    plan: PlanName | None = Field(
+        default=None, description='A plan of the terms, in any case and spacing; "" for their base'
+    )
     invoice_from: Day | None = Field(
         default=None, description="Without it, terms of a new subscription that have begun wait for a person"
     )

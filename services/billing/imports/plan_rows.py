@@ -8,12 +8,14 @@ from collections.abc import Sequence
 from datetime import date, timedelta
 from typing import Any
 
-from msgspec import Struct
+from msgspec import Struct, structs
 from pydantic import ValidationError
 from sqlalchemy import Connection, select
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.imports.messages import ImportRow
 from services.billing.parties import Customer
+from services.billing.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
 from services.billing.subscription_state import Subscription, apply_event
 from services.billing.subscriptions import read_subscriptions
 from services.billing.tables import customers, invoice_starts
@@ -23,6 +25,7 @@ from shared.customer_import.report import Change, RowResult
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from shared.money import format_amount, parse_amount
+from shared.terms_versions import TermsVersions
 
 _NEEDED_TO_START = ("account", "price", "term", "starts_on")
 _FIXED = ("account", "term", "currency", "starts_on")
@@ -58,6 +61,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
     known, c = read_subscriptions(connection, ids), invoice_starts.c
     starts = select(c.subscription, c.invoice_from).where(c.subscription.in_(ids)).order_by(c.sequence)
     invoice_from = dict(connection.execute(starts).all())
+    versions = accepted_terms(connection)
     results = [RowResult(0, row.subscription, row.account or "") for row in rows]
     by_account = defaultdict[str, list[RowPlan]](list)
     for row, result in zip(rows, results, strict=True):
@@ -67,6 +71,8 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
         )
         if plan is not None:
             _plan_end(plan, today)
+            _plan_sla_plan(plan, today, versions)
+            _check_sla_plans(plan, current, versions)
             _plan_invoice_from(plan, invoice_from)
             if not result.problems:
                 by_account[result.account].append(plan)
@@ -148,6 +154,40 @@ def _plan_end(plan: RowPlan, today: date) -> None:
         if term_end == ends_on + timedelta(days=1):
             values = {"subscription": before.id, "ends_on": ends_on, "next_day": term_end}
             result.warnings.append(finding("ends_a_day_early", "ends_on", **values))
+
+
+def _plan_sla_plan(plan: RowPlan, today: date, versions: TermsVersions) -> None:
+    """Gives a new subscription its plan of the terms from its start, and a known one from today. A plan that
+    the terms get only later applies from then."""
+    typed, current, result = plan.row.plan, plan.subscription, plan.result
+    starts_on = current.started.starts_on
+    day = starts_on if result.is_new else max(today, starts_on)
+    if typed is None or (typed or None) == current.plan_on(day):
+        return
+    wanted, offered = None, list_plans(versions, day)
+    if typed and (wanted := match_plan(typed, offered)) is None:
+        result.problems.append(finding("unknown_plan", "plan", typed=typed, plans=", ".join(offered) or "-"))
+        return
+    first = (wanted and first_day_of(wanted, day, versions)) or day
+    if wanted == current.plan_on(first):
+        return
+    if first > day:
+        result.warnings.append(finding("plan_begins_later", "plan", plan=wanted, day=first))
+    if result.is_new and first == day:
+        plan.events[0] = started = structs.replace(current.started, plan=wanted)
+        plan.subscription = structs.replace(current, started=started)
+    else:
+        plan.add(SubscriptionChanged(result.account, current.id, first, plan=wanted))
+        result.changes.append(Change("plan", current.plan_on(first) or "", wanted or ""))
+
+
+def _check_sla_plans(plan: RowPlan, before: Subscription | None, versions: TermsVersions) -> None:
+    try:
+        for event in plan.events if plan.subscription.has_plans else ():
+            check_plan(before, event, plan.subscription, versions)
+    except PlanMissing as error:
+        values = {"plan": error.plan, "day": error.day, "version": error.version.version}
+        plan.result.problems.append(finding("plan_ends", "plan", **values))
 
 
 def _plan_invoice_from(plan: RowPlan, stored: dict[str, date | None]) -> None:

@@ -50,6 +50,8 @@ class SubscriptionDetails(Struct, frozen=True):
     """What will change, and when."""
     targets: list[tuple[str, str | None]]
     """Each with its state: up, down, unmeasured, or None where it was never probed."""
+    quarters: list[tuple[str, Row]] = []
+    """Those that are judged as a whole, each with its name."""
 
 
 class Entry(Struct, frozen=True):
@@ -163,6 +165,11 @@ def _details(
         next_invoice=of_this(rows["drafts"]),
         quota=of_this(rows["quotas"]),
         months=list(dropwhile(lambda month: month.figures is None, months)),
+        quarters=[
+            (request.locale.quarter(date.fromisoformat(f"{month}-01")), one["quarter"])
+            for month, one in figures.items()
+            if one.get("quarter")
+        ],
         coming=[
             _describe_change(request, subscription["currency"], one["effective_on"], different)
             for before, one in pairwise([subscription, *subscription["coming"]])
@@ -173,13 +180,15 @@ def _details(
 
 
 def _differences(before: Row, after: Row) -> Row:
-    return {name: after[name] for name in ("price", "deployment", "targets") if after[name] != before[name]}
+    names = ("price", "deployment", "targets", "plan")
+    return {name: after.get(name) for name in names if after.get(name) != before.get(name)}
 
 
 def _describe(request: RequestContext, event: Row, currency: str) -> str:
     locale = request.locale
     if event["type"] == "SubscriptionStarted":
-        return locale.text("did_start", day=_short_day(request, event["starts_on"]))
+        started = locale.text("did_start", day=_short_day(request, event["starts_on"]))
+        return f"{started} · {_name_plan(request, event['plan'])}" if event.get("plan") else started
     if event["type"] == "SubscriptionChanged":
         return _describe_change(request, currency, event["effective_on"], event)
     if event["ends_on"] is None:
@@ -196,7 +205,13 @@ def _describe_change(request: RequestContext, currency: str, day: str, values: R
         changes.append(locale.text(f"deployment_{deployment}"))
     if (targets := values.get("targets")) is not None:
         changes.append(", ".join(targets) or locale.text("no_targets"))
+    if "plan" in values:
+        changes.append(_name_plan(request, values["plan"]))
     return locale.text("did_change", day=_short_day(request, day), changes=" · ".join(changes))
+
+
+def _name_plan(request: RequestContext, plan: str | None) -> str:
+    return request.locale.text("plan_named", plan=plan) if plan else request.locale.text("plan_none")
 
 
 def _short_day(request: RequestContext, day: str) -> str:

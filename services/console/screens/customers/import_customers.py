@@ -22,13 +22,14 @@ from services.console.staff_request import RequestContext, StaffRequest
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_credits
 from shared.api_client import RequestRefused, ServiceAway
-from shared.customer_import.columns import COLUMNS
+from shared.customer_import.columns import COLUMNS, PLAN_COLUMN
 from shared.customer_import.report import Report
 from shared.customer_import.run_import import PreviewOutdated, Services, apply_import, preview_import
 from shared.customer_import.sheet import read_sheet
 from shared.customer_import.sla_preview import add_sla_preview
 from shared.errors import OperatorError
 from shared.kafka import wait_for_broker
+from shared.plan_names import fetch_plans
 from shared.settings import KafkaSettings
 from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
 
@@ -42,10 +43,10 @@ def show(request: StaffRequest) -> Response:
 
 
 @SCREEN.get("/subscriptions/import/template")
-def download_template(_request: StaffRequest) -> Response:
+def download_template(request: StaffRequest) -> Response:
     """A file with every column. It has no example row, which somebody might import."""
     text = io.StringIO()
-    csv.writer(text, delimiter=";").writerow(COLUMNS)
+    csv.writer(text, delimiter=";").writerow(COLUMNS | (PLAN_COLUMN if fetch_plans(request.billing) else {}))
     headers = {"Content-Disposition": 'attachment; filename="customers.csv"'}
     # Excel reads and saves UTF-8 only with a byte order mark.
     return Response(text.getvalue().encode("utf-8-sig"), media_type="text/csv", headers=headers)
@@ -78,7 +79,8 @@ def _answer(request: RequestContext, data: bytes, progress: Progress) -> Respons
 
 
 def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) -> Response:
-    sheet, services = read_sheet(data), Services(request.billing, request.support, request.status)
+    sheet = read_sheet(data, lambda: bool(fetch_plans(request.billing)))
+    services = Services(request.billing, request.support, request.status)
     file_digest = sha256(data).hexdigest()
     seen_file, _, seen_report = request.form.values.get("seen", "").partition(" ")
     if seen_file == file_digest and seen_report:

@@ -50,7 +50,9 @@ def explain_finding(locale: Locale, finding: Finding) -> str:
 def _describe_start(locale: Locale, event: SubscriptionStarted) -> str:
     """How a new subscription was read: "CHF 1,200.00 a year · Starts on 1 Feb 2027 · shop"."""
     price = locale.text(f"per_{event.term}", price=locale.money(format_amount(event.price), event.currency))
-    return " · ".join((price, locale.text("begins", day=locale.short_day(event.starts_on)), *event.targets))
+    plan = [] if event.plan is None else [locale.text("plan_named", plan=event.plan)]
+    begins = locale.text("begins", day=locale.short_day(event.starts_on))
+    return " · ".join((price, begins, *plan, *event.targets))
 
 
 def _list_totals(locale: Locale, invoices: list[PlannedInvoice]) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import date
+from functools import partial
 from typing import Any
 
 from fastapi.responses import Response
@@ -17,6 +18,7 @@ from shared.api_client import RequestRefused, quote_path
 from shared.calendar import local_date
 from shared.locale import LANGUAGES
 from shared.money import parse_amount
+from shared.plan_names import fetch_plans
 
 _DEPLOYMENTS = ("cloud", "on-premises")
 _TERMS = ("year", "month")
@@ -43,6 +45,7 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
         deployments=_name_deployments(request),
         terms=[(one, request.locale.text(f"term_{one}")) for one in _TERMS],
         currencies=[(one, one) for one in _CURRENCIES],
+        plans=_name_plans(request),
         language_choices=LANGUAGE_CHOICES,
         picker=picker,
         owner=owner,
@@ -66,6 +69,7 @@ def start(request: StaffRequest, account: str = "") -> Response:
         "term": form.choice("term", _TERMS),
         "starts_on": str(form.day("starts_on")),
         "language": form.choice("language", LANGUAGES),
+        "plan": form.values.get("plan") or None,
     }
     owner = check_ids(request, body["account"], body["subscription"], is_new_customer=not account)
     if not form.errors:
@@ -76,6 +80,9 @@ def start(request: StaffRequest, account: str = "") -> Response:
                 address = address_of(body["account"]) + ("" if is_named else "/address")
                 return request.redirect(address, request.locale.text("started"))
             except RequestRefused as refusal:
+                if "plan" in refusal.fields:
+                    form.refuse("plan", "plan_missing")
+                    return _render_start(request, account, picker)
                 if refusal.status != 409 or form.key in str(refusal):
                     raise
                 form.refuse("subscription", "subscription_exists")
@@ -90,14 +97,19 @@ def start(request: StaffRequest, account: str = "") -> Response:
 
 @SCREEN.get("/subscriptions/{subscription}/change")
 def show_change(request: StaffRequest, subscription: str) -> Response:
-    """The form for another price, deployment or targets."""
+    """The form for another price, deployment, targets or plan."""
     details = request.billing.get(_path(subscription))
     return _render_change(request, subscription, TargetPicker(request, details["targets"]))
 
 
 def _render_change(request: RequestContext, subscription: str, picker: TargetPicker) -> Response:
     return _render(
-        request, "change.html", subscription, deployments=_name_deployments(request), picker=picker
+        request,
+        "change.html",
+        subscription,
+        deployments=_name_deployments(request),
+        picker=picker,
+        name_plans=partial(_name_plans, request),
     )
 
 
@@ -105,14 +117,16 @@ def _render_change(request: RequestContext, subscription: str, picker: TargetPic
 def change(request: StaffRequest, subscription: str) -> Response:
     """Changes from a date on what was typed differently from what the form showed, which is so today. Where
     only the date was typed, what is so today is so from that date on."""
-    form, before = request.form, request.billing.get(_path(subscription))
+    form, before = request.form, _with_plan(request.billing.get(_path(subscription)))
     effective_on = _day_after_start(request, "effective_on", before)
     picker, price = TargetPicker(request, before["targets"]), _price(request, before["currency"])
     typed = {"price": price, "deployment": form.choice("deployment", _DEPLOYMENTS), "targets": picker.read()}
+    if "plan" in form.values:
+        typed["plan"] = form.values["plan"]
     if price is not None:
         _question_price(request, before, price)
     if not form.errors:
-        on_that_day = request.billing.get(_path(subscription), on=effective_on)
+        on_that_day = _with_plan(request.billing.get(_path(subscription), on=effective_on))
         differs = {name: value for name, value in typed.items() if value != on_that_day[name]}
         body = {name: value for name, value in differs.items() if value != before[name]} or differs
         if not body:
@@ -161,6 +175,9 @@ def _record(request: RequestContext, before: Mapping[str, Any], part: str, body:
         try:
             request.billing.post(f"{_path(before['subscription'])}/{part}", body, key=form.key)
         except RequestRefused as refusal:
+            if "plan" in refusal.fields and "plan" in body:
+                form.refuse("plan", "plan_missing")
+                return False
             if refusal.status != 409 or form.key in str(refusal):
                 raise
             last = _last_event(request, before)
@@ -216,6 +233,20 @@ def _day_after_start(request: RequestContext, name: str, subscription: Mapping[s
     if day is not None and day < first:
         request.form.refuse(name, "before_start", day=request.locale.short_day(first))
     return "" if day is None else day.isoformat()
+
+
+def _with_plan(subscription: Mapping[str, Any]) -> dict[str, Any]:
+    """With its plan as the form has it, and as billing is sent it: "" is the base of the terms."""
+    return {**subscription, "plan": subscription.get("plan") or ""}
+
+
+def _name_plans(request: RequestContext, current: str | None = None) -> list[tuple[str, str]]:
+    """The choice of plans; empty where there is nothing to choose. A `current` plan that the terms lack is
+    offered too, or saving the form would change it unasked."""
+    plans = [(one, one) for one in fetch_plans(request.billing)]
+    if current and (current, current) not in plans:
+        plans.append((current, request.locale.text("plan_not_offered", plan=current)))
+    return [("", request.locale.text("plan_none")), *plans] if plans else []
 
 
 def _name_deployments(request: RequestContext) -> list[tuple[str, str]]:

@@ -1,0 +1,105 @@
+"""A customer's plan, and quarters, in the console."""
+
+import re
+from datetime import date
+
+import pytest
+from fastapi import FastAPI
+from msgspec.structs import replace
+
+from services.billing.api import build_api
+from services.billing.closed_months import store_closed_months
+from services.billing.subscriptions import record_event
+from shared.api_client import BILLING
+from shared.events.sla import QuarterFigures
+from tests.billing.helper import RULES, Billing, billing_database, month_closed, started
+from tests.commands.helper import TOKEN, serve_api
+from tests.console.console import form_token, new_console, sign_in
+from tests.databases import SetClock
+from tests.plans import QUARTERLY, with_plans
+from tests.stored_terms import store_terms
+
+NEW, CHANGE = "/customers/subscriptions/new", "/customers/subscriptions/S-1/change"
+SOLD = {"price": "1200.00", "deployment": "cloud", "picked": "T-1", "targets": ""}
+NAME = "<b>Gold & Co"
+
+
+@pytest.fixture
+def billing(tmp_path, clean_environment):
+    clock = SetClock("2026-01-15T12:00:00.000Z")
+    clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
+    others = FastAPI()
+    others.get("/{path:path}")(lambda: [])
+    with (
+        billing_database("sqlite", tmp_path) as engine,
+        serve_api(build_api(engine, RULES, TOKEN, clock, list, list), "billing"),
+        serve_api(others, "support"),
+        serve_api(others, "status"),
+    ):
+        yield Billing(engine, clock)
+
+
+@pytest.fixture
+def console(billing, tmp_path):
+    console = new_console(tmp_path, billing.clock)
+    sign_in(console, "bruno")
+    return console
+
+
+def send(console, path, **fields):
+    page = console.get(path).text
+    last_event = re.search(r'name="last_event" value="(\d+)"', page)
+    fields |= {"form": form_token(page), "last_event": last_event[1] if last_event else ""}
+    return console.post(path, data=SOLD | fields)
+
+
+def plan_on(day):
+    return BILLING.get("/subscriptions/S-1", on=day)["plan"]
+
+
+def test_plans_are_not_mentioned_where_the_terms_have_none(billing, console):
+    billing.start()
+    for path in (NEW, CHANGE, "/customers/A-1", "/customers/subscriptions/import/template"):
+        page = console.get(path)
+        assert (page.status_code, re.search(r"\b[Pp]lan\b", page.text)) == (200, None), path
+
+
+def test_a_plan_is_chosen_changed_and_given_up(billing, console):
+    store_terms(billing.engine, with_plans(NAME, "silver"), effective_on=date(2025, 6, 1))
+    assert console.get("/customers/subscriptions/import/template").text.strip().endswith(";plan")
+    new = {"account": "A-1", "subscription": "S-1", "currency": "CHF", "term": "year", "language": "en"}
+    new |= {"plan": NAME, "picked": ""}
+    assert "have this plan on that date" in send(console, NEW, **new, starts_on="2025-05-31").text
+    send(console, NEW, **new, starts_on="2025-06-01")
+    assert (
+        "have this plan"
+        not in send(console, CHANGE, effective_on="2026-02-01", plan="silver", picked="").text
+    )
+    assert "have this plan" in send(console, CHANGE, effective_on="2026-03-01", plan="tin", picked="").text
+    send(console, CHANGE, effective_on="2026-03-01", plan="", picked="")
+    send(console, CHANGE, effective_on="2026-04-01", plan=NAME, price="1300.00", picked="")
+    assert [plan_on(f"2026-0{month}-01") for month in (1, 2, 3, 4)] == [NAME, "silver", None, None]
+    page = console.get("/customers/A-1").text
+    assert ("&lt;b&gt;Gold &amp; Co" in page, NAME in page) == (True, False)
+    assert "Plan: silver" in page
+    assert "Base terms" in page
+
+
+def test_an_unknown_plan_is_flagged_and_survives_another_change(billing, console):
+    record_event(billing.engine, replace(started(), plan="old"), billing.clock, is_published=True)
+    assert "so the base terms apply" in console.get("/customers/A-1").text
+    assert '<option value="old" selected>' in console.get(CHANGE).text
+    send(console, CHANGE, effective_on="2026-02-01", plan="old", price="1300.00")
+    later = BILLING.get("/subscriptions/S-1", on="2026-02-01")
+    assert (later["plan"], later["price"]) == ("old", "1300.00")
+
+
+def test_a_quarter_has_the_verdict_and_its_months_only_their_figures(billing, console):
+    store_terms(billing.engine, with_plans(big=QUARTERLY))
+    record_event(billing.engine, replace(started(), plan="big"), billing.clock)
+    months = [replace(month_closed(f"2025-{month}"), met=None) for month in (10, 11, 12)]
+    months[2] = replace(months[2], quarter=QuarterFigures(10**9, 0, 0, 10**7, "99.000", False))
+    store_closed_months(billing.engine, months, "sla.credits/0", -1)
+    page = console.get("/customers/A-1").text
+    assert re.findall(r'<li class="(up|down|grey|unjudged)"', page) == ["unjudged"] * 3 + ["down"]
+    assert all(text in page for text in ("per quarter", "Quarterly uptime", "99.000"))
