@@ -14,6 +14,8 @@ import click
 from faststream.kafka import KafkaBroker
 
 from cli.local.find_broker import connect_kafka
+from cli.publish_terms import check_against_installation, read_terms_line
+from shared.api_client import RequestRefused
 from shared.cloudevents import event_headers
 from shared.codec import Undecodable, decode_event, encode
 from shared.errors import OperatorError
@@ -29,6 +31,7 @@ from shared.kafka import send_record, service_broker
 from shared.kafka_permissions import PERMISSION_ERRORS, Access, explain_error
 from shared.ordered_producer import count_partitions, split_by_partition
 from shared.settings import KafkaSettings
+from shared.terms_drafts.draft_json import DraftInvalid
 from shared.topic_admin import ensure_topics
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
@@ -64,6 +67,11 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     """Publishes the events in `lines` to this installation's Kafka. Raises Unpublishable, with nothing
     published, if one is wrong."""
     events = read_events(lines)
+    for draft in (one for one in events if isinstance(one, TermsPublished)):
+        try:
+            check_against_installation(draft)
+        except RequestRefused as error:
+            raise Unpublishable(f"version {draft.version}: {error}\nNothing was published.") from None
     settings = connect_kafka()
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
@@ -79,12 +87,17 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
     """Returns the events in `lines`, one JSON object each. Raises Unpublishable for the first invalid one."""
     events: list[Event] = []
     left_out: set[tuple[type, str]] = set()
+    drafts: list[TermsPublished] = []
     for number, line in enumerate(lines, 1):
         if not line.strip():
             continue
         try:
+            if draft := read_terms_line(line, number, drafts):
+                drafts.append(draft)
+                events.append(draft)
+                continue
             event = decode_event(line)
-        except Undecodable as error:
+        except (Undecodable, DraftInvalid) as error:
             raise Unpublishable(f"line {number}: {error}. Nothing was published.") from None
         if isinstance(event, ClockAdvanced):
             raise Unpublishable(
@@ -93,8 +106,6 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
         for at, reason in find_unknown_keys(json.loads(line), event):
             key = ".".join(step for step in at if isinstance(step, str))
             mistake = f"line {number}: {key} {reason}"
-            if isinstance(event, TermsPublished):  # without the key they would promise something else
-                raise Unpublishable(f"{mistake}. Nothing was published.")
             if (type(event), key) not in left_out:  # other systems may add fields of their own
                 left_out.add((type(event), key))
                 click.echo(f"warning: {mistake}. It is left out.", err=True)

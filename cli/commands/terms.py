@@ -11,77 +11,151 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import print_fields, print_json, print_rows
-from shared.api_client import BILLING, STATUS, SUPPORT
+from shared.api_client import BILLING, STATUS, SUPPORT, RequestRefused
 from shared.errors import OperatorError
 
 if TYPE_CHECKING:
     from shared.events import TermsPublished
+    from shared.terms import Terms
     from shared.terms_drafts.holiday_lines import Holiday
 
 Value = TypeVar("Value")
 
+_PLACES = {"effective_on": ("effective_on",), "zone": ("terms", "zone"), "plans": ("terms", "plans")}
+"""Where a file has the fields that only the status service can judge."""
+
 app = click.Group(help="Write and publish terms of service.")
 
 
+_YEARS_OPTION = click.option(
+    "--years", metavar="YEARS", help="Of the holidays, like 2027-2030. Default: until two years ahead."
+)
+
+
 @app.command("template")
+@click.argument("shape", required=False, default="built-in")
 @click.option("--yaml", "as_yaml", is_flag=True, help="Print YAML with comments instead of JSON.")
+@click.option("--zone", metavar="ZONE", help="Like America/New_York. Default: that of your terms, or Europe/Zurich.")
 @click.option(
     "--effective-on", metavar="DATE", help="The first day. Default: the first of the month after next."
 )
 @click.option(
     "--holidays", metavar="REGION", help="List the public holidays of CH-ZH, Zürich, DE-BY, France..."
 )
-@click.option(
-    "--years", metavar="YEARS", help="Of the holidays, like 2027-2030. Default: until two years ahead."
-)
+@_YEARS_OPTION
 def print_template(
     as_yaml: bool = False,
     effective_on: str | None = None,
     holidays: str | None = None,
     years: str | None = None,
+    shape: str = "built-in",
+    zone: str | None = None,
 ) -> None:
-    """Print the built-in terms as a file to start from.
+    """Print terms of a usual SHAPE as a file to start from.
+
+    \b
+    built-in   the default: a day's fee for each started day of downtime, and support hours
+    tiers      a percentage of the month's fee by its uptime, which customers claim
+    plans      tiers and support, a plan without uptime, and one with support around the clock
+    quarterly  ten times the fee for a quarter's downtime, and a limit on maintenance
 
     Only the first terms that you publish may begin in the past. For such a date the template has `major:
     false`, so that no customer is emailed about terms that they already have.
     """
-    from msgspec.structs import replace
-
     from shared.calendar import add_months, month_of
-    from shared.events import TermsPublished
     from shared.terms import BUILT_IN
     from shared.terms_drafts.holiday_lines import date_and_hours
-    from shared.terms_drafts.preview import request_body
-    from shared.terms_drafts.template import format_yaml
+    from shared.terms_drafts.shapes import SHAPES, shape_terms, with_holidays
     from shared.terms_drafts.values import read_day
+    from shared.terms_drafts.zones import read_zone
+    from shared.terms_zone import ask_zone
+    from shared.user_input.words import read_choice
 
     if years and not holidays:
         raise click.UsageError("--years needs --holidays.")
+    shape = _read_option("SHAPE", lambda typed: read_choice(typed, dict.fromkeys(SHAPES, ())), shape)
+    terms = shape_terms(shape, _read_option("--zone", read_zone, zone) if zone else ask_zone() or BUILT_IN.zone)
+    if holidays and terms.support is None:
+        raise click.UsageError(f"--holidays are for support hours, which the shape {shape} has none of.")
     # The first terms may begin in the past, where they would change closed months: nobody gets that unasked.
-    first_day = add_months(month_of(_today()), 2)
+    first_day = add_months(month_of(_today(terms.zone)), 2)
     if effective_on:
         first_day = _read_option("--effective-on", read_day, effective_on)
     found = _list_holidays(holidays, years, first_day) if holidays else []
-    support = replace(BUILT_IN.support, holidays=tuple(holiday for holiday, _ in found))
-    try:
-        draft = TermsPublished(
-            str(first_day), first_day, first_day > _today(), replace(BUILT_IN, support=support)
+    draft = _dated_draft(with_holidays(terms, tuple(holiday for holiday, _ in found)), first_day)
+    _print_draft(draft, as_yaml, {date_and_hours(holiday)[0]: name for holiday, name in found})
+
+
+@app.command("show")
+@click.argument("version", required=False)
+@click.option("--effective-on", metavar="DATE", help="Print them as a new version with this first day.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON instead of YAML with comments.")
+def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> None:
+    """Print the terms in force, or a VERSION, as a file to edit and publish again."""
+    import msgspec
+
+    from shared.events import terms_event
+    from shared.terms import Terms
+    from shared.terms_drafts.values import read_day
+
+    first_day = _read_option("--effective-on", read_day, effective_on) if effective_on else None
+    versions = sorted(STATUS.get("/terms", rejected=True), key=lambda one: one["state"] == "rejected")
+    field, wanted = ("state", "in force") if version is None else ("version", version)
+    if (found := next((one for one in versions if one[field] == wanted), None)) is None:
+        raise OperatorError(
+            f"No terms have the version {version!r}; `garant terms list` shows those that exist."
         )
+    terms = msgspec.convert(found["terms"], Terms)
+    if first_day is None:
+        published_for = date.fromisoformat(found["effective_on"] or str(date.min))
+        draft = terms_event(found["version"], published_for, found.get("major", False), terms)
+    else:
+        draft = _dated_draft(terms, first_day)
+    _print_draft(draft, not as_json, {})
+
+
+@app.command("holidays")
+@click.argument("region")
+@_YEARS_OPTION
+def print_holidays(region: str, years: str | None) -> None:
+    """Print the public holidays of a REGION, to paste under `holidays:` in a file of terms.
+
+    REGION is like CH-ZH, Zürich, DE-BY or France. A half day has the hours from 08:00 until it begins.
+    """
+    from shared.terms import BUILT_IN
+    from shared.terms_drafts.holiday_lines import format_holiday
+
+    for holiday, name in _list_holidays(region, years, _today(BUILT_IN.zone), "REGION"):
+        click.echo(f"      - {format_holiday(holiday, name)}")
+
+
+def _dated_draft(terms: Terms, first_day: date) -> TermsPublished:
+    from shared.events import terms_event
+
+    try:
+        return terms_event(str(first_day), first_day, first_day > _today(terms.zone), terms)
     except ValueError as error:
         raise click.BadParameter(str(error), param_hint="--effective-on") from None
+
+
+def _print_draft(draft: TermsPublished, as_yaml: bool, holiday_names: dict[date, str]) -> None:
+    from shared.terms_drafts.template import file_fields, format_yaml
+
     if as_yaml:
-        click.echo(format_yaml(draft, {date_and_hours(holiday)[0]: name for holiday, name in found}))
+        click.echo(format_yaml(draft, holiday_names))
     else:
-        print_json(request_body(draft))
+        print_json(file_fields(draft))
 
 
-def _list_holidays(typed: str, typed_years: str | None, first_day: date) -> list[tuple[Holiday, str]]:
+def _list_holidays(
+    typed: str, typed_years: str | None, first_day: date, option: str = "--holidays"
+) -> list[tuple[Holiday, str]]:
     """Also says, on standard error, which region and years it has understood."""
     from shared.terms import BUILT_IN
     from shared.terms_drafts import public_holidays
 
-    region = _read_option("--holidays", public_holidays.read_region, typed)
-    years = public_holidays.default_years(first_day, _today())
+    region = _read_option(option, public_holidays.read_region, typed)
+    years = public_holidays.default_years(first_day, _today(BUILT_IN.zone))
     if typed_years:
         years = _read_option("--years", public_holidays.read_years, typed_years)
     found = public_holidays.list_public_holidays(region, years, BUILT_IN.support.week)
@@ -98,11 +172,10 @@ def _read_option(option: str, read: Callable[[str], Value], typed: str) -> Value
         raise click.BadParameter(str(error), param_hint=option) from None
 
 
-def _today() -> date:
+def _today(zone_name: str) -> date:
     from shared.calendar import zone
-    from shared.terms import BUILT_IN
 
-    return datetime.now(zone(BUILT_IN.zone)).date()
+    return datetime.now(zone(zone_name)).date()
 
 
 @app.command("publish")
@@ -113,21 +186,28 @@ def _today() -> date:
 def publish_terms(file: Path, dry_run: bool = False) -> None:
     """Publish terms from a file like that of `garant terms template`.
 
-    The file is JSON or YAML. Old and new terms are shown side by side, on standard error unless it is a dry
-    run. If `major` is true, every customer with an active subscription gets an email. `garant what-if` shows
-    before what the terms would have changed.
+    The file is JSON or YAML. Old and new terms are shown side by side, with warnings of traps, on standard
+    error unless it is a dry run. If `major` is true, every customer with an active subscription gets an
+    email. `garant what-if` shows before what the terms would have changed.
     """
     from cli.commands.terms_preview import format_preview
     from shared.terms_drafts.preview import check_terms, preview_terms, request_body
+    from shared.terms_drafts.terms_file import read_terms_document
 
     try:
-        draft = read_terms(file)
-        check_terms(draft, STATUS)
-        preview = preview_terms(draft, _today(), STATUS, BILLING, SUPPORT)
+        draft, document = read_terms_document(file)
+        try:
+            check_terms(draft, STATUS)
+        except RequestRefused as refusal:
+            for field in refusal.fields.keys() & _PLACES.keys():
+                document.refuse(_PLACES[field], refusal.fields[field], missing=True)
+            document.check()
+            raise
+        preview = preview_terms(draft, _today(draft.terms.zone), STATUS, BILLING, SUPPORT)
     except OperatorError as error:
         error.args = (f"{error}\nNothing was published.",)
         raise
-    click.echo(f"{format_preview(draft, preview)}\n", err=not dry_run)
+    click.echo(f"{format_preview(draft, preview, document)}\n", err=not dry_run)
     if dry_run:
         click.echo("This was a dry run. Nothing was published.")
         return

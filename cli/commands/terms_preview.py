@@ -6,24 +6,37 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any
 
+from msgspec import UNSET
+
 from cli.commands.output import one_line
-from shared.events import TermsPublished
-from shared.terms import Exact, Interval, StartedDay, Tiers
-from shared.terms_drafts.preview import Preview
+from shared.events import TermsPublished, TermsPublishedV2
+from shared.terms import Claim, Exact, Interval, MaintenanceLimit, PerDay, StartedDay, Tier, Tiers
+from shared.terms_drafts.findings import Finding
+from shared.terms_drafts.preview import Preview, Row
 from shared.terms_drafts.values import format_decimal, format_hours
+from shared.user_input.yaml_document import Document, find_line, format_path
 
 _NAMED_MOST = 20
+_IF_NONE = {"credits.claim": "automatic", "support.zone": "that of the terms"}
 
 
-def format_preview(draft: TermsPublished, preview: Preview) -> str:
-    """The preview as text. Changed lines begin with a star."""
+def format_preview(draft: TermsPublished, preview: Preview, document: Document | None = None) -> str:
+    """The preview as text. Changed lines begin with a star. Warnings name their line in the `document`."""
     lines = [
         *_format_table(draft, preview),
         "",
         *_format_effects(draft, preview),
         *_format_emails(draft, preview),
     ]
+    for one in preview.warnings:
+        place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
+        lines += ["", format_warning(one, place)]
     return "\n".join(map(one_line, lines))
+
+
+def format_warning(warning: Finding, place: str) -> str:
+    """A line about a trap; `place` is like "terms.yaml:12: "."""
+    return one_line(f"warning: {place}{format_path(warning.draft_path)}: {warning.message}")
 
 
 def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
@@ -31,27 +44,55 @@ def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     rows += [
         (
             "*" if row.is_changed else " ",
-            row.path,
-            _format_value(row.path, row.old),
-            _format_value(row.path, row.new),
+            _format_name(row.path, row.plan),
+            _format_cell(row, row.old),
+            _format_cell(row, row.new),
         )
         for row in preview.rows
+        if row.new is not UNSET  # the section's own row says that it is gone
     ]
     rows += [
-        ("*", f"support.holidays.{one.day}", _format_holiday(one.old), _format_holiday(one.new))
+        (
+            "*",
+            _format_name(f"support.holidays.{one.day}", one.plan),
+            *map(_format_holiday, (one.old, one.new)),
+        )
         for one in preview.holidays
     ]
     paths, olds = (max(len(row[column]) for row in rows) for column in (1, 2))
     yield from (f"{mark} {path:<{paths}}  {old:<{olds}}  {new}" for mark, path, old, new in rows)
 
 
+def _format_name(path: str, plan: str | None) -> str:
+    return path if plan is None else f"plans.{plan}" if path == "plan" else f"plans.{plan}.{path}"
+
+
+def _format_cell(row: Row, value: Any) -> str:
+    if value is UNSET:
+        return "-"
+    if value is None:
+        return _IF_NONE.get(row.path, "none")
+    if row.path == "plan":
+        return "a plan" if value else "no plan: the base"
+    if "." not in row.path and isinstance(value, bool):
+        return "promised" if value else "no promise"
+    return _format_value(row.path, value)
+
+
 def _format_value(path: str, value: Any) -> str:
     match value:
         case Tiers():
-            tiers = (f"{one.percent_of_fee} % below {one.below_percent} %" for one in value.tiers)
-            return f"tiers: {', '.join(tiers)}"
+            return f"tiers: {', '.join(map(_format_tier, value.tiers))}" if value.tiers else "none"
+        case Exact() if value.times != 1:
+            return f"exact, {format_decimal(value.times)} times"
         case StartedDay() | Exact():
             return str(value.__struct_config__.tag)
+        case PerDay():
+            return f"per-day: {value.hours_of_fee} h of the fee, beyond {value.longer_than_minutes} min"
+        case MaintenanceLimit():
+            return f"{value.hours} h a {value.per}"
+        case Claim():
+            return "at any time" if value.within_days is None else f"within {value.within_days} days"
         case Decimal():
             return format_decimal(value)
         case bool():
@@ -63,12 +104,19 @@ def _format_value(path: str, value: Any) -> str:
     return str(value)
 
 
+def _format_tier(tier: Tier) -> str:
+    amount = f"{tier.hours_of_fee} h" if tier.percent_of_fee is None else f"{tier.percent_of_fee} %"
+    return f"{amount} below {tier.below_percent} %"
+
+
 def _format_holiday(hours: tuple[Interval, ...] | None) -> str:
     return "no holiday" if hours is None else format_hours(hours) or "closed"
 
 
 def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     yield f"Changes (*): {preview.changes or 'none'}. In force from {draft.effective_on}."
+    if preview.is_first and isinstance(draft, TermsPublishedV2):
+        yield f"As the first terms, they fix the time zone for good: {draft.terms.zone}."
     if preview.replaces_old:
         yield f"They replace version {preview.old['version']}, which was published for the same date."
     if following := preview.following:
@@ -76,7 +124,7 @@ def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     if preview.is_retroactive:
         yield "Outages since then are judged by these terms, so credits may change: see `garant what-if`."
     if years := preview.years_without_holidays:
-        yield f"No holidays are listed for {', '.join(map(str, years))}: see `garant terms template --help`."
+        yield f"No holidays are listed for {', '.join(map(str, years))}: see `garant terms holidays --help`."
 
 
 def _format_emails(draft: TermsPublished, preview: Preview) -> Iterator[str]:

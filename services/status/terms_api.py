@@ -26,6 +26,7 @@ from shared.errors import Conflict
 from shared.events import TermsPublished
 from shared.http import IdempotencyKey
 from shared.terms_drafts.draft_json import DraftInvalid, read_draft
+from shared.terms_drafts.traps import find_date_traps, find_traps
 from shared.topics import TERMS_EVENTS
 
 State = Literal["coming", "in force", "past", "replaced", "rejected"]
@@ -53,6 +54,7 @@ class TermsResponse(BaseModel):
     published_at: Time | None = Field(description="null: not published by this API")
     author: str | None = Field(description="Staff id; null: a program, or unknown")
     terms: dict[str, Any]
+    major: bool = Field(default=False, description="Whether every customer was notified by email")
     verdict: Verdict = Field(
         default="accepted",
         description="Of the journal. partly rejected: they apply to the customers in `accepted_in` only; "
@@ -61,6 +63,19 @@ class TermsResponse(BaseModel):
     reason: str | None = Field(default=None, description="Why the journal has rejected them")
     accepted_in: list[int] = Field(default=[], description="The journal partitions that have accepted them")
     rejected_in: list[int] = Field(default=[], description="The journal partitions that have rejected them")
+
+
+class TermsWarning(BaseModel):
+    """Something that valid terms do, and their author may not expect."""
+
+    code: str
+    path: list[str | int] = Field(description="Keys and indexes, from the top of the request")
+    plan: str | None = Field(description="The plan that it is about; null: the base")
+    message: str
+
+
+class PublishedTermsResponse(TermsResponse):
+    warnings: list[TermsWarning]
 
 
 def terms_routes(
@@ -89,21 +104,39 @@ def terms_routes(
         if taken := find_same(event) or next((one for one in find(event.version) if _may_count(one)), None):
             verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
             raise Conflict(f"version {event.version} is published already ({verdict}); choose another name")
-        _check(projection.judged_terms(), event, now)
+        _check_date(projection.judged_terms(), event, now)
         check_against_subscriptions(event)
 
     def check_against_subscriptions(event: TermsPublished) -> None:
         known = projection.state.journal.subscriptions if projection.knows_subscriptions else None
         earlier = [one.event for one in projection.judged_terms() if _may_count(one)]
+        if earlier and event.terms.zone != (zone := earlier[0].terms.zone):
+            raise _wrong_field(
+                f"the time zone is {zone} and cannot be changed to {event.terms.zone}, because the first "
+                "terms fix it; support hours can have a zone of their own",
+                "terms",
+                "zone",
+            )
         try:
             check_subscriptions(known, earlier, event)
         except SubscriptionsAffected as error:
             raise _wrong_field(str(error), "terms", error.field) from None
 
+    def find_warnings(event: TermsPublished, now: int) -> list[TermsWarning]:
+        since = None
+        if not any(_may_count(one) and one.event != event for one in projection.judged_terms()):
+            partitions = projection.state.journal.subscriptions.by_partition.values()
+            first_days = (one.starts_on for some in partitions for one in some.values())
+            since = min([local_date(now, event.terms.zone), *first_days])
+        return [
+            TermsWarning(code=one.code, path=list(one.draft_path), plan=one.plan, message=one.message)
+            for one in find_traps(event.terms) + find_date_traps(event.terms, event.effective_on, since)
+        ]
+
     @routes.post("/terms/check-subscriptions", status_code=204)
     async def check_only_subscriptions(new: NewTerms) -> None:
-        """Refuses terms that drop a plan in use or change the time zone of subscriptions, whatever their name
-        and date. It is for those who publish on the topic themselves."""
+        """Refuses terms that drop a plan in use or change the time zone, whatever their name and date.
+        It is for those who publish on the topic themselves."""
         check_against_subscriptions(_read_terms(new))
 
     @routes.post("/terms/check", status_code=204)
@@ -111,8 +144,17 @@ def terms_routes(
         """Refuses what publishing would refuse at this moment, and publishes nothing."""
         check_new(_read_terms(new), clock())
 
+    @routes.post("/terms/warnings")
+    async def warn(new: NewTerms) -> list[TermsWarning]:
+        """Like `/terms/check`, and answers with the warnings that publishing would give."""
+        event, now = _read_terms(new), clock()
+        check_new(event, now)
+        return find_warnings(event, now)
+
     @routes.post("/terms", status_code=201)
-    async def publish(new: NewTerms, response: Response, key: IdempotencyKey = None) -> TermsResponse:
+    async def publish(
+        new: NewTerms, response: Response, key: IdempotencyKey = None
+    ) -> PublishedTermsResponse:
         """Publishes terms, and waits a moment for the journal's verdict. Of two versions for one date the
         later one counts. The same terms are published once: sent again, they are answered with 200 if the
         request has an Idempotency-Key, else with 409."""
@@ -127,7 +169,8 @@ def terms_routes(
                 await events.publish(event)
                 await confirm_applied(lambda: find_same(event) is not None)
         await until_applied(lambda: all(one.is_judged for one in find(event.version)), _VERDICT_TURNS)
-        return next(answer for one, answer in await list_all() if one == event)
+        published = next(answer for one, answer in await list_all() if one == event)
+        return PublishedTermsResponse.model_construct(**dict(published), warnings=find_warnings(event, now))
 
     return routes
 
@@ -153,20 +196,13 @@ def _may_count(one: JudgedTerms) -> bool:
     return one.verdict != "rejected"
 
 
-def _check(judged: list[JudgedTerms], event: TermsPublished, now: int) -> None:
+def _check_date(judged: list[JudgedTerms], event: TermsPublished, now: int) -> None:
     """Raises RequestValidationError for terms that the journal would be likely to reject. It only spares
     people a rejection: terms that pass are not accepted yet."""
     if (first := next(filter(_may_count, judged), None)) is None:
         return
-    if event.terms.zone != (zone := first.event.terms.zone):
-        raise _wrong_field(
-            f"the time zone is {zone}, fixed by the first terms, and cannot be changed to "
-            f"{event.terms.zone}; support hours can have a zone of their own",
-            "terms",
-            "zone",
-        )
     # Each journal partition judges the date by when it records the event: for today that may be too late.
-    tomorrow = local_date(now, zone) + timedelta(days=1)
+    tomorrow = local_date(now, first.event.terms.zone) + timedelta(days=1)
     if event.effective_on < tomorrow:
         raise _wrong_field(
             f"only the first terms may begin today or earlier; choose {tomorrow} or later", "effective_on"
@@ -216,6 +252,7 @@ def _responses(
             "version": one.event.version,
             "effective_on": one.event.effective_on,
             "terms": msgspec.to_builtins(one.event.terms),
+            "major": one.event.major,
             "state": _state(next(accepted), versions, today) if one.verdict == "accepted" else state,
             "verdict": one.verdict,
             "reason": one.reason,

@@ -70,11 +70,12 @@ class Preview(Struct, frozen=True):
     """The years from the first day until today's, or the first day's, for which the list has no date."""
     customers: list[Customer] | None
     warnings: list[Finding] = []
+    is_first: bool = False
 
     @property
     def changes(self) -> int:
-        """How many fields and holidays differ."""
-        return sum(row.is_changed for row in self.rows) + len(self.holidays)
+        """How many fields and holidays differ. A section that is gone counts once."""
+        return sum(row.is_changed and row.new is not UNSET for row in self.rows) + len(self.holidays)
 
     @property
     def emails(self) -> int:
@@ -107,6 +108,7 @@ def preview_terms(
         customers=_find_customers(today, subscriptions, support) if draft.major else [],
         warnings=find_traps(draft.terms)
         + find_date_traps(draft.terms, draft.effective_on, since if is_first else None),
+        is_first=is_first,
     )
 
 

@@ -23,6 +23,7 @@ from shared.terms import (
     Tiers,
     UptimeTerms,
 )
+from shared.terms_drafts.holiday_lines import Holiday
 
 
 def _tiered(target_percent: str) -> UptimeTerms:
@@ -67,3 +68,12 @@ SHAPES = {
 def shape_terms(shape: str, zone: str = BUILT_IN.zone) -> Terms:
     """The terms of one of the SHAPES, in a time zone."""
     return replace(SHAPES[shape], zone=zone)
+
+
+def with_holidays(terms: Terms, holidays: tuple[Holiday, ...]) -> Terms:
+    """`terms` with these holidays in the support hours of the base and of every plan."""
+    plans = {
+        name: replace(plan, support=replace(plan.support, holidays=holidays)) if plan.support else plan
+        for name, plan in terms.plans.items()
+    }
+    return replace(terms, support=terms.support and replace(terms.support, holidays=holidays), plans=plans)

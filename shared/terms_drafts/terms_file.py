@@ -5,39 +5,75 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
+from types import NoneType
 from typing import Any, get_args
 
 import msgspec
 import yaml
-from msgspec import UNSET, Struct, structs
+from msgspec import UNSET, Struct, UnsetType, structs
 
-from shared.events import TermsPublished
-from shared.terms import WEEKDAYS, Allowances, HolidayHours, Interval, Tier
+from shared.events import TermsPublished, TermsPublishedV2, terms_event
+from shared.terms import WEEKDAYS, Allowances, HolidayHours, Interval, Plan, PlanName, Tier, Tiers
 from shared.terms_drafts import values
+from shared.terms_drafts.contradictions import find_contradictions, find_field_contradictions
 from shared.terms_drafts.holiday_lines import Holiday, find_order, read_holiday
+from shared.terms_drafts.not_covered import explain_key
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.numbers import read_percent
-from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
-from shared.user_input.words import read_choice
-from shared.user_input.yaml_document import TAG, Document, parse_document
+from shared.user_input.unknown_keys import KeyPath
+from shared.user_input.words import fold_text, read_choice
+from shared.user_input.yaml_document import TAG, Document, find_line, parse_document
 from shared.user_input.yaml_text import read_file
 
-_VALUES_MOST = 20_000
-"""Far more than 1,000 holidays with their hours and names have."""
+_VALUES_MOST = 150_000
+"""More than 100 plans with 1,000 holidays each have."""
 _LONGEST = 1_000
 _YES_OR_NO = {"true": ("yes", "on", "ja", "oui", "sì"), "false": ("no", "off", "nein", "non")}
+_LIMIT = re.compile(r"(?P<hours>[^/]+?)(?: per | an? | ?/ ?)(?P<per>[a-z ]+)")
+_PROMISES = ("uptime", "outage", "support", "quota")
+_NOTHING = ("null", "none", "~", "no", "false")
+_NULLS = {
+    **dict.fromkeys((*_PROMISES, "limit"), _NOTHING),
+    **dict.fromkeys(("zone", "percent_of_fee", "hours_of_fee"), ()),
+    "claim": ("null", "none", "automatic"),
+    "within_days": ("null", "none", "any time", "anytime", "at any time"),
+}
+"""The fields that can be null, with the other words for it."""
+_IF_EMPTY = {
+    **dict.fromkeys(_PROMISES, "fill it in, or write null for no such promise"),
+    "limit": "write it like {hours: 4, per: month}, or null for no limit",
+    "claim": "write it like {within_days: 30}, or null for credits that nobody has to ask for",
+    "within_days": "write a number of days, or null for any time",
+    "always_open": "list severities, like [down, serious], or write all or none",
+}
+"""YAML reads a field without a value as null, but it is more often one that somebody forgot to fill in."""
+_CHOICES: dict[str, dict[str, tuple[str, ...]]] = {
+    "period": {"month": ("monthly", "calendar month"), "quarter": ("quarterly", "calendar quarter")},
+    "per": {"month": ("calendar month",), "quarter": ("calendar quarter",), "year": ("calendar year",)},
+    "fee": {"days": (), "twelfth": ()},
+    "at_end": {"owed": (), "forfeited": ()},
+}
+_SEVERITIES = dict.fromkeys(Allowances.__struct_fields__, ())
 _READERS: dict[str, Callable[[str], Any]] = {
     **dict.fromkeys(("version", "zone"), str),
     "effective_on": values.read_day,
-    **dict.fromkeys(("major", "excluded"), lambda text: read_choice(text, _YES_OR_NO) == "true"),
+    **dict.fromkeys(
+        ("major", "excluded", "counts_as_up"), lambda text: read_choice(text, _YES_OR_NO) == "true"
+    ),
     **dict.fromkeys(("target_percent", "below_percent", "percent_of_fee"), read_percent),
     **dict.fromkeys(
-        ("close_after_hours", "bridge_hours", "notice_hours", "longer_than_hours"), values.read_hours
+        ("close_after_hours", "bridge_hours", "notice_hours", "longer_than_hours", "hours"), values.read_hours
     ),
     **dict.fromkeys(("business_day_minutes", "news_grace_minutes"), values.read_minutes),
-    **dict.fromkeys(Allowances.__struct_fields__, values.read_allowance),
+    **dict.fromkeys(("min_outage_minutes", "step_minutes", "longer_than_minutes"), values.read_minutes),
+    **dict.fromkeys(_SEVERITIES, values.read_allowance),
+    **{name: partial(read_choice, choices=choices) for name, choices in _CHOICES.items()},
+    "hours_of_fee": values.read_hours_of_fee,
+    "times": values.read_times,
+    "within_days": values.read_days,
     "at_risk_percent": values.read_whole_percent,
     "chf_per_hour": values.read_price,
 }
@@ -47,6 +83,11 @@ _READERS: dict[str, Callable[[str], Any]] = {
 def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
     """Reads a file like that of `garant terms template`. `defaults` are for fields that it leaves out. Raises
     ConfigurationInvalid."""
+    return read_terms_document(file, **defaults)[0]
+
+
+def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished, Document]:
+    """Like `read_terms_file`, with the document, which knows the line of each field."""
     document = parse_document(
         read_file(file), str(file), "version, effective_on, major and terms", _VALUES_MOST
     )
@@ -54,22 +95,53 @@ def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
     written = {
         key: one
         for key, one in _as_typed(document.root).items()
-        if not document.only_holds_anchors(key, fields)
+        if not document.only_holds_anchors(key, fields) or _lacks_own_section(document, key)
     }
     written = yaml.load(json.dumps(defaults, default=str), yaml.BaseLoader) | written  # noqa: S506 - all text
-    terms: TermsPublished = _Reader(document).read_struct(written, (TermsPublished,), ())
+    reader = _Reader(document)
+    draft = reader.read_struct(written, (TermsPublishedV2, TermsPublished), ())
+    if draft is not UNSET:
+        found = find_contradictions(draft.terms)
+    else:
+        terms = reader.as_far_as_read(written.get("terms"), ("terms",))
+        found = find_field_contradictions(terms) if isinstance(terms, dict) else []
+    for one in found:
+        document.refuse(one.draft_path, one.message)
+    for at, reason in () if found else reader.conflicts:
+        document.refuse(at, reason)
     document.check()
-    return terms
+    return terms_event(draft.version, draft.effective_on, draft.major, draft.terms), document
+
+
+def _lacks_own_section(document: Document, key: str) -> bool:
+    """Optional sections that stand beside `terms` instead of in it must not pass for holders of anchors."""
+    return key in ("plans", "credits") and find_line(document.root, ("terms", key))[1] != ["terms", key]
+
+
+class _Null(str):
+    """A null that was written out. Where null has no meaning of its own, it is as good as no value."""
+
+    __slots__ = ()
 
 
 def _as_typed(node: yaml.Node) -> Any:
     if isinstance(node, yaml.MappingNode):
-        return {key.value: _as_typed(value) for key, value in node.value}
+        typed = {key.value: _as_typed(value) for key, value in node.value}
+        return typed | {key.value: one.value for key, one in node.value if _is_quoted_version(key, one)}
     if isinstance(node, yaml.SequenceNode):
         return [_as_typed(value) for value in node.value]
     if node.tag == f"{TAG}null":
-        return ""
+        return _Null() if node.value else ""
     return node.value.replace("_", "") if re.fullmatch(r"\d{1,3}(_\d{3})+", node.value) else node.value
+
+
+def _is_quoted_version(key: yaml.Node, value: yaml.Node) -> bool:
+    return key.value == "version" and isinstance(value, yaml.ScalarNode) and bool(value.style)
+
+
+def _says(written: Any, words: tuple[str, ...]) -> bool:
+    """Whether it is null, or one of the `words`."""
+    return isinstance(written, _Null) or (isinstance(written, str) and fold_text(written) in words)
 
 
 class _Reader:
@@ -77,6 +149,19 @@ class _Reader:
 
     def __init__(self, document: Document) -> None:
         self._document = document
+        self._read: dict[KeyPath, Any] = {}
+        self.conflicts: list[tuple[KeyPath, str]] = []
+        """Why fields that are right by themselves do not go together. Contradictions say it better."""
+
+    def as_far_as_read(self, written: Any, at: KeyPath) -> Any:
+        """What is `written`, as in JSON; a value that could not be read is UNSET."""
+        if self._read.get(at, UNSET) is not UNSET:
+            return msgspec.to_builtins(self._read[at])
+        if isinstance(written, dict):
+            return {key: self.as_far_as_read(one, (*at, key)) for key, one in written.items()}
+        if isinstance(written, list):
+            return [self.as_far_as_read(one, (*at, index)) for index, one in enumerate(written)]
+        return UNSET
 
     def read_struct(self, written: Any, kinds: tuple[type[Struct], ...], at: KeyPath) -> Any:
         """One of `kinds`; where there are several, such as rules for credits, its tag says which."""
@@ -88,32 +173,44 @@ class _Reader:
             return self._refuse(at, f"must be a mapping with {', '.join(keys)}")
         if tag_field:
             tags = {str(one.__struct_config__.tag): one for one in kinds}
-            tag = written.get(tag_field, "" if len(kinds) > 1 else kind.__struct_config__.tag)
+            tag = written.get(tag_field, "" if at else kind.__struct_config__.tag)
             tag = self._read_text(
                 tag, lambda text: read_choice(text, dict.fromkeys(tags, ())), (*at, tag_field)
             )
             if tag is UNSET:
                 return UNSET
-            kind = tags[tag]
+            kind = tags[tag] if at else kind  # the terms decide the event's type, whichever the file names
         self._check_keys(written, [*kind.__struct_encode_fields__, *filter(None, [tag_field])], at)
         found = {}
         for field in structs.fields(kind):
             place = (*at, field.encode_name)
             if field.encode_name in written:
                 value = self._read_field(written[field.encode_name], field.type, place)
-                found[field.name] = self._convert(value, field.type, place)
+                found[field.name] = self._read[place] = self._convert(value, field.type, place)
             elif field.required:
-                found[field.name] = self._refuse(place, "is missing")
+                advice = f"; {_IF_EMPTY[field.name]}" if field.name in _IF_EMPTY else ""
+                found[field.name] = self._refuse(place, f"is missing{advice}")
         if any(one is UNSET for one in found.values()):
             return UNSET
         try:
             return kind(**found)
         except ValueError as error:
-            named = [name for name in found if str(error).startswith(name)]
-            return self._refuse((*at, *named), str(error).removeprefix(f"{''.join(named)} "))
+            if named := next((name for name in found if str(error).startswith(f"{name} must ")), None):
+                return self._refuse((*at, named), str(error).removeprefix(f"{named} "))
+            if not at:
+                return self._refuse(("effective_on",), str(error))
+            self.conflicts.append((at, str(error)))
+            return UNSET
 
     def _read_field(self, written: Any, kind: Any, at: KeyPath) -> Any:
-        name = str(at[-1])
+        name, kinds = str(at[-1]), get_args(kind) or (kind,)
+        if NoneType in kinds and _says(written, _NULLS[name]):
+            return None
+        if name == "always_open" and _says(written, _NOTHING):
+            return ()
+        if written == "" and name in _IF_EMPTY:
+            inherits = ", or leave it out for that of the base" if UnsetType in kinds else ""
+            return self._refuse(at, f"is empty; {_IF_EMPTY[name]}{inherits}")
         if name in _READERS:
             return self._read_text(written, _READERS[name], at)
         if name in WEEKDAYS:
@@ -128,7 +225,55 @@ class _Reader:
             )
         if name == "tiers":
             return self._read_list(written, lambda one, at: self.read_struct(one, (Tier,), at), at)
-        return self.read_struct(written, get_args(kind) or (kind,), at)
+        if name == "always_open":
+            return self._read_severities(written, at)
+        if name == "plans":
+            return {} if written == [] or _says(written, ("", *_NOTHING)) else self._read_plans(written, at)
+        return self._read_part(written, tuple(one for one in kinds if one not in (NoneType, UnsetType)), at)
+
+    def _read_part(self, written: Any, kinds: tuple[type[Struct], ...], at: KeyPath) -> Any:
+        """A section, or a part of one. Some have a short form."""
+        name = at[-1]
+        if Tiers in kinds and _says(written, _NOTHING):
+            return Tiers(())
+        if name == "credits" and written == "" and not isinstance(written, _Null) and "plans" not in at:
+            written = {}  # the template has its fields as comments
+        if name == "credits" and _says(written, ("", *_NOTHING)):
+            return self._refuse(
+                at,
+                "says how credits are given, not whether: write {} for automatic ones. For a promise without "
+                "credits, write `credit: none` under `uptime`",
+            )
+        if name == "claim" and isinstance(written, str):
+            written = {"within_days": written.removeprefix("within ")}
+        if name == "limit" and isinstance(written, str) and (found := _LIMIT.fullmatch(written[:_LONGEST])):
+            written = found.groupdict()
+        return self.read_struct(written, kinds, at)
+
+    def _read_plans(self, written: Any, at: KeyPath) -> Any:
+        if not isinstance(written, dict):
+            return self._refuse(at, "must be a mapping with a key for the name of each plan")
+        plans = {}
+        for name, sections in written.items():
+            place = (*at, name)
+            if self._convert(name, PlanName, place) is UNSET:
+                plans[name] = UNSET
+            elif isinstance(sections, str):
+                advice = (
+                    "give the sections in which it differs from the base, like `uptime: null` for no promise"
+                )
+                plans[name] = self._refuse(place, f"has no sections; {advice}")
+            else:
+                plans[name] = self.read_struct(sections, (Plan,), place)
+        return UNSET if UNSET in plans.values() else plans
+
+    def _read_severities(self, written: Any, at: KeyPath) -> Any:
+        if _says(written, ("all",)):
+            return tuple(_SEVERITIES)
+        if isinstance(written, str):
+            written = re.split(r" *, *| and ", written[:_LONGEST])
+        read = partial(read_choice, choices=_SEVERITIES)
+        return self._read_list(written, lambda one, at: self._read_text(one, read, at), at)
 
     def _read_hours(self, written: Any, at: KeyPath) -> Any:
         """From "08:00-17:00", from a pair of times, or from a list of either."""
@@ -198,10 +343,10 @@ class _Reader:
     def _check_keys(self, written: dict[str, Any], known: list[str], at: KeyPath) -> None:
         for key in written:
             if key not in known:
-                self._refuse((*at, key), explain_unknown_key(key, known))
+                self._refuse((*at, key), explain_key(key, known))
 
     def _refuse(self, at: KeyPath, reason: str) -> Any:
-        self._document.refuse(at, reason, missing=reason == "is missing")
+        self._document.refuse(at, reason, missing=reason.startswith("is missing"))
         return UNSET
 
 

@@ -9,11 +9,11 @@ from datetime import date
 from decimal import Decimal
 
 from shared.terms import Interval
-from shared.time import HOUR, MINUTE
+from shared.time import DAY, HOUR, MINUTE
 from shared.user_input.dates import DateOrder, read_date
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
-from shared.user_input.numbers import find_currency, read_amount, read_decimal, read_percent
+from shared.user_input.numbers import find_currency, is_number, read_amount, read_decimal, read_percent
 from shared.user_input.words import fold_text, plain_text
 
 _TIME = re.compile(r"(\d\d?)(?:(?:[:.]| ?h ?)?([0-5]\d)(?::00)?)? ?(?:h|uhr|([ap])\.?m\.?)?", re.ASCII)
@@ -21,6 +21,7 @@ _FROM = re.compile("^(?:from|von|de|dalle) ")
 _UNTIL = re.compile(" ?- ?| (?:to|until|bis|a|alle) ")
 _AND = re.compile(r" ?[,;/&+] ?| (?:and|und|et|e) ")
 _CLOSED = ("", "-", "closed", "geschlossen", "ferme", "chiuso")
+_ALLOWANCE_MOST = 9_999
 _ALL_DAY = ("24h", "24 h", "24/7")
 _BUSINESS_DAYS = re.compile(
     r"(\d{1,4}) ?(?:bd|(?:business|working) days?|(?:arbeits|werk)tage?"
@@ -96,15 +97,42 @@ def _read_units(text: str, unit_ms: int, units: str) -> int:
 
 
 def read_allowance(text: str) -> str:
-    """The time for a first response, "4h" or "2bd", from "4 hours" or "2 business days"."""
+    """The time for a first response, "30m", "4h" or "2bd", from "30 min", "4 hours" or "2 business days"."""
     if found := _BUSINESS_DAYS.fullmatch(fold_text(text)):
         return f"{int(found[1])}bd"
     with suppress(UnreadableValue):
-        hours, rest = divmod(read_duration(text), HOUR)
+        minutes, rest = divmod(read_duration(text), MINUTE)
+        count, unit = (minutes, "m") if minutes % 60 else (minutes // 60, "h")
         # A day could be a business day or 24 business hours.
-        if not rest and not re.search(r"\d ?[dtjgw]|\d ?se[mt]", fold_text(text)):
-            return f"{hours}h"
-    raise UnreadableValue("duration", text, "is not whole hours or business days; write it like 4h or 2bd")
+        if (
+            not rest
+            and count <= _ALLOWANCE_MOST
+            and not re.search(r"\d ?[dtjgw]|\d ?se[mt]", fold_text(text))
+        ):
+            return f"{count}{unit}"
+    raise UnreadableValue(
+        "duration", text, "is not minutes, hours or business days; write it like 30m, 4h or 2bd"
+    )
+
+
+def read_days(text: str) -> int:
+    """A whole number of calendar days, from "30", "30 days" or "2 weeks"."""
+    try:
+        return _read_units(re.sub(r"(?i)calendar |kalender", "", text), DAY, "days")
+    except UnreadableValue:
+        raise UnreadableValue("number", text, "is not whole calendar days; write it like 30") from None
+
+
+def read_hours_of_fee(text: str) -> Decimal:
+    """The hours in "10", "1.5 h" or "3 days"."""
+    if is_number(text):
+        return read_decimal(text)
+    return Decimal(format_decimal(round(Decimal(read_duration(text, HOUR)) / HOUR, 9)))
+
+
+def read_times(text: str) -> Decimal:
+    """The 10 of "10x" or "10 times"."""
+    return read_decimal(re.sub(r"(?i)^[x×] ?| ?(?:[x×]|times|-?fach|mal|fois|volte)$", "", text))
 
 
 def read_whole_percent(text: str) -> int:

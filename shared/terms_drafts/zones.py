@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from shared.calendar import list_zones as list_zones
+from shared.user_input.errors import UnreadableValue
 from shared.user_input.words import nearest, word_keys
 
 _ABBREVIATIONS = {
@@ -17,6 +18,15 @@ _ABBREVIATIONS = {
     "Europe/Zurich": ("CEST", "MEZ", "MESZ"),
 }
 """What SLA pages write. Some mean several zones, so they are only ever suggested."""
+
+
+def read_zone(text: str) -> str:
+    """The name of a zone, as it is. Raises UnreadableValue, with a suggestion if there is one."""
+    if text in list_zones():
+        return text
+    suggestion = suggest_zone(text)
+    advice = f"did you mean {suggestion}?" if suggestion else "use a name like Europe/Zurich"
+    raise UnreadableValue("zone", text, f"is not a time zone; {advice}")
 
 
 def suggest_zone(typed: str) -> str | None:

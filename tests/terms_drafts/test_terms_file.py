@@ -110,14 +110,14 @@ def test_holidays_may_have_names(read, written):
 
 
 def test_all_mistakes_are_named_with_line_and_nearest_key(read):
-    text = TERMS.replace("thu:", "thur:").replace("    bridge", "    max_credit_percent: 30\n    bridge")
+    text = TERMS.replace("thu:", "thur:").replace("    bridge", "    uptime_percent: 30\n    bridge")
     text = text.replace("CHF 1'200.–", "1,000").replace("99,95", "101").replace("[]", "[03/04/2027]")
     with pytest.raises(ConfigurationInvalid) as refused:
         read(text.replace("major: no", "#").replace("exact", "tiers"))
     assert [one.partition(" Allowed")[0].partition("; write")[0] for one in refused.value.mistakes] == [
         "f:1: major: is missing",
         "f:7: terms.uptime.target_percent: must be between 0 and 100, written like 99.5",
-        "f:9: terms.uptime.max_credit_percent: is not known here; did you mean `target_percent`?",
+        "f:9: terms.uptime.uptime_percent: is not known here; did you mean `target_percent`?",
         "f:13: terms.outage.credit: 'tiers' is none of started-day, exact",
         "f:18: terms.support.week.thur: is not known here; did you mean `thu`?",
         "f:22: terms.support.holidays[0]: '03/04/2027' can mean 2027-03-04 or 2027-04-03",
@@ -163,7 +163,7 @@ def test_a_holiday_is_read_in_its_usual_forms(line, day):
             (read_business_hours, one)
             for one in ("9-5", "1-5pm", "8-12, 1-5", "8.5-17", "8,30-17,00", "8-25", "8")
         ),
-        *((read_allowance, one) for one in ("4", "2 days", "1d", "1 Woche", "90 min")),
+        *((read_allowance, one) for one in ("4", "2 days", "1d", "1 Woche", "90 s")),
         (read_whole_percents, "87,5 %"),
         (read_holiday, "24.12.2027 - 31.12.2027"),
         (read_holiday, "24.12.2027, 25.12.2027"),

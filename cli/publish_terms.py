@@ -1,0 +1,58 @@
+"""The lines with terms in a file for `garant publish`. They are held to the rules of `garant terms publish`,
+but for those about names and dates, so that a history can be published again."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from decimal import Decimal
+
+import click
+import msgspec
+
+from cli.commands.terms_preview import format_warning
+from shared.api_client import STATUS, RequestRefused
+from shared.errors import OperatorError
+from shared.events import TermsPublished, TermsPublishedV2
+from shared.terms_drafts.draft_json import DraftInvalid, Mistake, read_draft
+from shared.terms_drafts.preview import request_body
+from shared.terms_drafts.traps import find_traps
+
+_TYPES = (TermsPublished.__name__, TermsPublishedV2.__name__)
+
+
+def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished]) -> TermsPublished | None:
+    """The terms on a line, as the event that can hold them; None for any other line. `earlier` are those of
+    the lines before. Prints warnings, and raises DraftInvalid."""
+    if _TYPES[0].encode() not in line and b"\\u" not in line:  # nearly no line is worth decoding twice
+        return None
+    try:
+        fields = msgspec.json.Decoder(dict, float_hook=Decimal).decode(line)
+    except (ValueError, RecursionError):
+        return None
+    if fields.get("type") not in _TYPES:
+        return None
+    draft = read_draft(fields)
+    if earlier and draft.terms.zone != (zone := earlier[0].terms.zone):
+        reason = f"an earlier line has {zone}, and all terms have the same time zone"
+        raise DraftInvalid([Mistake(("terms", "zone"), reason)])
+    if isinstance(draft, TermsPublishedV2) and fields["type"] != _TYPES[1]:
+        click.echo(f"line {number}: these terms need the type {_TYPES[1]}, and are given it.", err=True)
+    for one in find_traps(draft.terms):
+        click.echo(format_warning(one, f"line {number}: "), err=True)
+    return draft
+
+
+def check_against_installation(draft: TermsPublished) -> None:
+    """Raises RequestRefused where the terms change the time zone, or drop a plan in use. The journal must not
+    look at subscriptions, so only the status service can tell."""
+    try:
+        STATUS.post("/terms/check-subscriptions", request_body(draft))
+    except OperatorError as error:
+        if isinstance(error, RequestRefused) and error.status in (422, 503):
+            raise
+        if isinstance(draft, TermsPublishedV2):  # publishing needs nothing but Kafka
+            click.echo(
+                f"warning: the time zone and plans of terms {draft.version} could not be checked against "
+                f"earlier terms and subscriptions. {error}",
+                err=True,
+            )
