@@ -35,7 +35,9 @@ _YEARS_OPTION = click.option(
 @app.command("template")
 @click.argument("shape", required=False, default="built-in")
 @click.option("--yaml", "as_yaml", is_flag=True, help="Print YAML with comments instead of JSON.")
-@click.option("--zone", metavar="ZONE", help="Like America/New_York. Default: that of your terms, or Europe/Zurich.")
+@click.option(
+    "--zone", metavar="ZONE", help="Like America/New_York. Default: that of your terms, or Europe/Zurich."
+)
 @click.option(
     "--effective-on", metavar="DATE", help="The first day. Default: the first of the month after next."
 )
@@ -74,7 +76,9 @@ def print_template(
     if years and not holidays:
         raise click.UsageError("--years needs --holidays.")
     shape = _read_option("SHAPE", lambda typed: read_choice(typed, dict.fromkeys(SHAPES, ())), shape)
-    terms = shape_terms(shape, _read_option("--zone", read_zone, zone) if zone else ask_zone() or BUILT_IN.zone)
+    terms = shape_terms(
+        shape, _read_option("--zone", read_zone, zone) if zone else ask_zone() or BUILT_IN.zone
+    )
     if holidays and terms.support is None:
         raise click.UsageError(f"--holidays are for support hours, which the shape {shape} has none of.")
     # The first terms may begin in the past, where they would change closed months: nobody gets that unasked.

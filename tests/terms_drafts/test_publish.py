@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
+from cli.commands.terms import read_terms
+from cli.publish import Unpublishable, publish_lines, read_events
 from services.billing.api import build_api as build_billing_api
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.api_client import STATUS, RequestRefused
-from shared.codec import decode_event
+from shared.codec import decode_event, encode
 from shared.database import wall_clock
-from shared.terms import BUILT_IN
+from shared.events import TermsPublishedV2
+from shared.terms import BUILT_IN, CreditTerms
+from shared.terms_drafts.preview import request_body
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, refusal, run, serve_api
 from tests.support.helper import support_database
@@ -28,8 +34,10 @@ def published(tmp_path, clean_environment):
 
 @pytest.fixture
 def write(tmp_path):
-    def write(options, old="", new=""):
-        (tmp_path / "terms.yaml").write_text(garant(f"terms template --yaml {options}").replace(old, new))
+    def write(options, old="", new="", count=-1):
+        (tmp_path / "terms.yaml").write_text(
+            garant(f"terms template --yaml {options}").replace(old, new, count)
+        )
         return str(tmp_path / "terms.yaml")
 
     return write
@@ -110,3 +118,65 @@ def test_the_api_refuses_unknown_keys_but_the_log_is_read_as_before(published):
     assert (refused.value.status, set(refused.value.fields), published) == (422, {"thur", "cap"}, [])
     assert "terms.support.week.thur: is not known here; did you mean `thu`?" in str(refused.value)
     assert decode_event(json.dumps({"type": "TermsPublished", **body}).encode()).terms == BUILT_IN
+
+
+def test_terms_with_plans_are_published_fetched_and_published_again(published, write, tmp_path):
+    shown = run("terms publish", write("plans --zone Pacific/Auckland --effective-on 2025-01-01")).stderr
+    assert ["outage", "promised", "no", "promise"] in changes(shown)
+    assert ["plans.enterprise.support.always_open", "none", "down,", "serious"] in changes(shown)
+    assert "fix the time zone for good: Pacific/Auckland" in shown
+    assert "warning" not in shown
+    assert type(published[0]) is TermsPublishedV2
+    assert json.loads(garant("terms show 2025-01-01 --json")) == json.loads(
+        garant("terms template plans --effective-on 2025-01-01")
+    )
+    assert "zone: Pacific/Auckland" in garant("terms show 2023-02-02")
+    assert "`garant terms list`" in refusal("terms show other")
+
+    file = tmp_path / "next.yaml"
+    file.write_text(garant("terms show --effective-on 2099-01-01").replace("down: 30m", "down: 15 min", 1))
+    assert changes(run("terms publish", str(file)).stderr) == [
+        ["plans.enterprise.support.first_response.cloud.down", "30m", "15m"]
+    ]
+    assert [one.major for one in published] == [False, True]
+    assert garant("terms list").count("accepted") == 3
+    other_zone = write("plans --zone UTC --effective-on 2098-01-01")
+    assert f"{other_zone}:5: terms.zone: the time zone is Pacific/Auckland" in refusal(
+        "terms publish", other_zone
+    )
+
+
+def test_traps_are_warned_of_and_do_not_stop_publishing(published, write):
+    file = write("tiers --effective-on 2099-01-01", "null  ", "{longer_than_hours: 24, credit: exact}", 1)
+    body = request_body(read_terms(Path(file)))
+    warnings = STATUS.post("/terms/warnings", body)
+    assert [(one["code"], one["path"]) for one in warnings] == [
+        ("longer_outage_pays_less", ["terms", "outage"]),
+        ("built_in_terms_apply_before", ["effective_on"]),
+    ]
+    shown = garant("terms publish --dry-run", file)
+    assert f"warning: {file}:2: effective_on: {warnings[1]['message']}" in shown
+    assert "24 h 0 min earns 750.00, and one that lasts a minute more only 100.07" in shown
+    assert STATUS.post("/terms", body)["warnings"] == warnings
+    assert len(published) == 1
+
+
+def test_a_line_of_the_older_type_loses_no_field_and_no_zone(published, write, capsys):
+    def line(terms):
+        fields = {"type": "TermsPublished", "version": "2", "effective_on": "2027-01-01", "major": False}
+        return encode(fields | {"terms": terms})
+
+    forfeited, tokyo = (
+        replace(BUILT_IN, credits=CreditTerms(at_end="forfeited")),
+        replace(BUILT_IN, zone="Japan"),
+    )
+    for terms in (forfeited, tokyo):
+        assert decode_event(encode(read_events([line(terms)])[0])).terms == terms
+    said = capsys.readouterr().err
+    assert said.count("need the type TermsPublishedV2") == 2
+    assert "warning: line 1: terms.credits.at_end: " in said
+    with pytest.raises(Unpublishable, match=r"line 2: terms\.zone: an earlier line has Japan"):
+        read_events([line(tokyo), line(BUILT_IN)])
+    garant("terms publish", write(""))
+    with pytest.raises(Unpublishable, match="the time zone is Europe/Zurich and cannot be changed to Japan"):
+        publish_lines([line(tokyo)])
