@@ -6,7 +6,7 @@ import asyncio
 import json
 import sys
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -36,7 +36,7 @@ from shared.topic_admin import ensure_topics
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
-from shared.user_input.unknown_keys import find_unknown_keys
+from shared.user_input.unknown_keys import KeyPath, find_unknown_keys
 
 _MAX_UNACKNOWLEDGED = 2_000
 
@@ -103,7 +103,7 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
             raise Unpublishable(
                 f"line {number}: only the journal has ClockAdvanced events. Nothing was published."
             )
-        for at, reason in find_unknown_keys(json.loads(line), event):
+        for at, reason in _find_left_out(json.loads(line), event):
             key = ".".join(step for step in at if isinstance(step, str))
             mistake = f"line {number}: {key} {reason}"
             if (type(event), key) not in left_out:  # other systems may add fields of their own
@@ -111,6 +111,12 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
                 click.echo(f"warning: {mistake}. It is left out.", err=True)
         events.append(event)
     return events
+
+
+def _find_left_out(written: dict[str, Any], event: Event) -> Iterator[tuple[KeyPath, str]]:
+    yield from find_unknown_keys(written, event)
+    if written.get("plan") is not None and getattr(event, "plan", "") is None:
+        yield ("plan",), "is not the name of a plan, so the base of the terms applies"
 
 
 async def publish_events(

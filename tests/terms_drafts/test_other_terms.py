@@ -36,7 +36,7 @@ from shared.terms_drafts.template import file_fields, format_yaml
 from shared.terms_drafts.traps import find_traps
 from shared.terms_drafts.zones import suggest_zone
 from shared.yaml_files import ConfigurationInvalid
-from tests.commands.helper import garant, refusal
+from tests.commands.helper import garant, run
 
 TERMS = """\
 version: v2
@@ -244,8 +244,8 @@ def test_the_options_in_a_template_work_without_their_comment_sign(read):
     assert date(2027, 7, 14) in terms.for_plan("enterprise").support.holidays
     assert text.count("2027-07-14") == 1
     assert garant("terms holidays France --years 2027") in text
-    assert "did you mean Asia/Tokyo?" in refusal("terms template --zone tokyo")
-    assert "none of" in refusal("terms template tiers --zone UTC --holidays FR")
+    assert "did you mean Asia/Tokyo?" in run("terms template --zone tokyo").stderr
+    assert "none of" in run("terms template tiers --zone UTC --holidays FR").stderr
 
 
 @pytest.mark.parametrize(

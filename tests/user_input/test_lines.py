@@ -37,12 +37,14 @@ def test_a_line_without_an_end_is_refused():
 
 
 def test_a_key_that_publishing_would_drop_is_named(capsys):
-    line = json.dumps(STARTED | {"plan": "gold"}).encode()
+    line = json.dumps(STARTED | {"seats": 5}).encode()
     assert len(read_events([line, line])) == 2
-    assert capsys.readouterr().err.count("plan is not known") == 1
+    assert capsys.readouterr().err.count("seats is not known") == 1
+    assert read_events([json.dumps(STARTED | {"plan": {"name": "gold"}}).encode()])[0].plan is None
+    assert "plan is not the name of a plan" in capsys.readouterr().err
 
     terms = {"type": "TermsPublished", "version": "2", "effective_on": "2027-01-01", "major": False}
     line = json.dumps(terms | {"terms": json.loads(encode(BUILT_IN))}).encode()
     assert read_events([line])[0].terms == BUILT_IN
-    with pytest.raises(Unpublishable, match=r"line 1: terms\.support\.week\.thur .* did you mean `thu`"):
+    with pytest.raises(Unpublishable, match=r"line 1: terms\.support\.week\.thur: .* did you mean `thu`"):
         read_events([line.replace(b'"thu"', b'"thur"')])
