@@ -94,6 +94,8 @@ def publish_terms(versions: TermsVersions, event: TermsPublished, recorded_at: i
     chooses_zone = not versions.accepted and isinstance(event, TermsPublishedV2)
     if event.terms.zone != (zone := _published_zone(versions)) and not chooses_zone:
         raise TermsRejected(f"the time zone is {zone} and cannot be changed to {event.terms.zone}")
+    if event.terms.zone != BUILT_IN.zone and not isinstance(event, TermsPublishedV2):
+        raise TermsRejected(f"terms in the time zone {zone} need the event TermsPublishedV2")
     _check_zone(event.terms.zone)
     recorded_on = calendar.local_date(recorded_at, zone)
     if versions.versions and event.effective_on < recorded_on:

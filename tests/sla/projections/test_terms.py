@@ -12,11 +12,16 @@ from services.sla.projections.terms import TermsVersions
 from shared.codec import encode
 from shared.events import EmittedEvent, TermsNoticeDue
 from shared.terms import BUILT_IN, BUILT_IN_VERSION
+from tests.sla.other_terms import publish
 from tests.sla.story import (
+    HOUR,
     Story,
     cancelled,
     close_month,
     credits,
+    instant,
+    months,
+    november,
     published,
     reasons,
     started,
@@ -116,6 +121,54 @@ def test_terms_are_in_force_by_date_in_whatever_order_they_are_published() -> No
         assert story.record(published(terms_with(), version, effective_on)) == []
     days = ("2026-11-19", "2026-11-20", "2026-12-14", "2026-12-15", "2027-01-31", "2027-02-01", "2031-01-01")
     assert [in_force(story, day) for day in days] == [BUILT_IN_VERSION, "a", "a", "b", "b", "c", "c"]
+
+
+def test_the_first_terms_may_bring_their_zone_before_any_subscription() -> None:
+    """Then dates and months are local to it: November begins in New York five hours later than in UTC."""
+    story = Story().at("2026-10-01 00:00")
+    first = publish(terms_with(zone="America/New_York"))
+    assert without_quota(story.record(first, started())) == []
+    due = instant("2026-12-01 06:00") + 6 * HOUR
+    assert without_quota(story.pass_time(due - 1)) == []
+    assert [month.window_ms for month in months(story.pass_time(due))] == [721 * HOUR]
+
+
+def test_first_terms_that_bring_their_zone_later_restate_what_was_concluded() -> None:
+    """Also before they take effect. In Auckland the outage is in December."""
+    story = november(("2026-11-30 13:00", "2026-11-30 20:00"))
+    assert credits(close_month(story)) == [("uptime/2026-11", "3.29", "3.29")]
+    emitted = story.record(publish(terms_with(zone="Pacific/Auckland"), effective_on="2027-06-01"))
+    assert [(one.revision, one.unmeasured_ms, one.down_ms) for one in months(emitted)] == [(2, 12 * HOUR, 0)]
+    assert credits(emitted) == [("uptime/2026-11", "-3.29", "0.00")]
+    assert credits(story.pass_time("2027-01-01 00:00")) == [("uptime/2026-12", "3.29", "3.29")]
+
+
+@pytest.mark.parametrize("first", [published(terms_with()), publish(terms_with(zone="Asia/Kathmandu"))])
+def test_terms_of_another_zone_are_rejected_once_terms_are_there(first: Any) -> None:
+    story = Story().at("2026-11-01 00:00")
+    story.record(first)
+    (reason,) = reasons(story.record(publish(terms_with(zone="Europe/Berlin"), "b", "2027-01-01")))
+    assert reason == f"the time zone is {first.terms.zone} and cannot be changed to Europe/Berlin"
+
+
+@pytest.mark.parametrize(
+    "zone", ["Mars/Olympus", "", "/etc/localtime", "../Europe/Zurich", "Europe", "zone.tab"]
+)
+def test_an_unknown_time_zone_is_rejected_and_fixes_none(zone: str) -> None:
+    story = Story().at("2026-11-01 00:00")
+    (reason,) = reasons(story.record(publish(terms_with(zone=zone))))
+    assert reason == f"{zone!r} is not a time zone; use a name like Europe/Zurich"
+    assert story.record(publish(terms_with(zone="UTC"))) == []
+
+
+def test_the_first_form_of_the_event_is_for_zurich_alone_also_where_another_zone_is_in_force() -> None:
+    """It would drop every newer field in silence."""
+    story, terms = Story().at("2026-11-01 00:00"), terms_with(zone="America/Havana")
+    story.record(publish(terms))
+    (reason,) = reasons(story.record(published(terms, "b", "2027-01-01")))
+    assert reason == "terms in the time zone America/Havana need the event TermsPublishedV2"
+    (reason,) = reasons(story.record(published(terms_with(), "b", "2027-01-01")))
+    assert reason == "the time zone is America/Havana and cannot be changed to Europe/Zurich"
 
 
 @pytest.mark.parametrize("zone", ["Europe/Berlin", "Mars/Olympus", ""])
