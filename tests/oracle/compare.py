@@ -1,10 +1,13 @@
 """Replays random histories with the product and with the model, and says where they first differ."""
 
 import json
+from random import Random
 from typing import Any
 
+from tests.oracle.clock import parse
 from tests.oracle.model import emitted_events
 from tests.oracle.random_histories import history, probe_history
+from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 
 Event = dict[str, Any]
@@ -33,6 +36,23 @@ def replay_with_product(lines: list[dict[str, Any]]) -> list[Event]:
     return [comparable(json.loads(event)) for event in replay_lines(history)]
 
 
+def replay_with_restarts(lines: list[dict[str, Any]]) -> list[Event]:
+    """The same from a projection that now and then goes on from its snapshot, without what it had cached."""
+    from services.sla.sla_snapshots import Snapshot
+    from shared.codec import encode_state, state_decoder
+    from tests.sla.story import Story
+
+    rng, story, emitted = Random(len(lines)), Story(), list[bytes]()
+    for line in lines:
+        if rng.random() < 0.1:
+            emitted += story.emitted_bytes
+            saved, entries = encode_state(Snapshot(story.projection.history)), story.entries
+            story = Story(state_decoder(Snapshot).decode(saved).history)
+            story.entries = entries
+        story.at(parse(line["recorded_at"])).record(json.dumps(line["event"]).encode())
+    return [comparable(json.loads(event)) for event in emitted + story.emitted_bytes]
+
+
 def compare_history(seed: int) -> str | None:
     """How replay and model differ on `history(seed)`, or None."""
     return difference(history(seed))
@@ -48,12 +68,25 @@ def compare_support_history(seed: int) -> str | None:
     return difference(support_history(seed))
 
 
-def difference(lines: list[dict[str, Any]], *, probed: bool = False) -> str | None:
+def compare_plan_history(seed: int) -> str | None:
+    """How they differ on `plan_history(seed)`, with restarts or without, or None."""
+    return difference(plan_history(seed), restarts=True)
+
+
+def compare_plan_support_history(seed: int) -> str | None:
+    """How they differ on `plan_support_history(seed)`, with restarts or without, or None."""
+    return difference(plan_support_history(seed), restarts=True)
+
+
+def difference(lines: list[dict[str, Any]], *, probed: bool = False, restarts: bool = False) -> str | None:
     """The first difference between model and product, readable; None when they agree.
 
     `probed`: the history has probe results; events are compared without their journal positions.
+    `restarts`: `replay_with_restarts` has to agree, too.
     """
     model, product = emitted_events(lines), replay_with_product(lines)
+    if restarts and model == product:
+        product = replay_with_restarts(lines)
     if probed:
         model, product = without_positions(model), without_positions(product)
     for number in range(max(len(model), len(product))):

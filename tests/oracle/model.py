@@ -54,8 +54,8 @@ Terms
 16. The zone is that of the first accepted terms, also for the built-in terms before them; until then it is
     Europe/Zurich. Rejected terms do not count as "the first published".
     A version that is published twice counts as two.
-17. Complete terms have every key of the built-in ones, except under "week", which has some open time. Of the
-    values only zones and what contradicts another field are checked.
+17. Complete terms have every key of the built-in ones, except under "week", which has some open time
+    unless every severity is always open. Of the values, zones and contradictions are checked.
 18. TermsNoticeDue goes once to each account with a subscription of which starts_on <= local date < ends_on;
     not again where a version is published again under its name.
 Slots

@@ -1,11 +1,23 @@
 """Random replay histories, the same for the same seed, with most instants where a rule has an edge."""
 
 import json
+from collections.abc import Sequence
 from datetime import date, timedelta
 from random import Random
 from typing import Any
 
-from tests.oracle.clock import DAY, HOUR, day_start, later, local_date, month_first, next_month, parse, show
+from tests.oracle.clock import (
+    DAY,
+    HOUR,
+    ZURICH,
+    day_start,
+    later,
+    local_date,
+    month_first,
+    next_month,
+    parse,
+    show,
+)
 from tests.oracle.terms import BUILT_IN_TERMS
 
 Line = dict[str, Any]
@@ -20,6 +32,7 @@ OUTAGES = (
 )
 GAPS = (*(6 * HOUR + near for near in (-1, 0, 0, 1)), 2 * HOUR, 7 * HOUR, 12 * HOUR, 3 * DAY)
 DELAYS = (0, 1, 2 * MINUTE, 2 * MINUTE, 2 * MINUTE, 3 * HOUR, 2 * DAY, 40 * DAY, 120 * DAY)
+MONTHS = (2, 3, 4, 6, 9, 14, 24)
 # Both summer-time changes, leap days and the turn of the years between 2024 and 2028.
 EDGES = [
     *(date(2024, 3, 31), date(2024, 10, 27), date(2025, 3, 30), date(2025, 10, 26), date(2026, 3, 29)),
@@ -30,15 +43,20 @@ EDGES = [
 class HistoryBuilder:
     """Collects events of some months in any order; `lines` returns them in the order recorded."""
 
-    def __init__(self, rng: Random) -> None:
-        self.rng = rng
+    def __init__(
+        self, rng: Random, zone: str = ZURICH, edges: Sequence[date] = EDGES, months: Sequence[int] = MONTHS
+    ) -> None:
+        self.rng, self.zone = rng, zone
         self.recorded: list[tuple[int, dict[str, Any]]] = []
-        edge = rng.choice([*EDGES, date(2024, 1, 1) + timedelta(days=rng.randrange(1100))])
+        edge = rng.choice([*edges, date(2024, 1, 1) + timedelta(days=rng.randrange(1100))])
         self.opens = month_first(edge - timedelta(days=rng.randrange(60)))
-        self.months = rng.choice((2, 3, 4, 6, 9, 14, 24))
-        self.start, self.end = day_start(self.opens), day_start(later(self.opens, self.months))
+        self.months = rng.choice(months)
+        self.start, self.end = self.day_start(self.opens), self.day_start(later(self.opens, self.months))
         self.targets = TARGETS[: rng.choice((1, 1, 2, 3))]
-        self.turning_points: list[int] = [day_start(edge) for edge in EDGES if self.opens <= edge]
+        self.turning_points: list[int] = [self.day_start(edge) for edge in edges if self.opens <= edge]
+
+    def day_start(self, day: date) -> int:
+        return day_start(day, self.zone)
 
     def record(self, recorded_at: int, **event: Any) -> None:
         self.recorded.append((recorded_at, event))
@@ -47,11 +65,11 @@ class HistoryBuilder:
         """Mostly at or beside something that matters: a month's end, a state change, a local midnight."""
         rng, kind = self.rng, self.rng.random()
         if kind < 0.35:
-            return day_start(self.month()) + rng.choice((*NEAR, -DAY, -12 * HOUR, 6 * HOUR))
+            return self.day_start(self.month()) + rng.choice((*NEAR, -DAY, -12 * HOUR, 6 * HOUR))
         if kind < 0.75 and self.turning_points:
             return rng.choice(self.turning_points) + rng.choice((*NEAR, -24 * HOUR, -30 * HOUR, 24 * HOUR))
         if kind < 0.85:
-            return day_start(self.day()) + rng.choice(NEAR)
+            return self.day_start(self.day()) + rng.choice(NEAR)
         return rng.randrange(self.start, self.end)
 
     def month(self) -> date:
@@ -83,30 +101,30 @@ def history(seed: int, size: int = 60) -> list[Line]:
     builder = HistoryBuilder(Random(seed))
     rng = builder.rng
     for number in range(rng.choice((1, 1, 2, 3))):
-        _subscription(builder, f"S-{number + 1}", rng.choice(ACCOUNTS))
+        add_subscription(builder, f"S-{number + 1}", rng.choice(ACCOUNTS))
     for target in builder.targets:
-        _target(builder, target, size // len(builder.targets))
+        add_target(builder, target, size // len(builder.targets))
     if rng.random() < 0.6:
         _terms(builder)
     for _ in range(rng.choice((0, 1, 3, 6))):
-        _maintenance(builder, f"M-{rng.randrange(4)}")
+        add_maintenance(builder, f"M-{rng.randrange(4)}")
     for _ in range(rng.choice((0, 0, 1, 2, 5))):
-        _correction(builder)
+        add_correction(builder)
     for _ in range(rng.choice((0, 0, 1, 3))):
         _invalid_event(builder)
     for _ in range(rng.choice((0, 2, 5))):
-        due = day_start(builder.month()) + 6 * HOUR + rng.choice((-1, 0, 1, DAY))
+        due = builder.day_start(builder.month()) + 6 * HOUR + rng.choice((-1, 0, 1, DAY))
         builder.record(due, type="ClockAdvanced")
     return builder.lines(size)
 
 
-def _subscription(builder: HistoryBuilder, subscription: str, account: str) -> None:
+def add_subscription(builder: HistoryBuilder, subscription: str, account: str) -> None:
     rng = builder.rng
     starts_on = rng.choice((builder.day(), builder.day(), builder.opens, builder.opens))
     if rng.random() < 0.2:
         starts_on = rng.choice((date(2024, 2, 29), date(2024, 1, 31), date(2025, 8, 31)))
     recorded = rng.choice(
-        (builder.start - DAY, day_start(starts_on) - 30 * DAY, builder.later_than(builder.instant()))
+        (builder.start - DAY, builder.day_start(starts_on) - 30 * DAY, builder.later_than(builder.instant()))
     )
     ids = {"account": account, "subscription": subscription}
     builder.record(
@@ -130,13 +148,13 @@ def _subscription(builder: HistoryBuilder, subscription: str, account: str) -> N
             change["deployment"] = "cloud"
         if rng.random() < 0.5:
             change["targets"] = _some(rng, builder.targets)
-        at = day_start(effective_on) + rng.choice((-20 * DAY, -1, 0, DAY, 70 * DAY))
+        at = builder.day_start(effective_on) + rng.choice((-20 * DAY, -1, 0, DAY, 70 * DAY))
         about = {"type": "SubscriptionChanged", **ids, "effective_on": effective_on.isoformat()}
         builder.record(max(recorded, at), **about, **change)
     if rng.random() < 0.5:
         for _ in range(rng.choice((1, 1, 2, 3))):
             ends_on = max(starts_on, builder.day())
-            at = day_start(ends_on) + rng.choice((-40 * DAY, -1, 0, 1, 20 * DAY, 90 * DAY))
+            at = builder.day_start(ends_on) + rng.choice((-40 * DAY, -1, 0, 1, 20 * DAY, 90 * DAY))
             ends = None if rng.random() < 0.25 else ends_on.isoformat()
             builder.record(max(recorded, at), type="SubscriptionCancelled", **ids, ends_on=ends)
 
@@ -146,7 +164,7 @@ def _some(rng: Random, targets: tuple[str, ...]) -> list[str]:
     return [] if rng.random() < 0.08 else sorted(rng.sample(targets, rng.randint(1, len(targets))))
 
 
-def _target(builder: HistoryBuilder, target: str, events: int) -> None:
+def add_target(builder: HistoryBuilder, target: str, events: int) -> None:
     """Outages of interesting lengths, unmeasured time in and after them, and observations, some very late."""
     rng, count = builder.rng, 0
     at = builder.start - rng.choice((0, HOUR, 20 * DAY, -10 * DAY))
@@ -188,7 +206,9 @@ def _target(builder: HistoryBuilder, target: str, events: int) -> None:
             count += 1
     for number in range(1, builder.months + 1):
         if rng.random() < 0.5:
-            observe(day_start(later(builder.opens, number)) + rng.choice((-HOUR, 0, 0, HOUR, 3 * HOUR)))
+            observe(
+                builder.day_start(later(builder.opens, number)) + rng.choice((-HOUR, 0, 0, HOUR, 3 * HOUR))
+            )
     if rng.random() < 0.7:
         observe(builder.end + HOUR)
 
@@ -222,7 +242,7 @@ def _terms(builder: HistoryBuilder) -> None:
             del body[part]
         elif rng.random() < 0.15:
             body["zone"] = "America/New_York"
-        at = day_start(effective_on) + rng.choice((-30 * DAY, -1, 0, DAY - 1, 26 * HOUR, 100 * DAY))
+        at = builder.day_start(effective_on) + rng.choice((-30 * DAY, -1, 0, DAY - 1, 26 * HOUR, 100 * DAY))
         about = {
             "version": f"v{number}",
             "effective_on": effective_on.isoformat(),
@@ -231,7 +251,7 @@ def _terms(builder: HistoryBuilder) -> None:
         builder.record(at, type="TermsPublished", **about, terms=body)
 
 
-def _maintenance(builder: HistoryBuilder, maintenance: str) -> None:
+def add_maintenance(builder: HistoryBuilder, maintenance: str) -> None:
     rng = builder.rng
     about = {"target": rng.choice(builder.targets), "maintenance": maintenance}
     starts = builder.instant()
@@ -249,7 +269,7 @@ def _maintenance(builder: HistoryBuilder, maintenance: str) -> None:
             builder.record(max(cancelled, recorded) + HOUR, type="MaintenanceAnnounced", **about, **again)
 
 
-def _correction(builder: HistoryBuilder) -> None:
+def add_correction(builder: HistoryBuilder) -> None:
     rng = builder.rng
     starts = builder.instant()
     ends = starts + rng.choice((0, 1, HOUR, 3 * HOUR, 24 * HOUR, 24 * HOUR + 1, 3 * DAY, 40 * DAY))

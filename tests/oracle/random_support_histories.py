@@ -1,12 +1,12 @@
 """Random histories of tickets and quota, the same for the same seed, most instants at the edge of a rule."""
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import date, timedelta
 from random import Random
 from typing import Any
 
-from tests.oracle.clock import DAY, HOUR, day_start, later, show
+from tests.oracle.clock import DAY, HOUR, ZURICH, day_start, later, show
 from tests.oracle.random_histories import EDGES, MINUTE, Line
 from tests.oracle.support import SEVERITIES, allowance
 from tests.oracle.support_hours import hours_of_terms
@@ -50,18 +50,24 @@ ALLOWANCES: tuple[dict[str, str], ...] = (
 class HistoryBuilder:
     """Collects events of two weeks to two years in any order; `lines` returns them in the order recorded."""
 
-    def __init__(self, rng: Random) -> None:
-        self.rng = rng
+    def __init__(self, rng: Random, zone: str = ZURICH, edges: Sequence[date] = EDGES) -> None:
+        self.rng, self.zone, self.edges = rng, zone, edges
         self.recorded: list[tuple[int, dict[str, Any]]] = []
-        edge = rng.choice([*EDGES, date(2024, 3, 1) + timedelta(days=rng.randrange(900))])
+        edge = rng.choice([*self.edges, date(2024, 3, 1) + timedelta(days=rng.randrange(900))])
         self.opens = edge - timedelta(days=rng.choice((3, 10, 20, 45)))
         self.days = rng.choice((14, 30, 30, 60, 200, 420, 700))
-        self.start, self.end = day_start(self.opens), day_start(self.opens + timedelta(days=self.days))
+        self.start, self.end = (
+            self.day_start(self.opens),
+            self.day_start(self.opens + timedelta(days=self.days)),
+        )
         self.bodies: list[dict[str, Any]] = [BUILT_IN_TERMS]
         self.subscriptions: list[tuple[int, dict[str, Any]]] = []  # (answerable from, start)
         self.tickets: list[tuple[str, str, int]] = []  # (account, ticket, when the opening was recorded)
         self.watched = rng.random() < 0.2  # subscriptions have a target, so months close too
         self.turns: list[date] = []  # first days of subscription years, and of changes
+
+    def day_start(self, day: date) -> int:
+        return day_start(day, self.zone)
 
     def record(self, recorded_at: int, **event: Any) -> None:
         self.recorded.append((recorded_at, event))
@@ -72,7 +78,7 @@ class HistoryBuilder:
     def day(self) -> date:
         """Within the history, mostly beside a summer-time change, a turn of a year or a weekend."""
         rng = self.rng
-        near = [*[edge for edge in EDGES if 0 <= (edge - self.opens).days < self.days], *self.turns]
+        near = [*[edge for edge in self.edges if 0 <= (edge - self.opens).days < self.days], *self.turns]
         day = self.opens + timedelta(days=rng.randrange(self.days))
         if near and rng.random() < 0.5:
             day = rng.choice(near)
@@ -84,7 +90,7 @@ class HistoryBuilder:
         if rng.random() < 0.1:
             return rng.randrange(self.start, self.end)
         hours = rng.choice((0, 2, 3, 8, 8, 9, 12, 13.5, 16, 17, 17, 20, 24))
-        return day_start(day) + int(hours * HOUR) + rng.choice(BESIDE)
+        return self.day_start(day) + int(hours * HOUR) + rng.choice(BESIDE)
 
     def body(self) -> dict[str, Any]:
         """Terms that may apply to a ticket: a guess at what is in force."""
@@ -109,6 +115,12 @@ def support_history(seed: int) -> list[Line]:
     if rng.random() < 0.6:
         for number in range(rng.choice((1, 1, 2, 3))):
             _terms(builder, number)
+    add_subscriptions_and_tickets(builder)
+    return builder.lines()
+
+
+def add_subscriptions_and_tickets(builder: HistoryBuilder) -> None:
+    rng = builder.rng
     for number in range(rng.choice((1, 1, 2, 3))):
         _subscription(builder, f"S-{number + 1}")
     for number in range(rng.choice((1, 2, 3, 5, 8))):
@@ -118,10 +130,9 @@ def support_history(seed: int) -> list[Line]:
     for _ in range(rng.choice((0, 0, 1, 3))):
         _invalid_event(builder)
     for _ in range(rng.choice((0, 1, 4))):
-        builder.record(day_start(builder.day()) + rng.choice((-1, 0, 1)), type="ClockAdvanced")
+        builder.record(builder.day_start(builder.day()) + rng.choice((-1, 0, 1)), type="ClockAdvanced")
     if builder.watched:
         _outage(builder)
-    return builder.lines()
 
 
 def _terms(builder: HistoryBuilder, number: int) -> None:
@@ -143,7 +154,7 @@ def _terms(builder: HistoryBuilder, number: int) -> None:
     effective_on = builder.pick(
         builder.opens - timedelta(days=50), builder.opens, builder.day(), builder.day()
     )
-    at = day_start(effective_on) + builder.pick(-30 * DAY, -1, 0, DAY - HOUR, 26 * HOUR, 40 * DAY)
+    at = builder.day_start(effective_on) + builder.pick(-30 * DAY, -1, 0, DAY - HOUR, 26 * HOUR, 40 * DAY)
     published_terms = body
     if rng.random() < 0.1:
         published_terms = {
@@ -181,14 +192,14 @@ def _subscription(builder: HistoryBuilder, subscription: str) -> None:
         "starts_on": starts_on.isoformat(),
         "language": "fr",
     }
-    usual = min(builder.start - DAY, day_start(starts_on))
+    usual = min(builder.start - DAY, builder.day_start(starts_on))
     unusual = (
-        day_start(starts_on),
-        day_start(starts_on) + builder.pick(-1, 0, 1, 3 * DAY),
+        builder.day_start(starts_on),
+        builder.day_start(starts_on) + builder.pick(-1, 0, 1, 3 * DAY),
         builder.instant(),
     )
     recorded = builder.pick(usual, usual, usual, builder.start - DAY, *unusual)
-    builder.subscriptions.append((max(recorded, day_start(starts_on)), event))
+    builder.subscriptions.append((max(recorded, builder.day_start(starts_on)), event))
     builder.record(recorded, **event)
     for _ in range(rng.choice((0, 0, 1, 2, 4))):
         effective_on = builder.day()
@@ -198,12 +209,14 @@ def _subscription(builder: HistoryBuilder, subscription: str) -> None:
             builder.turns.append(effective_on)
         if rng.random() < 0.4:
             change["deployment"] = rng.choice(DEPLOYMENTS)
-        at = day_start(effective_on) + builder.pick(-20 * DAY, -1, 0, HOUR, DAY, 70 * DAY)
+        at = builder.day_start(effective_on) + builder.pick(-20 * DAY, -1, 0, HOUR, DAY, 70 * DAY)
         about = {"type": "SubscriptionChanged", **ids, "effective_on": effective_on.isoformat()}
         builder.record(max(recorded, at), **about, **change)
     for _ in range(rng.choice((0, 0, 0, 0, 0, 1, 2, 3))):
         ends_on = max(starts_on, builder.pick(builder.day(), builder.day(), *years, starts_on))
-        at = builder.pick(day_start(ends_on) + builder.pick(-40 * DAY, -1, 0, 1, 20 * DAY), builder.instant())
+        at = builder.pick(
+            builder.day_start(ends_on) + builder.pick(-40 * DAY, -1, 0, 1, 20 * DAY), builder.instant()
+        )
         ends = None if rng.random() < 0.25 else ends_on.isoformat()
         builder.record(max(recorded, at), type="SubscriptionCancelled", **ids, ends_on=ends)
 
@@ -218,7 +231,7 @@ def _ticket_with_coverage(builder: HistoryBuilder, ticket: str) -> None:
         subscription = builder.pick(None, "S-9")
     received = next((at for at in (builder.instant() for _ in range(5)) if at >= since), builder.instant())
     if rng.random() < 0.2:
-        received = day_start(date.fromisoformat(start["starts_on"])) + rng.choice(BESIDE)
+        received = builder.day_start(date.fromisoformat(start["starts_on"])) + rng.choice(BESIDE)
     opened = received + builder.pick(0, 0, 0, 2000, 2000, MINUTE, HOUR, 5 * DAY, -DAY)
     severity = rng.choice(SEVERITIES)
     ids = {"account": account, "ticket": ticket}
@@ -246,7 +259,7 @@ def _waiting(
 ) -> int:
     """Changes, responses, withdrawals and the clock around what may be the due instant, which is returned."""
     rng, body = builder.rng, builder.body()
-    support_hours, support = hours_of_terms(body), body["support"]
+    support_hours, support = hours_of_terms(body, severity), body["support"]
     if rng.random() < 0.2:
         deployment = rng.choice(DEPLOYMENTS)
     length = allowance(body, deployment, severity)
@@ -272,7 +285,9 @@ def _waiting(
         recorded = max(opened, at + rng.choice(REPORT_DELAYS))
         builder.record(recorded, type="SeverityChanged", **ids, severity=new, at=show(at))
         if rng.random() < 0.7 and at >= received:
-            due = support_hours.after(rng.choice((at, received)), allowance(body, deployment, new))
+            due = hours_of_terms(body, new).after(
+                rng.choice((at, received)), allowance(body, deployment, new)
+            )
     for _ in range(rng.choice((0, 1, 1, 1, 2, 4))):
         at = rng.choice(instants)()
         builder.record(
@@ -310,7 +325,7 @@ def _work(builder: HistoryBuilder, opened: int, received: int, ids: dict[str, st
 
 def _done_at(builder: HistoryBuilder, received: int) -> int:
     near = received + builder.pick(0, HOUR, DAY, 7 * DAY, -400 * DAY, 400 * DAY)
-    turns = [day_start(day) + builder.rng.choice(BESIDE) for day in builder.turns]
+    turns = [builder.day_start(day) + builder.rng.choice(BESIDE) for day in builder.turns]
     return int(builder.pick(near, builder.instant(), *turns))
 
 
@@ -349,7 +364,7 @@ def _invalid_event(builder: HistoryBuilder) -> None:
 
 def _outage(builder: HistoryBuilder) -> None:
     """The target is down for a while, so that months and credits come among deadlines and quota."""
-    at = day_start(builder.day())
+    at = builder.day_start(builder.day())
     for instant, state in (
         (builder.start, "up"),
         (at, "down"),

@@ -88,7 +88,7 @@ def _holds_together(body: Body) -> bool:
         return True
     rows, always_open = support["first_response"].values(), support.get("always_open", [])
     return (
-        any(support["week"].values())
+        (any(support["week"].values()) or len(set(always_open)) == 4)
         and (support.get("zone") is None or is_zone(support["zone"]))
         and not any(row[severity].endswith("bd") for row in rows for severity in always_open)
     )

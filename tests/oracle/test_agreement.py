@@ -12,7 +12,13 @@ from multiprocessing import get_context
 
 import pytest
 
-from tests.oracle.compare import compare_history, compare_probe_history, compare_support_history
+from tests.oracle.compare import (
+    compare_history,
+    compare_plan_history,
+    compare_plan_support_history,
+    compare_probe_history,
+    compare_support_history,
+)
 from tests.oracle.random_calendars import compare_support_hours
 
 STEP = 1 if "GARANT_ORACLE_ALL" in os.environ else 10
@@ -29,6 +35,8 @@ def pool() -> Iterator[ProcessPoolExecutor]:
     [
         (compare_history, 2_000),
         (compare_support_history, 2_000),
+        (compare_plan_history, 500),
+        (compare_plan_support_history, 500),
         (compare_probe_history, 100),
         (compare_support_hours, 10_000),
     ],

@@ -15,8 +15,9 @@ from services.sla.sla_snapshots import Snapshot
 from shared import events
 from shared.codec import Undecodable, decode_event, encode_state, state_decoder
 from shared.events import POSITION_PENDING, CreditGranted, EmittedEvent, MonthClosed, Source
-from shared.time import parse_instant
+from shared.time import DAY, format_instant, parse_instant
 from tests.oracle.random_histories import history
+from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.sla.story import Story
 
@@ -29,7 +30,9 @@ def lines_of(history: list[dict[str, Any]]) -> list[Line]:
 
 
 SEEDS = st.integers(0, 2_000)
-any_history = st.one_of(SEEDS.map(history), SEEDS.map(support_history)).map(lines_of)
+any_history = st.one_of(*map(SEEDS.map, (history, support_history, plan_history, plan_support_history))).map(
+    lines_of
+)
 """The histories that tests/oracle compares."""
 
 
@@ -115,6 +118,30 @@ def test_events_in_any_order_give_the_same_totals(lines: list[Line], random: Ran
     ]
     assert nonzero[0] == nonzero[1]
     assert last_months(at_once.emitted) == last_months(as_it_came.emitted)
+
+
+@given(SEEDS.map(plan_history).map(lines_of), st.randoms(use_true_random=False))
+@FEW
+def test_events_in_any_order_give_the_same_totals_on_any_plan_in_any_zone(
+    lines: list[Line], random: Random
+) -> None:
+    """The terms may come at any time, too: only the first are kept, which are accepted whenever they come."""
+    first, over = lines[0][0], lines[-1][0]
+    decoded = [event for _, data in lines if (event := decoded_event(data)) is not None]
+    start = [event for event in decoded if isinstance(event, events.SubscriptionStarted)]
+    terms = [event for event in decoded if isinstance(event, events.TermsPublishedV2)][:1]
+    plain = [*terms, *_without_rivals(decoded)]
+    meanwhile = sorted(random.randrange(first, over) for _ in plain)
+    turned = zip(meanwhile, random.sample(plain, len(plain)), strict=True)
+    # A month stays closed when terms come that close it later. By then all up to `over` are closed anyway.
+    last = over + 100 * DAY, events.ClockAdvanced()
+    outcomes = []
+    for rest in ([(first, event) for event in plain], turned):
+        emitted = record_all([*((first, event) for event in start), *rest, last]).emitted
+        totals = {credit: total for credit, total in last_totals(emitted).items() if total}
+        months = {key: month for key, month in last_months(emitted).items() if key[1] < format_instant(over)}
+        outcomes.append((totals, months))
+    assert outcomes[0] == outcomes[1]
 
 
 def decoded_event(data: events.Event | bytes) -> events.Event | None:

@@ -1,0 +1,141 @@
+"""Random terms with any zone, plans, and every other field that only TermsPublishedV2 has."""
+
+from collections.abc import Callable
+from datetime import date
+from random import Random
+from typing import Any
+
+from tests.oracle.clock import ZURICH
+from tests.oracle.random_histories import EDGES
+from tests.oracle.random_support_histories import ALLOWANCES, DAY_HOURS, DEPLOYMENTS, WEEKS
+from tests.oracle.support import SEVERITIES
+from tests.oracle.terms import BUILT_IN_TERMS, Body
+
+_NEW_YEAR = (date(2025, 1, 1), date(2026, 12, 31))
+# With the dates on which their clocks change: by half an hour on Lord Howe, at midnight in Chile and Cuba.
+ZONES: dict[str, tuple[date, ...]] = {
+    ZURICH: tuple(EDGES),
+    "Pacific/Auckland": (date(2026, 4, 5), date(2026, 9, 27), *_NEW_YEAR),
+    "Australia/Lord_Howe": (date(2026, 4, 5), date(2026, 10, 4), *_NEW_YEAR),
+    "America/Santiago": (date(2026, 4, 5), date(2026, 9, 6), date(2024, 9, 8), *_NEW_YEAR),
+    "America/Havana": (date(2026, 3, 8), date(2026, 11, 1), *_NEW_YEAR),
+    "Asia/Kathmandu": _NEW_YEAR,
+    "Pacific/Kiritimati": _NEW_YEAR,
+    "Pacific/Pago_Pago": _NEW_YEAR,
+    "UTC": (date(2024, 2, 29), *_NEW_YEAR),
+}
+PLANS = ("gold", "team", "free/trial")
+IN_MINUTES = (
+    {"down": "15m", "serious": "90m", "moderate": "12h", "limited": "24h"},
+    {"down": "30m", "serious": "4h", "moderate": "1bd", "limited": "2bd"},
+    {"down": "8h", "serious": "1m", "moderate": "0m", "limited": "2h"},
+)
+
+
+def random_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
+    """Valid terms; `day` gives the dates of holidays."""
+    sections: dict[str, Callable[[], Any]] = {
+        "uptime": lambda: None if rng.random() < 0.1 else _uptime(rng),
+        "outage": lambda: None if rng.random() < 0.4 else _outage(rng),
+        "support": lambda: None if rng.random() < 0.1 else _support(rng, day),
+        "quota": lambda: None if rng.random() < 0.25 else _quota(rng),
+        "credits": lambda: _credits(rng),
+    }
+    body: Body = {"zone": zone, **{name: make() for name, make in sections.items()}}
+    if body["uptime"] is None:
+        body["outage"] = None
+    for name in rng.sample(PLANS, rng.choice((0, 1, 2, 3, 3))):
+        plan = {section: make() for section, make in sections.items() if rng.random() < 0.55}
+        if {**body, **plan}["uptime"] is None:
+            plan["outage"] = None
+        body.setdefault("plans", {})[name] = plan
+    return body
+
+
+def invalid_terms(rng: Random, body: Body) -> Body:
+    """`body` with one fault."""
+    support = BUILT_IN_TERMS["support"]
+    faults: list[Body] = [
+        {"zone": "Mars/Olympus"},
+        {"uptime": None, "outage": BUILT_IN_TERMS["outage"]},
+        {"plans": {"gold": {"uptime": None, "outage": BUILT_IN_TERMS["outage"]}}},
+        {"support": {**support, "always_open": ["limited"]}},
+        {"support": {**support, "zone": "Mars/Olympus"}},
+        {"plans": {"gold": {"support": {**support, "week": {}}}}},
+        {"plans": {"gold": {"support": {**support, "zone": "Europe"}}}},
+        {"cap_percent": "100"},
+    ]
+    return {**body, **rng.choice(faults)}
+
+
+def _some_of(rng: Random, **choices: tuple[Any, ...]) -> Body:
+    """About half of the fields, each with one of its values."""
+    return {name: rng.choice(values) for name, values in choices.items() if rng.random() < 0.5}
+
+
+def _uptime(rng: Random) -> Body:
+    tiers = [
+        {"below_percent": below, rng.choice(("percent_of_fee", "percent_of_fee", "hours_of_fee")): amount}
+        for below, amount in rng.sample((("100", "2.5"), ("99.9", "10"), ("99", "25"), ("95", "72")), 3)
+    ]
+    rules = (
+        {"rule": "started-day"},
+        {"rule": "exact", **_some_of(rng, times=("10", "2.5", "0"))},
+        {"rule": "tiers", "tiers": tiers},
+        {"rule": "tiers", "tiers": tiers[: rng.randrange(3)]},
+        {"rule": "per-day", "longer_than_minutes": rng.choice((0, 5, 30, 60)), "hours_of_fee": "10"},
+    )
+    limit = {"hours": rng.choice((0, 1, 2, 4, 10, 30)), "per": rng.choice(("month", "quarter", "year"))}
+    return {
+        "target_percent": rng.choice(("99.5", "99.9", "99.99", "100")),
+        "close_after_hours": rng.choice((6, 6, 6, 0, 30, 900)),
+        "bridge_hours": rng.choice((6, 0, 12)),
+        "maintenance": {
+            "excluded": rng.random() < 0.85,
+            "notice_hours": rng.choice((48, 48, 0, 72)),
+            **_some_of(rng, counts_as_up=(True, True, False), limit=(limit,)),
+        },
+        "credit": rng.choice(rules),
+        **_some_of(
+            rng,
+            period=("quarter", "quarter", "quarter", "month"),
+            min_outage_minutes=(5, 5, 30, 60, 1500),
+            step_minutes=(1, 5, 30, 60, 1440),
+        ),
+    }
+
+
+def _outage(rng: Random) -> Body:
+    rule = rng.choice(({"rule": "started-day"}, {"rule": "exact", **_some_of(rng, times=("10", "1.5"))}))
+    return {"longer_than_hours": rng.choice((24, 24, 12, 1, 0)), "credit": rule}
+
+
+def _support(rng: Random, day: Callable[[], date]) -> Body:
+    rows = {deployment: rng.choice((*ALLOWANCES, *IN_MINUTES, *IN_MINUTES)) for deployment in DEPLOYMENTS}
+    in_hours = [name for name in SEVERITIES if not any(row[name].endswith("bd") for row in rows.values())]
+    always_open = [name for name in in_hours if rng.random() < 0.6]
+    return {
+        "week": {} if len(always_open) == len(SEVERITIES) else rng.choice(WEEKS),
+        "business_day_minutes": rng.choice((540, 480)),
+        "holidays": [
+            rng.choice((day().isoformat(), {"date": day().isoformat(), "hours": rng.choice(DAY_HOURS)}))
+            for _ in range(rng.choice((0, 1, 4)))
+        ],
+        "at_risk_percent": rng.choice((75, 75, 100, 33)),
+        "news_grace_minutes": rng.choice((5, 5, 0, 60)),
+        "first_response": rows,
+        "always_open": always_open,
+        **_some_of(rng, zone=tuple(ZONES)),
+    }
+
+
+def _quota(rng: Random) -> Body:
+    return {
+        "chf_per_hour": rng.choice(("1000", "1000", "500", "250.50")),
+        "warn_percent": rng.choice(([75, 90, 100], [50, 100], [], [10, 150])),
+    }
+
+
+def _credits(rng: Random) -> Body:
+    claims = (None, *({"within_days": days} for days in (None, 0, 30, 30)))
+    return _some_of(rng, fee=("twelfth", "twelfth", "days"), claim=claims, at_end=("forfeited", "owed"))
