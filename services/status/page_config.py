@@ -54,6 +54,7 @@ _Text = Annotated[str, Field(max_length=10_000)]
 _Texts = Annotated[dict[Language, _Text], BeforeValidator(_complete_texts)]
 _Name = Annotated[_Texts, AfterValidator(_check_filled)]
 _Target = Annotated[str, Field(min_length=1, max_length=200)]
+_Plan = Annotated[str, Field(min_length=1, max_length=200)]
 _Url = Annotated[str, Field(pattern=r"^(https?://[!-~]+)?$"), AfterValidator(lambda url: url.rstrip("/"))]
 _Contact = Annotated[
     str,
@@ -105,6 +106,9 @@ class PageConfig(_StrictModel):
     url: _Url = ""
     contact: _Contact = ""
     language: Language = "fr"
+    sla_page: bool = True
+    public_plans: Annotated[tuple[_Plan, ...], Field(strict=False)] = ()
+    """The plans that the SLA page shows beside the base."""
     groups: Annotated[
         tuple[GroupConfig, ...],
         Field(strict=False),
@@ -145,13 +149,10 @@ def add_components(config: PageConfig, configured: Iterable[TargetConfigured]) -
     for event in sorted(configured, key=lambda one: (one.name.casefold(), one.target)):
         if event.page_group is None or event.target in config.targets:
             continue
-        public_id = event.target
-        if public_id in ids or not re.fullmatch(_ID, public_id):
-            digest = sha256(public_id.encode()).hexdigest()[:8]
-            public_id = f"{new_id(public_id, ())[:31]}-{digest}"
         group = event.page_group if event.page_group in groups else config.groups[-1].id
         name = dict.fromkeys(LANGUAGES, event.name)
-        added.setdefault(group, []).append(ComponentConfig(id=public_id, name=name, targets=(event.target,)))
+        component = ComponentConfig(id=public_id(event.target, ids), name=name, targets=(event.target,))
+        added.setdefault(group, []).append(component)
     if not added:
         return config
     complete = tuple(
@@ -159,6 +160,13 @@ def add_components(config: PageConfig, configured: Iterable[TargetConfigured]) -
         for group in config.groups
     )
     return config.model_copy(update={"groups": complete})
+
+
+def public_id(name: str, taken: Collection[str] = ()) -> str:
+    """`name` where it can stand in an address and is not `taken`; else an id that depends on it alone."""
+    if name not in taken and re.fullmatch(_ID, name):
+        return name
+    return f"{new_id(name, ())[:31]}-{sha256(name.encode()).hexdigest()[:8]}"
 
 
 def new_id(name: str, taken: Collection[str]) -> str:

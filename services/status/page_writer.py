@@ -20,6 +20,7 @@ import structlog
 from services.status import metrics
 from services.status.consumer import EventConsumer
 from services.status.history.projection import PageProjection
+from services.status.page_config import public_id
 from services.status.pages.page_folder import PageFolder
 from services.status.site import Site
 from services.status.text_watcher import TextWatcher
@@ -83,6 +84,7 @@ class PageWriter:
         """Writes until it is cancelled. A folder that cannot be written is tried again; the old pages
         stay."""
         pause_s = 0.0
+        await self._withdraw_sla()
         while True:
             await self._wait(pause_s)
             beat()
@@ -100,6 +102,15 @@ class PageWriter:
             self.failure, pause_s = None, WRITE_EVERY_S
             if changed_at is not None:
                 metrics.WRITING_SECONDS.observe(time.monotonic() - changed_at)
+
+    async def _withdraw_sla(self) -> None:
+        """What is no longer public goes at once, even while Kafka is away and the other pages stay."""
+        config = self._projection.config
+        plans = [public_id(plan) for plan in config.public_plans] if config.sla_page else None
+        try:
+            await asyncio.to_thread(self._pages.withdraw_sla, plans)
+        except OSError as error:
+            self._report_failure(f"the SLA page cannot be withdrawn: {error}")
 
     async def _wait(self, pause_s: float) -> None:
         if self._wake.is_set():

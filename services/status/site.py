@@ -8,8 +8,8 @@ next where they are equal, so that comparing is cheap.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from datetime import date
+from collections.abc import Mapping, Sequence
+from datetime import date, timedelta
 from enum import StrEnum
 from typing import Literal
 
@@ -18,6 +18,7 @@ from msgspec import Struct
 from services.sla.projections.uptime import format_percent
 from shared.calendar import local_date, month_of
 from shared.locale import LANGUAGES, Language
+from shared.terms_wording.sections import Section
 
 DAYS = 90
 """How many days of a component are shown, today included."""
@@ -263,6 +264,42 @@ Subject = ConditionChange | PostedUpdate | MaintenanceWindow
 """What an entry of the feeds is about."""
 
 
+class SlaVersion(Struct, frozen=True):
+    """Terms in words, which apply from `starts_on` until the day before `ends_on` (None: until further
+    notice). `name` is "" where it is not public."""
+
+    name: str
+    starts_on: date
+    ends_on: date | None
+    sections: Mapping[Language, Sequence[Section]]
+
+    @property
+    def last_day(self) -> date | None:
+        return None if self.ends_on is None else self.ends_on - timedelta(days=1)
+
+    def state_on(self, day: date) -> Literal["coming", "current", "past"]:
+        if day < self.starts_on:
+            return "coming"
+        return "current" if self.ends_on is None or day < self.ends_on else "past"
+
+
+class SlaDocument(Struct, frozen=True):
+    """The versions of a public plan, or of the base (`plan` is None): the earliest first, at least one."""
+
+    id: str
+    plan: str | None
+    versions: tuple[SlaVersion, ...]
+
+    @property
+    def folder(self) -> str:
+        """Where its pages are, in the folder of a language."""
+        return "sla/" if self.plan is None else f"sla/plans/{self.id}/"
+
+    def version_on(self, day: date) -> SlaVersion:
+        """The version in force on `day`; without one the next, and else the last."""
+        return next((one for one in self.versions if one.state_on(day) != "past"), self.versions[-1])
+
+
 class Site(Struct, frozen=True):
     """The whole page as of `written_at`. `incidents`, `maintenance` and `changes` (by month) are those of the
     last 13 months, the newest first.
@@ -290,6 +327,8 @@ class Site(Struct, frozen=True):
     """While Kafka is away: up to when all events were read."""
     decides_credits: bool = True
     """Whether every customer's credits follow from figures like these."""
+    sla: tuple[SlaDocument, ...] = ()
+    """The public terms, the base first; nothing where there is no SLA page."""
 
     @property
     def as_of(self) -> int:

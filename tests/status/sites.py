@@ -9,6 +9,7 @@ import msgspec
 
 from services.status.pages.page_files import SiteFiles
 from services.status.pages.renderer import PageRenderer
+from services.status.public_terms import public_terms
 from services.status.site import (
     Component,
     ComponentOutage,
@@ -27,6 +28,8 @@ from services.status.site import (
     Update,
 )
 from shared.locale import LANGUAGES
+from shared.terms import BUILT_IN, BUILT_IN_SUPPORT, Plan
+from shared.terms_versions import TermsVersion
 
 ZONE = "Europe/Zurich"
 NOW = 1_795_887_010_000
@@ -449,6 +452,21 @@ def many(n: int = 50, groups: int = 5, seed: int = 1, rough: float = 0.05) -> Si
     return site(every, made, changes=tuple(changes))
 
 
+HOSTILE_PLAN = "../<b>Gold</b> & Co"
+
+
+def with_sla() -> Site:
+    """An earlier, the current and a coming version, and a plan."""
+    support = msgspec.structs.replace(BUILT_IN_SUPPORT, holidays=(date(2026, 12, 25),))
+    terms = msgspec.structs.replace(BUILT_IN, support=support, plans={HOSTILE_PLAN: Plan(quota=None)})
+    versions = [
+        TermsVersion("2025", date(2025, 1, 1), BUILT_IN, 1),
+        TermsVersion("<script>alert(1)</script>", date(2026, 6, 1), terms, 2),
+        TermsVersion("x" * 200, date(2027, 1, 1), msgspec.structs.replace(terms, outage=None), 3),
+    ]
+    return msgspec.structs.replace(site(usual()[:1]), sla=public_terms(versions, [HOSTILE_PLAN]))
+
+
 ALL = {
     "all-up": all_up,
     "one-down": one_down,
@@ -459,4 +477,5 @@ ALL = {
     "nothing": nothing,
     "hostile": hostile,
     "many": many,
+    "sla": with_sla,
 }

@@ -27,6 +27,7 @@ OTHERS = (
     *("maintenance/en/components/base/", "corrected/en/components/web/", "corrected/en/history/2026-11/"),
     *("nothing/en/", "hostile/en/", "hostile/en/components/h4/", "hostile/en/incidents/x6/"),
     *("many/en/", "many/en/groups/g3/", "all-up/index.html", "all-up/404.html"),
+    *("sla/de/sla/", "sla/it/sla/2027-01-01/"),
 )
 TAGS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]
 

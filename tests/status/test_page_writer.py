@@ -14,10 +14,12 @@ from services.status.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.page_config import load
 from services.status.page_writer import PageWriter
+from services.status.pages.page_folder import PageFolder
 from services.status.text_watcher import TextWatcher, WrittenTexts
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from shared.time import HOUR
+from tests.status import sites
 from tests.status.helper import incident, update
 from tests.waiting import until
 
@@ -64,6 +66,14 @@ async def test_earlier_pages_stay_until_all_events_are_read(pages: Pages) -> Non
         pages.catch_up()
         await until(lambda: pages.writer.complete_site)
     assert pages.front() != "earlier"
+
+
+async def test_a_plan_that_is_no_longer_public_goes_although_no_event_can_be_read(pages):
+    PageFolder(pages.folder).write(sites.with_sla())
+    async with pages.writing():
+        await until(lambda: not list(pages.folder.glob("*/sla")))
+    assert pages.writer.site is None
+    assert not [path for path in pages.folder.rglob("*.*") if "gold" in f"{path}{path.read_text()}".lower()]
 
 
 async def test_an_empty_folder_gets_pages_although_no_event_can_be_read(

@@ -50,6 +50,14 @@ def with_terms(*recorded):
     return projection
 
 
+def test_the_sla_page_has_only_what_every_journal_partition_has_accepted():
+    def names(*recorded):
+        return [version.name for version in with_terms(*recorded).site(NOW).sla[0].versions]
+
+    assert names(IN_TIME, IN_TIME) == ["first", "december"]
+    assert names(IN_TIME, TOO_LATE) == names(TOO_LATE, TOO_LATE) == names(IN_TIME, None) == ["first"]
+
+
 def promised(projection):
     return projection.site(NOW).components["shop"].months[0].target_percent
 

@@ -29,6 +29,7 @@ from services.status.history.target_history import (
 from services.status.history.verdicts import JudgedTerms, TermsRecords, accepted_terms, has_terms, judge_terms
 from services.status.page_config import PageConfig, add_components
 from services.status.plans_in_use import KnownSubscriptions
+from services.status.public_terms import public_terms
 from services.status.site import (
     ConditionChange,
     Group,
@@ -36,6 +37,7 @@ from services.status.site import (
     MaintenanceText,
     MaintenanceWindow,
     Site,
+    SlaDocument,
 )
 from shared import calendar
 from shared.cloudevents import origin_of, origin_scope, remember_origin
@@ -50,6 +52,7 @@ from shared.events import (
     TargetsObserved,
     TermsPublished,
 )
+from shared.terms_versions import TermsVersion
 from shared.time import plausible_instant
 from shared.topics import PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 
@@ -126,6 +129,8 @@ class PageProjection:
         self._months_changed = set[date]()
         self._judged: list[JudgedTerms] | None = None
         self._accepted_of: list[JudgedTerms] | None = None
+        self._sla: tuple[SlaDocument, ...] = ()
+        self._sla_of: list[TermsVersion] = []
         self._update_components()
 
     def _update_components(self) -> None:
@@ -369,7 +374,14 @@ class PageProjection:
             {month: self._changes[month] for month in sorted(self._changes, reverse=True)},
             self._consumed_until(),
             decides_credits=decides_credits(self.state.terms.on(self._now.today).terms),
+            sla=self._public_terms(),
         )
+
+    def _public_terms(self) -> tuple[SlaDocument, ...]:
+        accepted = self.state.terms.accepted
+        if self.config.sla_page and accepted != self._sla_of:
+            self._sla, self._sla_of = public_terms(accepted, self.config.public_plans), list(accepted)
+        return self._sla
 
     def _collect_changes(self) -> None:
         """Puts the changes of all components together, in those months where any of them differ."""

@@ -37,7 +37,7 @@ _MAINTENANCE_MOST = 20
 
 
 class PageFile(Struct, frozen=True):
-    """`shows`: equal to last time's, the file has the same content. `language`: of an HTML page, which says
+    """`shows`: equal to last time's, the file has the same content. `language`: of an HTML page that says
     as of when it is true; None for other files. `urgent`: what people and programs look at first."""
 
     path: str
@@ -61,7 +61,7 @@ class SiteFiles:
         self._components = tuple(renderer.shown_values(one) for one in site.components.values())
         self._head = (site.vendor, site.product, site.url, site.contact, site.zone)
         self._frame = (
-            *(*self._head, site.silent, silence, site.decides_credits),
+            *(*self._head, site.silent, silence, site.decides_credits, bool(site.sla)),
             *(asset_name("style.css"), site.month_at(site.written_at)),
         )
         """What every page shows."""
@@ -85,6 +85,7 @@ class SiteFiles:
             for group in site.groups:
                 yield from self._group_pages(group)
         yield from self._history_pages()
+        yield from self._sla_pages()
         for incident in site.incidents:
             shows = (incident, self._names)
             folder = f"incidents/{incident.id}/"
@@ -192,6 +193,22 @@ class SiteFiles:
                 shows_day = (months, self._names, of_day)
                 folder_day, urgent = f"{folder}{day:%d}/", day == today
                 yield from self._pages(folder_day, "history.html", shows_day, urgent, **values)
+
+    def _sla_pages(self) -> Iterator[PageFile]:
+        """For the base and each public plan, the version in force, and every version under its first day."""
+        site = self._site
+        today = local_date(site.written_at, site.zone)
+        offered = [one for one in site.sla if one.version_on(today).state_on(today) != "past"]
+        shows = (self._frame, site.sla, today)
+        for document in site.sla:
+            dated = {f"{one.starts_on}/": one for one in document.versions}
+            for folder, version in {"": document.version_on(today), **dated}.items():
+                values = {"document": document, "version": version, "offered": offered, "today": today}
+                for language in LANGUAGES:
+                    path = f"{language}/{document.folder}{folder}index.html"
+                    page = partial(self._renderer.page, site, language, "sla.html", path)
+                    render = partial(page, has_times=False, is_dated=bool(folder), **values)
+                    yield PageFile(path, shows, render, urgent=not folder)
 
 
 def _current_maintenance(site: Site) -> list[MaintenanceWindow]:

@@ -3,7 +3,8 @@ each whole or not at all."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import shutil
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
 
@@ -24,6 +25,7 @@ change."""
 _REMOVABLE = (
     *("??/components/*/index.html", "??/groups/*/index.html", "??/incidents/*/index.html"),
     *("??/history/*/index.html", "??/history/*/*/index.html", "badge/*.svg"),
+    "??/sla/**/index.html",
 )
 """The pages that may come to an end. What else is in the folder is left alone: it may be somebody else's, or
 a stylesheet that pages in caches still need."""
@@ -69,6 +71,16 @@ class PageFolder:
             paths.append(file.path)
         self._components = dict(site.components)
         return paths + self._remove_others({file.path for file in files})
+
+    def withdraw_sla(self, plans: Collection[str] | None) -> None:
+        """Removes the SLA pages of an earlier process if they show a plan whose id is not among `plans`;
+        None: in any case. All go, because each names every public plan. Raises OSError."""
+        if plans is None or any(path.name not in plans for path in self._folder.glob("??/sla/plans/*")):
+            # The folders that tell of the plan go last, so that an interrupted removal is taken up again.
+            for page in list(self._folder.glob("??/sla/**/index.html")):
+                page.unlink()
+            for folder in self._folder.glob("??/sla"):
+                shutil.rmtree(folder)
 
     def _has_new_condition(self, component: Component) -> bool:
         before = self._components.get(component.id, component)

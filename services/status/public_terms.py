@@ -1,0 +1,61 @@
+"""What the SLA page shows of the accepted terms: the base, and the plans that the vendor has made public.
+
+Of other plans nothing gets into the result, not even that they exist: a version in which only they changed is
+no version here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import date
+from itertools import groupby
+
+from services.status.page_config import public_id
+from services.status.site import SlaDocument, SlaVersion
+from shared.locale import LANGUAGES
+from shared.terms_versions import TermsVersion
+from shared.terms_wording.describe import describe_terms
+from shared.terms_wording.sections import Section
+
+_Words = list[Section] | None
+"""What a version says to the customers of a plan; None where it has no such plan."""
+
+
+def public_terms(accepted: Sequence[TermsVersion], plans: Sequence[str]) -> tuple[SlaDocument, ...]:
+    """The base, and those of `plans` that any version has. The built-in terms are not among the accepted
+    ones, so that nobody publishes another vendor's promise."""
+    documents = (
+        SlaDocument("" if plan is None else public_id(plan), plan, tuple(_versions(accepted, plan, plans)))
+        for plan in (None, *dict.fromkeys(plans))
+    )
+    return tuple(document for document in documents if document.versions)
+
+
+def _versions(
+    accepted: Sequence[TermsVersion], plan: str | None, public: Sequence[str]
+) -> Iterator[SlaVersion]:
+    """The versions that changed something for `plan`, the earliest first."""
+    by_date: dict[date, tuple[TermsVersion, _Words]] = {}
+    for version in accepted:
+        has_plan = plan is None or plan in version.terms.plans
+        words = describe_terms(version.terms, "en", plan) if has_plan else None
+        replaced = by_date.get(version.effective_on)
+        if replaced is None or replaced[1] != words:
+            by_date[version.effective_on] = version, words
+    in_force = (by_date[day] for day in sorted(by_date))
+    changes = [next(same) for _, same in groupby(in_force, lambda one: one[1])]
+    for number, (version, words) in enumerate(changes, 1):
+        if words is not None:
+            yield SlaVersion(
+                _public_name(version, public),
+                version.effective_on,
+                changes[number][0].effective_on if number < len(changes) else None,
+                {language: describe_terms(version.terms, language, plan) for language in LANGUAGES},
+            )
+
+
+def _public_name(version: TermsVersion, public: Sequence[str]) -> str:
+    """Nothing for a version that is named after a plan that is not public, like "2027-acme"."""
+    name = version.version.casefold()
+    is_telling = any(plan.casefold() in name for plan in version.terms.plans if plan not in public)
+    return "" if is_telling else version.version
