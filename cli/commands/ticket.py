@@ -17,7 +17,7 @@ from rich.text import Text
 from cli.commands.options import SEVERITIES, account_option, at_option, json_option, key_option
 from cli.commands.output import one_line, print_json, print_rows, print_text
 from cli.commands.typed_values import ADDRESSES, INSTANT, MINUTES
-from cli.commands.worklist import format_worklist
+from cli.commands.worklist import format_sla_status, format_worklist
 from shared.api_client import SUPPORT, RequestRefused, quote_path
 
 app = click.Group(help="View, reply to, classify and close tickets; log time.")
@@ -76,7 +76,8 @@ def _latest_worklist() -> RenderableType:
 def list_tickets(status: str | None, account: str | None, search: str | None, as_json: bool) -> None:
     """List tickets, newest first."""
     columns = ("ticket", "account", "severity", "kind", "status", "sla_status", "due_at", "subject")
-    print_rows(SUPPORT.get("/tickets", status=status, account=account, q=search), columns, as_json)
+    tickets = SUPPORT.get("/tickets", status=status, account=account, q=search)
+    print_rows(tickets, columns, as_json, sla_status=format_sla_status)
 
 
 @app.command("show")
@@ -257,7 +258,7 @@ def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: 
     body = {"minutes": minutes, "entry": entry, "at": at}
     logged = SUPPORT.post(f"/tickets/{quote_path(ticket)}/work", body, key)
     click.echo(f"logged: {minutes} min on {logged['ticket']} as entry {logged['entry']}")
-    if logged["kind"] == "unclassified":
+    if logged["kind"] == "unclassified" and logged.get("has_quota", True):  # an older support does not say
         click.echo(
             "The ticket has no kind yet, so this does not count. Run: garant ticket classify "
             f"{logged['ticket']} KIND"
@@ -345,5 +346,5 @@ def _print_status(ticket: dict[str, Any]) -> None:
     due = f", first response due {ticket['due_at']}" if ticket["due_at"] else ""
     click.echo(
         f"{ticket['ticket']} of {ticket['account']}: {ticket['severity']}, {ticket['kind']}, "
-        f"{ticket['sla_status']}{due}"
+        f"{format_sla_status(ticket)}{due}"
     )

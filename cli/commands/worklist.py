@@ -32,6 +32,12 @@ def format_worklist(worklist: dict[str, Any]) -> RenderableType:
     return Group(*parts)
 
 
+def format_sla_status(ticket: dict[str, Any]) -> str:
+    """How a ticket stands against its deadline. A customer whose terms promise none is not uncovered."""
+    is_without_support = ticket["sla_status"] == "uncovered" and ticket.get("without_support")
+    return "without-support" if is_without_support else str(ticket["sla_status"])
+
+
 def _what_needs_attention(worklist: dict[str, Any]) -> list[str]:
     now, lines = worklist["now"], []
     if worklist["quarantined"]:
@@ -59,7 +65,7 @@ def _ticket_table(tickets: list[dict[str, Any]], now: str) -> Table:
         due = "" if one["due_at"] is None else _distance(one["due_at"], now)
         style = _STYLES.get(one["sla_status"], "")
         values = (one_line(one[name]) for name in names[2:])
-        rows.append([Text(one["sla_status"], style=style), Text(due, style=style), *map(Text, values)])
+        rows.append([Text(format_sla_status(one), style=style), Text(due, style=style), *map(Text, values)])
     table = Table(box=None, header_style="bold", pad_edge=False)
     for number, name in enumerate(names):
         # In a narrow terminal only the subject is truncated, so that ids can be copied.

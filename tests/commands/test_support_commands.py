@@ -8,12 +8,16 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 from sqlalchemy import Engine, event
 
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
+from services.support.tickets.without_support import mark_without_support
+from shared.terms import BUILT_IN
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
+from tests.stored_terms import store_terms
 from tests.support.helper import (
     FRIDAY,
     SetClock,
@@ -66,6 +70,17 @@ def test_a_ticket_from_its_opening_to_its_end(engine: Engine, tmp_path: Path) ->
     assert "closed" in garant("ticket close T-000001")
     assert [one["ticket"] for one in garant_json("ticket list --status closed")] == ["T-000001"]
     assert "answered" in garant("ticket reopen T-000001")
+
+
+def test_a_ticket_whose_terms_promise_nothing_is_not_called_uncovered(engine):
+    add_subscription(engine)
+    store_terms(engine, replace(BUILT_IN, support=None, quota=None))
+    garant("ticket open --account A-1 --severity serious --subject Panne")
+    mark_without_support(engine, SupportSettings(), "T-000001", SetClock(FRIDAY))
+    assert "classify" not in garant("ticket log T-000001 25")
+    for command in ("ticket list", "ticket show T-000001", "ticket worklist"):
+        assert "without-support" in garant(command)
+    assert "!" not in garant("ticket worklist")
 
 
 def test_a_pasted_address_and_hours_of_work_are_read(engine: Engine) -> None:

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from msgspec.structs import replace
 from playwright.sync_api import Browser, expect
 from sqlalchemy import update
 
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
+from services.support.tickets.without_support import mark_without_support
 from shared.api_client import SUPPORT
 from shared.database import write_transaction
+from shared.terms import BUILT_IN
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems, signed_in
 from tests.databases import SetClock
+from tests.stored_terms import store_terms
 from tests.support.helper import FRIDAY, add_customers, add_quota, store_email, support_database
 from tests.support.outgoing_emails import queue, read_states
 
@@ -76,3 +80,25 @@ def test_staff_hear_of_emails_that_did_not_arrive_and_find_every_email_that_came
             expect(page.get_by_text("46 min of 1 h")).to_be_visible()
             expect(page.get_by_role("listitem").filter(has_text="On holiday")).to_contain_text("1 h 05 min")
             assert find_accessibility_problems(page) == []
+
+
+def test_a_ticket_whose_terms_promise_nothing_shows_neither_deadline_nor_quota(
+    browser: Browser, start_console: StartConsole, tmp_path: Path
+) -> None:
+    clock, settings = SetClock(FRIDAY), SupportSettings()
+    with support_database("sqlite", tmp_path) as engine:
+        add_customers(engine, clock)
+        add_quota(engine, "S-1", 0, 0)
+        store_terms(engine, replace(BUILT_IN, support=None, quota=None))
+        api = build_api(engine, settings, TOKEN, clock, list, list)
+        tokens = {"GARANT_BILLING_TOKEN": TOKEN, "GARANT_STATUS_TOKEN": TOKEN}  # neither of them runs
+        with serve_api(api, "support"), signed_in(browser, start_console(**tokens)) as page:
+            opened = SUPPORT.post("/tickets", {"account": "A-1", "severity": "down", "subject": "No sound"})
+            mark_without_support(engine, settings, opened["ticket"], clock)
+            page.goto("/tickets")
+            expect(page.get_by_text("no deadline")).to_be_visible()
+            page.get_by_role("link", name="No sound").click()
+            expect(page.get_by_role("button", name="Log time")).to_be_visible()
+            expect(page.get_by_text("no deadline")).to_be_visible()
+            expect(page.get_by_role("progressbar")).to_have_count(0)
+            expect(page.get_by_text("support hours")).to_have_count(0)

@@ -25,6 +25,7 @@ from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
 from services.support.tickets.notes import add_note, download_note_attachment
 from services.support.tickets.participants import choose_participant
+from services.support.tickets.remaining_quota import work_has_quota
 from services.support.tickets.replies import answer_ticket
 from services.support.tickets.requester import contact_of_account, find_requester
 from services.support.tickets.ticket_events import (
@@ -225,6 +226,14 @@ class LoggedWork(Ticket):
     """A ticket, and the entry that was logged."""
 
     entry: str
+    has_quota: bool = Field(
+        default=True, description="Whether the terms give a quota in the year of the work"
+    )
+
+
+def _logged_work(connection: Connection, ticket: Ticket, entry: str) -> LoggedWork:
+    has_quota = work_has_quota(connection, ticket.subscription, ticket.ticket, entry)
+    return LoggedWork(entry=entry, has_quota=has_quota, **dict(ticket))
 
 
 def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
@@ -396,7 +405,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             entry, is_new = ticket_commands.log_work(
                 connection, ticket, body.entry, body.minutes, body.at, clock, key
             )
-            return LoggedWork(entry=entry, **dict(answer(connection, ticket, response, is_new)))
+            return _logged_work(connection, answer(connection, ticket, response, is_new), entry)
 
     @routes.post("/{ticket}/work/corrections", status_code=201)
     def correct_work(
@@ -409,7 +418,7 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             is_new = ticket_commands.correct_work(
                 connection, ticket, body.entry, body.minutes, body.at, clock, key
             )
-            return LoggedWork(entry=body.entry, **dict(answer(connection, ticket, response, is_new)))
+            return _logged_work(connection, answer(connection, ticket, response, is_new), body.entry)
 
     @routes.post("/{ticket}/{change}", status_code=201)
     def change_status(

@@ -10,7 +10,7 @@ from sqlalchemy import ColumnElement, Connection, case, func, select
 
 from services.support.accepted_terms import accepted_terms
 from services.support.plans import is_always_promised, plan_on, read_plans
-from services.support.tables import quotas, subscriptions
+from services.support.tables import quotas, subscriptions, work_entries
 from shared.calendar import local_date, term_of
 
 _FULL = 1e9
@@ -87,6 +87,16 @@ def list_remaining_quotas(
         if (today < one.year_ends_on and (one.quota_minutes or one.used_minutes))
         or has_quota(one.subscription, today)
     ][:limit]
+
+
+def work_has_quota(connection: Connection, subscription: str | None, ticket: str, entry: str) -> bool:
+    """Whether the subscription has a quota in the year in which the work of a ticket's entry was done."""
+    versions, c = accepted_terms(connection), work_entries.c
+    if is_always_promised(versions, "quota"):
+        return True
+    has_quota = read_quota_promises(connection, subscriptions.c.subscription == subscription)
+    done = connection.scalars(select(c.at).where(c.ticket == ticket, c.entry == entry))
+    return all(has_quota(subscription, local_date(at, versions.zone)) for at in done)
 
 
 def read_quota_promises(
