@@ -97,8 +97,8 @@ def check(
     for line in kafka_mistakes:
         click.echo(f"error: kafka: {line}", err=True)
     for one in () if kafka_mistakes else inputs:
-        if not one.mistakes and one.kafka is not None and (line := check_watched(one.service, one.kafka)):
-            click.echo(f"warning: {one.service}: {line}", err=True)
+        if not one.mistakes and one.kafka is not None and (why := check_watched(one.service, one.kafka)):
+            click.echo(f"warning: {one.service}: {why}", err=True)
     for system, (level, line) in found:
         click.echo(f"{level}: {system.user}: {system.name}: {line}", err=level != "ok")
     if kafka_mistakes or refused or any(one.mistakes for one in inputs):
