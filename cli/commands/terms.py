@@ -155,14 +155,14 @@ def _list_holidays(
     typed: str, typed_years: str | None, first_day: date, option: str = "--holidays"
 ) -> list[tuple[Holiday, str]]:
     """Also says, on standard error, which region and years it has understood."""
-    from shared.terms import BUILT_IN
+    from shared.terms import BUILT_IN, BUILT_IN_SUPPORT
     from shared.terms_drafts import public_holidays
 
     region = _read_option(option, public_holidays.read_region, typed)
     years = public_holidays.default_years(first_day, _today(BUILT_IN.zone))
     if typed_years:
         years = _read_option("--years", public_holidays.read_years, typed_years)
-    found = public_holidays.list_public_holidays(region, years, BUILT_IN.support.week)
+    found = public_holidays.list_public_holidays(region, years, BUILT_IN_SUPPORT.week)
     click.echo(f"{len(found)} holidays of {region.name('en')}, {years[0]} to {years[-1]}.", err=True)
     if not region.subdivision and (parts := public_holidays.list_subdivisions(region.country)):
         click.echo(f"Its regions may have more: name one, like {region.code}-{next(iter(parts))}.", err=True)

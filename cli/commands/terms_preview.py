@@ -55,7 +55,8 @@ def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
         (
             "*",
             _format_name(f"support.holidays.{one.day}", one.plan),
-            *map(_format_holiday, (one.old, one.new)),
+            _format_holiday(one.old),
+            _format_holiday(one.new),
         )
         for one in preview.holidays
     ]

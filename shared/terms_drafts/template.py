@@ -148,7 +148,7 @@ class _Writer:
         return _format_text(value) if name in ("version", "zone") else _format_flow(value), []
 
     def _format_holiday(self, written: Any) -> str:
-        holiday: Holiday = msgspec.convert(written, date | HolidayHours)  # type: ignore[arg-type]
+        holiday: Holiday = msgspec.convert(written, date | HolidayHours)
         name = self._holiday_names.get(date_and_hours(holiday)[0], "")
         return _readable(format_holiday(holiday, name), read_holiday, holiday)
 

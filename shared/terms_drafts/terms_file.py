@@ -15,14 +15,23 @@ import yaml
 from msgspec import UNSET, Struct, UnsetType, structs
 
 from shared.events import TermsPublished, TermsPublishedV2, terms_event
-from shared.terms import WEEKDAYS, Allowances, HolidayHours, Interval, Plan, PlanName, Tier, Tiers
+from shared.terms import (
+    WEEKDAYS,
+    HolidayHours,
+    Interval,
+    Plan,
+    PlanName,
+    SupportTerms,
+    Tier,
+    Tiers,
+)
 from shared.terms_drafts import values
 from shared.terms_drafts.contradictions import find_contradictions, find_field_contradictions
+from shared.terms_drafts.field_forms import IF_EMPTY, LIMIT, NOTHING, NULLS, OPEN_TIME, READERS, SEVERITIES
 from shared.terms_drafts.holiday_lines import Holiday, find_order, read_holiday
 from shared.terms_drafts.not_covered import explain_key
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import UnreadableValue
-from shared.user_input.numbers import read_percent
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.words import fold_text, read_choice
 from shared.user_input.yaml_document import TAG, Document, find_line, parse_document
@@ -31,53 +40,6 @@ from shared.user_input.yaml_text import read_file
 _VALUES_MOST = 150_000
 """More than 100 plans with 1,000 holidays each have."""
 _LONGEST = 1_000
-_YES_OR_NO = {"true": ("yes", "on", "ja", "oui", "sì"), "false": ("no", "off", "nein", "non")}
-_LIMIT = re.compile(r"(?P<hours>[^/]+?)(?: per | an? | ?/ ?)(?P<per>[a-z ]+)")
-_PROMISES = ("uptime", "outage", "support", "quota")
-_NOTHING = ("null", "none", "~", "no", "false")
-_NULLS = {
-    **dict.fromkeys((*_PROMISES, "limit"), _NOTHING),
-    **dict.fromkeys(("zone", "percent_of_fee", "hours_of_fee"), ()),
-    "claim": ("null", "none", "automatic"),
-    "within_days": ("null", "none", "any time", "anytime", "at any time"),
-}
-"""The fields that can be null, with the other words for it."""
-_IF_EMPTY = {
-    **dict.fromkeys(_PROMISES, "fill it in, or write null for no such promise"),
-    "limit": "write it like {hours: 4, per: month}, or null for no limit",
-    "claim": "write it like {within_days: 30}, or null for credits that nobody has to ask for",
-    "within_days": "write a number of days, or null for any time",
-    "always_open": "list severities, like [down, serious], or write all or none",
-}
-"""YAML reads a field without a value as null, but it is more often one that somebody forgot to fill in."""
-_CHOICES: dict[str, dict[str, tuple[str, ...]]] = {
-    "period": {"month": ("monthly", "calendar month"), "quarter": ("quarterly", "calendar quarter")},
-    "per": {"month": ("calendar month",), "quarter": ("calendar quarter",), "year": ("calendar year",)},
-    "fee": {"days": (), "twelfth": ()},
-    "at_end": {"owed": (), "forfeited": ()},
-}
-_SEVERITIES = dict.fromkeys(Allowances.__struct_fields__, ())
-_READERS: dict[str, Callable[[str], Any]] = {
-    **dict.fromkeys(("version", "zone"), str),
-    "effective_on": values.read_day,
-    **dict.fromkeys(
-        ("major", "excluded", "counts_as_up"), lambda text: read_choice(text, _YES_OR_NO) == "true"
-    ),
-    **dict.fromkeys(("target_percent", "below_percent", "percent_of_fee"), read_percent),
-    **dict.fromkeys(
-        ("close_after_hours", "bridge_hours", "notice_hours", "longer_than_hours", "hours"), values.read_hours
-    ),
-    **dict.fromkeys(("business_day_minutes", "news_grace_minutes"), values.read_minutes),
-    **dict.fromkeys(("min_outage_minutes", "step_minutes", "longer_than_minutes"), values.read_minutes),
-    **dict.fromkeys(_SEVERITIES, values.read_allowance),
-    **{name: partial(read_choice, choices=choices) for name, choices in _CHOICES.items()},
-    "hours_of_fee": values.read_hours_of_fee,
-    "times": values.read_times,
-    "within_days": values.read_days,
-    "at_risk_percent": values.read_whole_percent,
-    "chf_per_hour": values.read_price,
-}
-"""How each field with a single value is read."""
 
 
 def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
@@ -188,8 +150,10 @@ class _Reader:
                 value = self._read_field(written[field.encode_name], field.type, place)
                 found[field.name] = self._read[place] = self._convert(value, field.type, place)
             elif field.required:
-                advice = f"; {_IF_EMPTY[field.name]}" if field.name in _IF_EMPTY else ""
+                advice = f"; {IF_EMPTY[field.name]}" if field.name in IF_EMPTY else ""
                 found[field.name] = self._refuse(place, f"is missing{advice}")
+        if kind is SupportTerms:
+            self._check_open_time(written.get("first_response"), found.get("always_open") or (), at)
         if any(one is UNSET for one in found.values()):
             return UNSET
         try:
@@ -204,19 +168,19 @@ class _Reader:
 
     def _read_field(self, written: Any, kind: Any, at: KeyPath) -> Any:
         name, kinds = str(at[-1]), get_args(kind) or (kind,)
-        if NoneType in kinds and _says(written, _NULLS[name]):
+        if NoneType in kinds and _says(written, NULLS[name]):
             return None
-        if name == "always_open" and _says(written, _NOTHING):
+        if name == "always_open" and _says(written, NOTHING):
             return ()
-        if written == "" and name in _IF_EMPTY:
+        if written == "" and name in IF_EMPTY:
             inherits = ", or leave it out for that of the base" if UnsetType in kinds else ""
-            return self._refuse(at, f"is empty; {_IF_EMPTY[name]}{inherits}")
-        if name in _READERS:
-            return self._read_text(written, _READERS[name], at)
+            return self._refuse(at, f"is empty; {IF_EMPTY[name]}{inherits}")
+        if name in READERS:
+            return self._read_text(written, READERS[name], at)
         if name in WEEKDAYS:
             return self._read_hours(written, at)
         if name == "holidays":
-            return self._read_holidays(written or [], at)
+            return self._read_holidays([] if _says(written, NOTHING) else written or [], at)
         if name == "warn_percent" and isinstance(written, str):
             return self._read_text(written, values.read_whole_percents, at) if written else ()
         if name == "warn_percent":
@@ -228,17 +192,17 @@ class _Reader:
         if name == "always_open":
             return self._read_severities(written, at)
         if name == "plans":
-            return {} if written == [] or _says(written, ("", *_NOTHING)) else self._read_plans(written, at)
+            return {} if written == [] or _says(written, ("", *NOTHING)) else self._read_plans(written, at)
         return self._read_part(written, tuple(one for one in kinds if one not in (NoneType, UnsetType)), at)
 
     def _read_part(self, written: Any, kinds: tuple[type[Struct], ...], at: KeyPath) -> Any:
         """A section, or a part of one. Some have a short form."""
         name = at[-1]
-        if Tiers in kinds and _says(written, _NOTHING):
+        if Tiers in kinds and _says(written, NOTHING):
             return Tiers(())
         if name == "credits" and written == "" and not isinstance(written, _Null) and "plans" not in at:
             written = {}  # the template has its fields as comments
-        if name == "credits" and _says(written, ("", *_NOTHING)):
+        if name == "credits" and _says(written, ("", *NOTHING)):
             return self._refuse(
                 at,
                 "says how credits are given, not whether: write {} for automatic ones. For a promise without "
@@ -246,7 +210,7 @@ class _Reader:
             )
         if name == "claim" and isinstance(written, str):
             written = {"within_days": written.removeprefix("within ")}
-        if name == "limit" and isinstance(written, str) and (found := _LIMIT.fullmatch(written[:_LONGEST])):
+        if name == "limit" and isinstance(written, str) and (found := LIMIT.fullmatch(written[:_LONGEST])):
             written = found.groupdict()
         return self.read_struct(written, kinds, at)
 
@@ -269,11 +233,18 @@ class _Reader:
 
     def _read_severities(self, written: Any, at: KeyPath) -> Any:
         if _says(written, ("all",)):
-            return tuple(_SEVERITIES)
+            return tuple(SEVERITIES)
         if isinstance(written, str):
             written = re.split(r" *, *| and ", written[:_LONGEST])
-        read = partial(read_choice, choices=_SEVERITIES)
+        read = partial(read_choice, choices=SEVERITIES)
         return self._read_list(written, lambda one, at: self._read_text(one, read, at), at)
+
+    def _check_open_time(self, rows: Any, always_open: tuple[str, ...], at: KeyPath) -> None:
+        for deployment, row in rows.items() if isinstance(rows, dict) else ():
+            for severity in always_open if isinstance(row, dict) else ():
+                if OPEN_TIME.search(str(row.get(severity))):
+                    reason = f"is in business hours, but always_open has {severity}; change one of them"
+                    self._refuse((*at, "first_response", deployment, severity), reason)
 
     def _read_hours(self, written: Any, at: KeyPath) -> Any:
         """From "08:00-17:00", from a pair of times, or from a list of either."""

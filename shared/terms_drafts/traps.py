@@ -161,7 +161,7 @@ def _check_tiers(uptime: UptimeTerms, tiers: tuple[Tier, ...]) -> Iterator[Findi
 
 
 def _check_credits(uptime: UptimeTerms, credits: CreditTerms) -> Iterator[Finding]:
-    days = credits.claim and credits.claim.within_days
+    days = credits.claim.within_days if credits.claim else None
     if days is not None and days * 24 <= uptime.close_after_hours:
         values = {"within_days": days, "close_after_hours": uptime.close_after_hours}
         yield Finding("claim_ends_before_close", ("credits", "claim"), values)

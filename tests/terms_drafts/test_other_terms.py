@@ -61,12 +61,12 @@ terms:
     week: {mon: 9am-5pm}
     zone: Asia/Kolkata
     business_day_minutes: 8 h
-    holidays: []
+    holidays: none
     at_risk_percent: 75
     news_grace_minutes: 5
     always_open: down, serious
     first_response:
-      cloud: &times {down: 30 min, serious: 1.5 h, moderate: 1bd, limited: 2bd}
+      cloud: &times {down: 30 min, serious: 1.5 h, moderate: 8 business hours, limited: 2bd}
       on-premises: *times
   quota: ~
   credits: {claim: 30 days, fee: twelfth}
@@ -175,6 +175,18 @@ def test_a_contradiction_is_refused_with_its_line(mistakes, old, new, line, code
     found = mistakes(TERMS.replace(old, new))[0]
     assert found.startswith(f"f:{line}: terms.")
     assert found.endswith(CONTRADICTIONS[code].rpartition("}")[2])
+
+
+def test_all_severities_can_be_always_open(read):
+    text = TERMS.replace("down, serious", "all").replace("business ", "").replace("2bd", "48h")
+    assert read(text).terms.support.always_open == ("down", "serious", "moderate", "limited")
+
+
+def test_business_hours_are_not_read_as_hours_around_the_clock(read, mistakes):
+    assert read(TERMS).terms.support.first_response.cloud.moderate == "8h"
+    assert (
+        "cloud.moderate: is in business hours, but" in mistakes(TERMS.replace("down, serious", "moderate"))[0]
+    )
 
 
 def test_contradictions_are_named_together_with_other_mistakes(mistakes):
