@@ -14,11 +14,13 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, select
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.change_cache import ChangeCache
 from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
 from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
+from services.billing.plans import terms_on
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.seller.store import NO_SELLER, current_seller
 from services.billing.subscription_state import Subscription
@@ -27,6 +29,7 @@ from services.billing.tables import customers
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.money import Amount, format_amount
+from shared.terms_versions import TermsVersions
 from shared.time import SECOND, Instant
 
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30 * SECOND
@@ -102,7 +105,11 @@ def read_overview(
     def count() -> _Counted:
         ids = list_subscription_ids(connection)
         subscriptions = (one for page in read_subscription_pages(connection, ids) for one in page.values())
-        return len(ids), _count_dependents(subscriptions, today), list_pending_ids(connection, rules, today)
+        return (
+            len(ids),
+            _count_dependents(subscriptions, today, accepted_terms(connection)),
+            list_pending_ids(connection, rules, today),
+        )
 
     number, targets, to_invoice = (cache or ChangeCache()).read(connection, now, today, count)
     pages = (to_invoice[start : start + MAX_IN_QUERY] for start in range(0, len(to_invoice), MAX_IN_QUERY))
@@ -128,13 +135,16 @@ def _sum_imported(connection: Connection, rules: InvoicingRules) -> ImportedInvo
     )
 
 
-def _count_dependents(subscriptions: Iterable[Subscription], today: date) -> list[Dependents]:
+def _count_dependents(
+    subscriptions: Iterable[Subscription], today: date, versions: TermsVersions
+) -> list[Dependents]:
     accounts: dict[str | None, list[str]] = {}
     for one in subscriptions:
         if one.runs_on(today):
             targets: Iterable[str | None] = one.targets_on(today)
             # Nobody promises the uptime of what customers run themselves.
-            for target in targets or ([None] if one.deployment_on(today) == "cloud" else []):
+            is_promised = one.deployment_on(today) == "cloud" and terms_on(one, today, versions).terms.uptime
+            for target in targets or ([None] if is_promised else []):
                 accounts.setdefault(target, []).append(one.started.account)
     return [
         Dependents(target=target, subscriptions=len(every), account=every[0])

@@ -138,6 +138,12 @@ def serve_billing(billing):
         yield
 
 
+def test_no_target_is_missed_where_no_uptime_is_promised(http):
+    start(http, "S-1", targets=[], plan="none")
+    start(http, "S-2", targets=[], plan="gold")
+    assert [one["subscriptions"] for one in http.get("/overview").json()["targets"]] == [1]
+
+
 def start_on(billing, *plans):
     """A monthly subscription since October, invoiced to December. Each of `plans` is a date and a plan."""
     billing.start(term="month", starts_on="2025-10-01")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import csv
 import io
+from contextlib import suppress
 from functools import partial
 from hashlib import sha256
 from typing import Any
@@ -45,8 +46,10 @@ def show(request: StaffRequest) -> Response:
 @SCREEN.get("/subscriptions/import/template")
 def download_template(request: StaffRequest) -> Response:
     """A file with every column. It has no example row, which somebody might import."""
-    text = io.StringIO()
-    csv.writer(text, delimiter=";").writerow(COLUMNS | (PLAN_COLUMN if fetch_plans(request.billing) else {}))
+    text, columns = io.StringIO(), COLUMNS
+    with suppress(ServiceAway):
+        columns = COLUMNS | (PLAN_COLUMN if fetch_plans(request.billing) else {})
+    csv.writer(text, delimiter=";").writerow(columns)
     headers = {"Content-Disposition": 'attachment; filename="customers.csv"'}
     # Excel reads and saves UTF-8 only with a byte order mark.
     return Response(text.getvalue().encode("utf-8-sig"), media_type="text/csv", headers=headers)
