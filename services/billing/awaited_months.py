@@ -27,7 +27,7 @@ def find_awaited_months(
         before = month_of(start) if start < end else next_month(month_of(start))
         if month := _last_month_before(subscription, before, versions):
             months[_ends_quarter(subscription, month, versions)][subscription.id] = month
-    awaited = {}
+    awaited: dict[str, date] = {}
     for with_quarter, some in months.items():
         if some:
             booked = find_booked_months(connection, set(some.values()), list(some), with_quarter=with_quarter)

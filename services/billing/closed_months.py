@@ -93,7 +93,7 @@ def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[
     described = []
     for row in months:
         subscription = subscriptions.get(row.subscription)
-        promise = subscription and uptime_promise(subscription, row.month, versions)
+        promise = None if subscription is None else uptime_promise(subscription, row.month, versions)
         counts_as_up = promise is not None and promise.maintenance.counts_as_up
         month = {name: value for name, value in row._mapping.items() if name != "quarter"}
         month["measured_ms"] += (row.excluded_ms or 0) if counts_as_up else 0
