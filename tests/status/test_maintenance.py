@@ -135,7 +135,7 @@ def test_terms_are_published_with_their_author_and_not_for_today(
     today = str(local_date(wall_clock(), "Europe/Zurich"))
     for wrong, place in (
         ({"effective_on": today}, ["body", "effective_on"]),
-        ({"terms": {**built_in["terms"], "zone": "Europe/Berlin"}}, ["body", "terms"]),
+        ({"terms": {**built_in["terms"], "zone": "Europe/Berlin"}}, ["body", "terms", "zone"]),
         ({"terms": {**built_in["terms"], "outage": {}}}, ["body", "terms", "outage"]),
     ):
         answer = ask(page, "POST", "/terms", new | {"version": "2031"} | wrong)
