@@ -14,7 +14,7 @@ from services.status.page_config import public_id
 from services.status.site import SlaDocument, SlaVersion
 from shared.locale import LANGUAGES
 from shared.terms_versions import TermsVersion
-from shared.terms_wording.describe import describe_terms
+from shared.terms_wording.describe import describe_terms, shown_version
 from shared.terms_wording.sections import Section
 
 _Words = list[Section] | None
@@ -47,15 +47,8 @@ def _versions(
     for number, (version, words) in enumerate(changes, 1):
         if words is not None:
             yield SlaVersion(
-                _public_name(version, public),
+                shown_version(version.version, version.terms, public),
                 version.effective_on,
                 changes[number][0].effective_on if number < len(changes) else None,
                 {language: describe_terms(version.terms, language, plan) for language in LANGUAGES},
             )
-
-
-def _public_name(version: TermsVersion, public: Sequence[str]) -> str:
-    """Nothing for a version that is named after a plan that is not public, like "2027-acme"."""
-    name = version.version.casefold()
-    is_telling = any(plan.casefold() in name for plan in version.terms.plans if plan not in public)
-    return "" if is_telling else version.version

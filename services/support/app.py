@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import structlog
+from aiokafka.errors import KafkaError
 from sqlalchemy import Engine
 
 from services.support import metrics
@@ -26,6 +27,7 @@ from services.support.gauges import update_gauges
 from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
 from services.support.notifications.pending_notifications import ensure_notifications_start
+from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_notifications
 from services.support.rejections.consumer import follow_rejections
 from services.support.restore_database import restore_at_start
@@ -33,6 +35,7 @@ from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
 from services.support.tickets.without_support import watch_new_tickets
 from shared.database import Clock, lock_database_file, migrate, open_engine, wall_clock, write_transaction
+from shared.errors import OperatorError
 from shared.event_outbox import publish_outbox
 from shared.health import Heartbeat, check_port
 from shared.metrics import update_lag
@@ -45,6 +48,8 @@ log = structlog.get_logger()
 
 _WAIT_FOR_KAFKA_S = 30.0
 _GAUGES_EVERY_S = 5.0
+_CATCH_UP_RETRY_S = 5.0
+_CATCH_UP_MOST_S = 300.0
 
 
 async def serve(
@@ -79,6 +84,7 @@ async def _run(
     may_ingest, mailbox = asyncio.Event(), MailboxState()
     subscriber = subscribe(connection, engine, settings, clock, heartbeat.busy)
     terms = TermsFollower(connection, engine, terms_records, settings.set_zone)
+    notices = NoticeGate(engine, partial(_catch_up_for_notices, engine, connection, subscriber, terms))
 
     def ready() -> list[str]:
         email_problems = mailbox_problems(settings, mailbox, watched=may_ingest.is_set())
@@ -102,7 +108,10 @@ async def _run(
             clock,
             beat("outbox"),
         ),
-        "notifications": write_notifications(engine, settings, clock, beat("notifications")),
+        "notifications": write_notifications(
+            engine, settings, clock, beat("notifications"), notices.is_released
+        ),
+        "notices": notices.run(),
         "new tickets": watch_new_tickets(engine, settings, clock, beat("new tickets")),
         "rejections": follow_rejections(connection, engine, clock),
         "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges")),
@@ -142,6 +151,25 @@ async def _wait_for_subscriptions(
         await connection.connected.wait()
     await wait_for_subscriptions(subscriber.consumer, connection.kafka, engine)
     may_ingest.set()
+
+
+async def _catch_up_for_notices(
+    engine: Engine, connection: KafkaConnection, subscriber: Any, terms: TermsFollower
+) -> None:
+    """Return once the terms and subscriptions that are on the log now are known here."""
+    await connection.connected.wait()
+    while True:
+        try:
+            await asyncio.to_thread(terms.catch_up)
+            # A partition that ends with the marker of a transaction never looks consumed.
+            async with asyncio.timeout(_CATCH_UP_MOST_S):
+                return await wait_for_subscriptions(subscriber.consumer, connection.kafka, engine)
+        except TimeoutError:
+            log.warning("support.notices.subscriptions_behind")
+            return None
+        except (KafkaError, OperatorError, OSError) as error:
+            log.warning("support.notices.waiting", error=str(error) or type(error).__name__)
+        await asyncio.sleep(_CATCH_UP_RETRY_S)
 
 
 async def _gauges_loop(

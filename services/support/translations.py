@@ -1,7 +1,8 @@
 """How emails write severities, support hours, amounts and instants in each language.
 
-The words are in `email/templates/*.toml`. Dates and lists are as on pages, see `shared/locale.py`. A blank at
-which a line must not break is U+00A0; the plain text of an email has an ordinary blank there.
+The words are in `email/templates/*.toml` and `shared/terms_wording/`. Dates and lists are as on pages, see
+`shared/locale.py`. A blank at which a line must not break is U+00A0; the plain text of an email has an
+ordinary blank there.
 """
 
 from __future__ import annotations
@@ -9,12 +10,12 @@ from __future__ import annotations
 from datetime import datetime
 from decimal import Decimal
 from functools import cache
-from itertools import groupby
 
 from shared.calendar import zone
 from shared.format_duration import format_minutes
 from shared.locale import Language, Locale, read_translations
-from shared.terms import WEEKDAYS, Allowance, Week
+from shared.terms import Allowance, Week
+from shared.terms_wording.locale import terms_locale
 
 _HARD_BLANK = "\u00a0"
 
@@ -27,8 +28,7 @@ def email_locale(language: Language) -> Locale:
 
 def severity_names(language: Language) -> dict[str, str]:
     """What each severity is called in emails: as on the published page."""
-    names: dict[str, str] = email_locale(language).translations["severity_names"]
-    return names
+    return terms_locale(language).severity_names
 
 
 def severity_keywords(language: Language) -> dict[str, str]:
@@ -50,10 +50,7 @@ def format_duration(minutes: int) -> str:
 
 def format_number(value: Decimal | int, language: Language) -> str:
     """A number without zeros at its end: "1’000", "99,5"."""
-    locale = email_locale(language)
-    whole, _, fraction = f"{Decimal(value):,f}".partition(".")
-    decimals = fraction.rstrip("0")
-    return whole.replace(",", locale.text("thousands")) + (decimals and locale.text("decimal") + decimals)
+    return email_locale(language).number(value)
 
 
 def format_percent(value: Decimal | int, language: Language) -> str:
@@ -68,25 +65,12 @@ def format_money(value: Decimal, language: Language) -> str:
 
 def format_allowance(value: Allowance, language: Language) -> str:
     """An allowance of the terms: "4 h", "2 jours ouvrés"."""
-    if value.endswith("h"):
-        return format_duration(int(value[:-1]) * 60)
-    return email_locale(language).count("business_days", int(value[:-2]))
+    if value.endswith("bd"):
+        return terms_locale(language).allowance(value)
+    return format_duration(int(value[:-1]) * (60 if value.endswith("h") else 1))
 
 
 def format_support_hours(week: Week, language: Language) -> str:
-    """Support hours: "de lundi à vendredi, 08:00–17:00"; days with the same hours together."""
-    locale = email_locale(language)
-    weekdays = locale.translations["weekdays"]
-
-    def hours(day: int) -> str:
-        return locale.listing(
-            [f"{start}–{end}" for start, end in getattr(week, WEEKDAYS[day]) if start != end]
-        )
-
-    parts = []
-    for text, same in groupby(range(len(WEEKDAYS)), hours):
-        first, *others = [weekdays[day] for day in same]
-        if text:
-            name = locale.text("through").format(first, others[-1]) if others else first
-            parts.append(f"{name}, {text}")
-    return "; ".join(parts) or locale.text("none")
+    """Support hours: "du lundi au vendredi, 08:00–17:00"; days with the same hours together."""
+    parts = [f"{days}, {hours}" for days, hours in terms_locale(language).week(week)]
+    return "; ".join(parts) or email_locale(language).text("none")

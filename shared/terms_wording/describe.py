@@ -6,7 +6,8 @@ staff are warned of a deadline), is not mentioned: terms with the same words are
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from datetime import date
 
 from shared.locale import Language
 from shared.terms import DEFAULT_BRIDGE_HOURS, Terms
@@ -16,12 +17,16 @@ from shared.terms_wording.sections import Block, Section, SectionKey
 
 
 def describe_terms(
-    terms: Terms, language: Language, plan: str | None = None, currency: str | None = None
+    terms: Terms,
+    language: Language,
+    plan: str | None = None,
+    currency: str | None = None,
+    since: date = date.min,
 ) -> list[Section]:
     """The sections that `plan` has (None, or an unknown one: the base), in the order of the SLA page.
 
     `terms` is the whole document, because a gap in the measurements is judged by the base under every plan.
-    `currency` is that of the reader's subscription, where it is known.
+    `currency` is that of the reader's subscription, where it is known. Holidays before `since` are left out.
     """
     locale, own = terms_locale(language), terms.for_plan(plan)
     blocks: dict[SectionKey, Iterable[Block]] = {}
@@ -36,7 +41,14 @@ def describe_terms(
         if own.outage is not None or credits.has_credit(own.uptime):
             blocks["credits"] = credits.describe_settlement(locale, own.credits, own.uptime, own.outage)
     if own.support is not None:
-        blocks["support"] = support.describe_support(locale, own.support, own.support.zone or own.zone)
+        blocks["support"] = support.describe_support(locale, own.support, own.support.zone or own.zone, since)
     if own.quota is not None:
         blocks["quota"] = support.describe_quota(locale, own.quota, currency)
     return [Section(key, locale.text(f"title_{key}"), tuple(its)) for key, its in blocks.items()]
+
+
+def shown_version(version: str, terms: Terms, plans: Collection[str | None]) -> str:
+    """The name of a version for a reader who may know of `plans` only: "" where it tells of another one, as
+    "2027-acme" does."""
+    name = version.casefold()
+    return "" if any(plan.casefold() in name for plan in terms.plans if plan not in plans) else version

@@ -13,7 +13,7 @@ from shared.terms_wording.locale import TermsLocale
 from shared.terms_wording.sections import Block, Table
 
 
-def describe_support(locale: TermsLocale, support: SupportTerms, zone: str) -> Iterator[Block]:
+def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, since: date) -> Iterator[Block]:
     """The times for a first response, and the hours in which they run, in the time zone `zone`."""
     yield _response_times(locale, support)
     yield locale.paragraph("acknowledgement")
@@ -29,7 +29,7 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str) -> I
     if days := tuple((name[0].upper() + name[1:], hours) for name, hours in locale.week(support.week)):
         head = locale.text("head_days"), locale.text("head_hours")
         yield Table("week", locale.text("week", zone=zone), head, days)
-    yield from _holidays(locale, support)
+    yield from _holidays(locale, support, since)
 
 
 def describe_quota(locale: TermsLocale, quota: QuotaTerms, currency: str | None) -> Iterator[Block]:
@@ -61,7 +61,7 @@ def _response_times(locale: TermsLocale, support: SupportTerms) -> Table:
     )
 
 
-def _holidays(locale: TermsLocale, support: SupportTerms) -> Iterator[Table]:
+def _holidays(locale: TermsLocale, support: SupportTerms, since: date) -> Iterator[Table]:
     """The closed dates, a row for each year; then the dates with hours of their own."""
     hours: dict[date, str] = {}
     for holiday in support.holidays:  # of two for one date the later counts
@@ -69,7 +69,8 @@ def _holidays(locale: TermsLocale, support: SupportTerms) -> Iterator[Table]:
             hours[holiday.date] = locale.opening_hours(holiday.hours)
         else:
             hours[holiday] = ""
-    if closed := sorted(day for day in hours if not hours[day]):
+    dates = sorted(day for day in hours if day >= since)
+    if closed := [day for day in dates if not hours[day]]:
         years = tuple(
             (str(year), ", ".join(map(locale.day_of_year, days)))
             for year, days in groupby(closed, lambda day: day.year)
@@ -77,6 +78,6 @@ def _holidays(locale: TermsLocale, support: SupportTerms) -> Iterator[Table]:
         yield Table(
             "holidays", locale.text("holidays"), (locale.text("head_year"), locale.text("head_closed")), years
         )
-    if special := tuple((locale.day(day), hours[day]) for day in sorted(hours) if hours[day]):
+    if special := tuple((locale.day(day), hours[day]) for day in dates if hours[day]):
         head = locale.text("head_date"), locale.text("head_hours")
         yield Table("special_hours", locale.text("special_hours"), head, special)

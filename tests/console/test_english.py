@@ -10,7 +10,8 @@ SERVICES = Path(__file__).parents[2] / "services"
 CONSOLE = sorted(SERVICES.glob("console/templates/*/en.toml"))
 STATUS_PAGE = [SERVICES / "status/pages/translations/en.toml"]
 EMAILS = sorted(SERVICES.glob("support/email/templates/*en.t*"))
-EVERYWHERE = [*CONSOLE, *STATUS_PAGE, *EMAILS, SERVICES / "billing/locales/en.toml"]
+TERMS = SERVICES.parent / "shared/terms_wording/translations/en.toml"
+EVERYWHERE = [*CONSOLE, *STATUS_PAGE, *EMAILS, SERVICES / "billing/locales/en.toml", TERMS]
 
 WORDING = [
     (EVERYWHERE, r"\bworking days?\b", "business day"),

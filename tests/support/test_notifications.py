@@ -323,7 +323,7 @@ def test_new_terms_are_announced_once_to_each_contact_when_their_document_is_kno
     assert support.write() == []
     support.consume(published())
     assert support.write() == ["terms/v2/A-1/C-1", "terms/v2/A-1/C-2"]
-    assert "99,5 % par mois civil" in support.emails()["terms/v2/A-1/C-1"].text
+    assert "au moins 99,5 % pour" in support.emails()["terms/v2/A-1/C-1"].text
     support.consume(notice(offset=7))
     assert len(support.write()) == 2
     support.consume(published("v3"), notice(offset=8, version="v3"))

@@ -23,6 +23,7 @@ from services.status.pages.statuspage_api import statuspage_documents, uptime_do
 from services.status.site import Component, ConditionChange, Group, MaintenanceWindow, Site
 from shared.calendar import add_months, day_start, local_date
 from shared.locale import LANGUAGES, Language
+from shared.terms_wording.locale import terms_locale
 from shared.time import DAY
 
 GROUPED_OVER = 40
@@ -206,8 +207,8 @@ class SiteFiles:
                 values = {"document": document, "version": version, "offered": offered, "today": today}
                 for language in LANGUAGES:
                     path = f"{language}/{document.folder}{folder}index.html"
-                    page = partial(self._renderer.page, site, language, "sla.html", path)
-                    render = partial(page, has_times=False, is_dated=bool(folder), **values)
+                    page = partial(self._renderer.page, site, language, "sla.html", path, has_times=False)
+                    render = partial(page, wording=terms_locale(language), is_dated=bool(folder), **values)
                     yield PageFile(path, shows, render, urgent=not folder)
 
 

@@ -1,8 +1,8 @@
 """Render an email's template and values to a subject, plain text and HTML with the same words.
 
-A template consists of blocks with blank lines between them: first the subject, then paragraphs, rows of a
-table (`| label | value`) and links. Values are one line each and never markup: they cannot add a block, a
-header or a tag.
+A template consists of blocks with blank lines between them: first the subject, then paragraphs, headings
+(`|= title`, or `|- title` below one), rows of a table (`| label | value`) and links. Values are one line each
+and never markup: they cannot add a block, a header or a tag.
 """
 
 from __future__ import annotations
@@ -33,11 +33,13 @@ class RenderedEmail(Struct, frozen=True):
 
 
 class Block(Struct, frozen=True):
-    """A paragraph of lines, rows of a table, or a link."""
+    """A paragraph of lines, rows of a table, a link, or a heading with the sign that underlines it."""
 
     lines: Sequence[str] = ()
     rows: Sequence[tuple[str, str]] = ()
     link: str = ""
+    heading: str = ""
+    underline: str = ""
 
 
 def _environment(*, autoescape: bool) -> Environment:
@@ -91,6 +93,8 @@ def _sanitize(value: Any, longest: int) -> Any:
 
 def _parse_block(part: str) -> Block:
     lines = [line.strip() for line in part.splitlines() if line.strip()]
+    if lines[0].startswith(("|=", "|-")):
+        return Block(heading=" ".join(lines)[2:].strip(), underline=lines[0][1])
     if all(line.startswith("|") for line in lines):
         rows = [line[1:].split("|", 1) for line in lines]
         return Block(rows=[(label.strip(), value.strip()) for label, value in rows])
@@ -102,6 +106,8 @@ def _plain_text(block: Block) -> str:
     if block.rows:
         width = min(max(len(label) for label, _ in block.rows), _LONGEST_LABEL) + 2
         text = "\n".join(_plain_row(label + ":", value, width) for label, value in block.rows)
+    elif block.heading:
+        text = f"{_wrap(block.heading)}\n{block.underline * min(len(block.heading), _WIDTH)}"
     else:
         text = block.link or _wrap("\n".join(block.lines))
     return text.replace("\u00a0", " ")

@@ -45,6 +45,10 @@ _QUOTA_DELAY_MS = 2 * SECOND
 highest."""
 
 
+class ObsoleteNotification(Exception):
+    """Why nobody has to be notified any more."""
+
+
 class PendingNotification(BaseModel):
     """A notification whose emails are not written yet."""
 

@@ -2,25 +2,28 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from datetime import date, timedelta
 from typing import Any
 from urllib.parse import quote
 
-from msgspec import Struct
+from msgspec.structs import asdict
 
+from services.support.notifications.terms_notices import CustomerPlan
 from services.support.translations import (
     email_locale,
-    format_allowance,
     format_duration,
     format_instant,
-    format_money,
     format_percent,
-    format_support_hours,
     severity_names,
 )
 from shared import events
 from shared.locale import Language
-from shared.terms import Terms, Tiers
+from shared.terms import Terms
+from shared.terms_wording.changes import compare_sections
+from shared.terms_wording.describe import describe_terms, shown_version
+from shared.terms_wording.locale import terms_locale
+from shared.terms_wording.sections import Block, Table
 from shared.time import Instant
 
 _DAY = timedelta(days=1)
@@ -80,43 +83,40 @@ def deadline_values(
     }
 
 
-def terms_values(event: events.TermsNoticeDue, terms: Terms, language: Language) -> dict[str, Any]:
-    """The main points of new terms."""
-    locale, support, credit = email_locale(language), terms.support, terms.uptime.credit
-    tiers = credit.tiers if isinstance(credit, Tiers) else ()
-    maintenance, response = terms.uptime.maintenance, support.first_response
+def terms_values(
+    event: events.TermsNoticeDue,
+    terms: Terms,
+    language: Language,
+    before: Terms | None = None,
+    plans: Sequence[CustomerPlan] = (CustomerPlan(),),
+) -> dict[str, Any]:
+    """New terms for each of the customer's `plans`, and how they differ from those `before`, if known."""
+    locale, since = email_locale(language), event.effective_on
+
+    def plan_values(one: CustomerPlan) -> dict[str, Any]:
+        new = describe_terms(terms, language, one.plan, since=since)
+        old = new if before is None else describe_terms(before, language, one.plan_before, since=since)
+        return {
+            "name": one.plan or "",
+            "subscriptions": list(one.subscriptions) if len(plans) > 1 else [],
+            "changes": [asdict(change) for change in compare_sections(old, new, locale.text("colon"))],
+            "sections": [
+                {"title": section.title, "blocks": [_block_values(block) for block in section.blocks]}
+                for section in new
+            ],
+        }
+
     return {
-        "version": event.version,
-        "effective": locale.day(event.effective_on),
-        "uptime_target": format_percent(terms.uptime.target_percent, language),
-        "uptime_rule": _rule_name(credit),
-        "tiers": [
-            {
-                "below": format_percent(tier.below_percent, language),
-                "fee": format_percent(tier.percent_of_fee, language),
-            }
-            for tier in sorted(tiers, key=lambda tier: tier.below_percent, reverse=True)
-        ],
-        "outage_hours": format_duration(terms.outage.longer_than_hours * 60),
-        "outage_rule": _rule_name(terms.outage.credit),
-        "maintenance": format_duration(maintenance.notice_hours * 60) if maintenance.excluded else "",
-        "support_hours": format_support_hours(support.week, language),
-        "holidays": bool(support.holidays),
-        "responses": [
-            {
-                "severity": name,
-                "cloud": format_allowance(getattr(response.cloud, severity), language),
-                "on_premises": format_allowance(getattr(response.on_premises, severity), language),
-            }
-            for severity, name in severity_names(language).items()
-        ],
-        "money_per_hour": format_money(terms.quota.chf_per_hour, language),
-        "warnings": locale.listing(
-            [format_percent(one, language) for one in sorted(set(terms.quota.warn_percent))]
-        )
-        or locale.text("none"),
+        "version": shown_version(event.version, terms, [one.plan for one in plans]),
+        "effective": locale.day(since),
+        "transition": terms_locale(language).text("transition"),
+        "nothing": terms_locale(language).text("nothing"),
+        "is_compared": before is not None,
+        "plans": [plan_values(one) for one in plans],
     }
 
 
-def _rule_name(rule: Struct) -> str:
-    return str(rule.__struct_config__.tag)
+def _block_values(block: Block) -> dict[str, Any]:
+    if isinstance(block, Table):
+        return {"text": block.caption, "rows": block.labelled_rows()}
+    return {"text": block.text, "rows": []}

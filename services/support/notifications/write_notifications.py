@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from datetime import date
 from typing import Any
 
-import msgspec
 import structlog
 from sqlalchemy import Connection, Engine, Row, select
 
@@ -18,11 +16,17 @@ from services.support.email.compose_email import HeaderInjection
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
-from services.support.notifications.pending_notifications import PENDING, make_id, set_state
+from services.support.notifications.pending_notifications import (
+    PENDING,
+    ObsoleteNotification,
+    make_id,
+    set_state,
+)
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
+from services.support.notifications.terms_notices import TermsUnknown, find_notice
 from services.support.plans import read_terms
 from services.support.settings import SupportSettings
-from services.support.tables import notifications, quotas, subscriptions, terms, tickets
+from services.support.tables import notifications, quotas, subscriptions, tickets
 from shared import events
 from shared.calendar import add_months, local_date, term_of
 from shared.codec import decode_emitted_event
@@ -30,7 +34,6 @@ from shared.database import Clock, WriteWatch, lock_name, read_transaction, writ
 from shared.email_address import InvalidAddress
 from shared.failpoints import failpoint
 from shared.locale import Language
-from shared.terms import Terms
 from shared.time import MINUTE, SECOND, Instant
 
 log = structlog.get_logger()
@@ -43,28 +46,28 @@ _RETRY_TERMS_MS = 2 * SECOND
 
 Values = Callable[[Language], dict[str, Any]]
 """The values of a template in one language."""
-
-
-class ObsoleteNotification(Exception):
-    """Why nobody has to be notified any more."""
-
-
-class TermsUnknown(Exception):
-    """The terms were announced, but their document has not been consumed yet."""
+IsReleased = Callable[[str], bool]
+"""Whether the notice of new terms with this id may be written; see `NoticeGate`."""
 
 
 async def write_notifications(
-    engine: Engine, settings: SupportSettings, clock: Clock, progress: Callable[[], None]
+    engine: Engine,
+    settings: SupportSettings,
+    clock: Clock,
+    progress: Callable[[], None],
+    is_released: IsReleased = lambda _: True,
 ) -> None:
     """Write the emails of notifications until cancelled. Raises what the database raises."""
     writes = WriteWatch(engine)
     while True:
         progress()
-        if not await asyncio.to_thread(write_due_notifications, engine, settings, clock):
+        if not await asyncio.to_thread(write_due_notifications, engine, settings, clock, is_released):
             await writes.wait(_LOOK_EVERY_S)
 
 
-def write_due_notifications(engine: Engine, settings: SupportSettings, clock: Clock) -> int:
+def write_due_notifications(
+    engine: Engine, settings: SupportSettings, clock: Clock, is_released: IsReleased = lambda _: True
+) -> int:
     """Write the emails of notifications that are due, in one transaction; returns how many notifications."""
     now, c = clock(), notifications.c
     is_due = c.state.in_(PENDING) & (c.next_attempt_at <= now)
@@ -77,7 +80,11 @@ def write_due_notifications(engine: Engine, settings: SupportSettings, clock: Cl
         # One that is being cancelled is skipped: nobody waits for the other, so that neither waits for ever.
         rows = connection.execute(due.with_for_update(skip_locked=True)).all()
         for row in rows:
-            _write_notification(connection, settings, row, now)
+            if row.kind == "terms" and not is_released(row.notification):
+                reason = "waits for the latest terms and subscriptions"
+                set_state(connection, row.notification, row.state, reason, now + _RETRY_TERMS_MS)
+            else:
+                _write_notification(connection, settings, row, now)
         failpoint("notifications.writing")
     return len(rows)
 
@@ -133,26 +140,9 @@ def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any
             severity = None if ticket is None else ticket.severity
             return lambda language: deadline_values(event, severity, language, zone, settings.console_url)
         case events.TermsNoticeDue():
-            _refuse_outdated_terms(connection, event, local_date(now, zone))
-            c = terms.c
-            published = (c.version == event.version) & (c.effective_on == event.effective_on)
-            document = connection.execute(select(c.document).where(published)).scalar_one_or_none()
-            if document is None:
-                raise TermsUnknown
-            return lambda language: terms_values(event, msgspec.json.decode(document, type=Terms), language)
+            notice = find_notice(connection, event, local_date(now, zone))
+            return lambda language: terms_values(event, notice.terms, language, notice.before, notice.plans)
     raise AssertionError(f"nobody is notified of {type(event).__name__}")
-
-
-def _refuse_outdated_terms(connection: Connection, event: events.TermsNoticeDue, today: date) -> None:
-    """Raises ObsoleteNotification where these terms will not apply to the account any more."""
-    c = terms.c
-    newer = select(c.version).where(c.effective_on > event.effective_on, c.effective_on <= today)
-    if connection.execute(newer.limit(1)).first() is not None:
-        raise ObsoleteNotification("newer terms are in force")
-    its_ends = select(subscriptions.c.ends_on).where(subscriptions.c.account == event.account)
-    ends = connection.execute(its_ends).scalars().all()
-    if ends and all(ends_on is not None and ends_on <= today for ends_on in ends):
-        raise ObsoleteNotification("the subscription has ended")
 
 
 def _find_quota(
