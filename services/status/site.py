@@ -326,7 +326,7 @@ class Site(Struct, frozen=True):
     consumed_until: int | None = None
     """While Kafka is away: up to when all events were read."""
     decides_credits: bool = True
-    """Whether every customer's credits follow from figures like these."""
+    """Whether the credits of the base and of every public plan follow from figures like these."""
     sla: tuple[SlaDocument, ...] = ()
     """The public terms, the base first; nothing where there is no SLA page."""
 

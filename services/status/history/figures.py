@@ -7,6 +7,7 @@ outage leave out.
 from __future__ import annotations
 
 from bisect import bisect_right
+from collections.abc import Iterable
 from datetime import date
 
 from msgspec.structs import replace
@@ -52,9 +53,10 @@ def changes_earlier_months(terms: TermsVersions) -> bool:
     )
 
 
-def decides_credits(terms: Terms) -> bool:
-    """Whether every customer's credits follow from figures that are counted like the page's."""
-    if terms.uptime is None or any(one.uptime != terms.uptime for one in terms.of_all_plans()):
+def decides_credits(terms: Terms, public_plans: Iterable[str]) -> bool:
+    """Whether the credits of the base and of every public plan follow from figures that are counted like the
+    page's. Other plans must not show, not even in this."""
+    if terms.uptime is None or any(terms.for_plan(plan).uptime != terms.uptime for plan in public_plans):
         return False
     return terms.uptime.credit != Tiers(()) or terms.outage is not None
 

@@ -373,7 +373,7 @@ class PageProjection:
             tuple(one for one in maintenance if one.ends_at > self._now.shown_from),
             {month: self._changes[month] for month in sorted(self._changes, reverse=True)},
             self._consumed_until(),
-            decides_credits=decides_credits(self.state.terms.on(self._now.today).terms),
+            decides_credits=decides_credits(self.state.terms.on(self._now.today).terms, config.public_plans),
             sla=self._public_terms(),
         )
 
