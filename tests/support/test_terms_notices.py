@@ -1,26 +1,39 @@
 """The email about new terms says what changes for that customer, and nothing of other plans."""
 
 import asyncio
-from datetime import date
+import signal
+from datetime import date, timedelta
 from decimal import Decimal
 
 import pytest
+from kafka import KafkaProducer
 from msgspec.structs import replace
 
+from cli.local.ports import free_port
+from cli.publish import publish_events
+from services.support.app import serve
 from services.support.contacts.contacts import Contact
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_due_notifications
+from services.support.settings import SupportSettings
+from services.support.tables import SUPPORT_DATABASE
 from shared import events
+from shared.calendar import local_date
+from shared.codec import encode
+from shared.database import migrate, open_engine, wall_clock
+from shared.events.terms import terms_event
 from shared.locale import LANGUAGES
 from shared.terms import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Plan
 from shared.terms_wording.describe import describe_terms
 from shared.time import MINUTE
+from shared.topics import NOTICES
 from tests.stored_terms import store_terms
 from tests.support.test_email_templates import OTHER_TERMS, render_terms
 from tests.support.test_notifications import YEAR, Support, notice, subscribed
 from tests.waiting import until
 
 DAY = date(2027, 1, 1)
+ANNA = Contact("C-1", "A-1", ("anna@demo.example",), "Anna", "en")
 
 
 def uptime(percent):
@@ -37,7 +50,7 @@ def on_plan(plan, subscription="S-1"):
 
 @pytest.fixture
 def support(engine):
-    return Support(engine, Contact("C-1", "A-1", ("anna@demo.example",), "Anna", "en"))
+    return Support(engine, ANNA)
 
 
 def email(support, before, after, *subscription_events, version="v2"):
@@ -161,3 +174,24 @@ async def test_a_notice_that_overtakes_a_change_of_plan_waits_for_it(support):
     await until(write)
     running.cancel()
     assert "plan gold" in write()[0].text
+
+
+async def test_the_service_writes_the_email_from_what_is_on_the_topics(topics, tmp_path):
+    settings = SupportSettings(port=free_port())
+    engine = open_engine(settings.engine_url(tmp_path), SUPPORT_DATABASE)
+    migrate(engine, SUPPORT_DATABASE)
+    support = Support(engine, ANNA)
+    day = local_date(wall_clock(), BUILT_IN.zone) + timedelta(days=30)
+    new = terms_event("v2", day, True, terms(gold="99.9"))
+    await publish_events(topics, [on_plan("gold"), new], "/garant/test")
+    producer = KafkaProducer(bootstrap_servers=topics.bootstrap)
+    producer.send(topics.topic(NOTICES), key=b"A-1", value=encode(replace(notice(), effective_on=day)))
+    producer.close()
+    service = asyncio.create_task(serve(settings, topics, tmp_path))
+    await until(lambda: service.done() or support.emails())
+    assert not service.done(), service.exception()
+    signal.raise_signal(signal.SIGTERM)
+    await service
+    text = " ".join(support.emails()["terms/v2/A-1/C-1"].text.split())
+    engine.dispose()
+    assert "Before: We promise an uptime of at least 99.5% in each calendar month. New: We promise" in text
