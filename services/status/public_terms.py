@@ -24,16 +24,15 @@ _Words = list[Section] | None
 def public_terms(accepted: Sequence[TermsVersion], plans: Sequence[str]) -> tuple[SlaDocument, ...]:
     """The base, and those of `plans` that any version has. The built-in terms are not among the accepted
     ones, so that nobody publishes another vendor's promise."""
+    private = {plan for version in accepted for plan in version.terms.plans} - set(plans)
     documents = (
-        SlaDocument("" if plan is None else public_id(plan), plan, tuple(_versions(accepted, plan, plans)))
+        SlaDocument("" if plan is None else public_id(plan), plan, tuple(_versions(accepted, plan, private)))
         for plan in (None, *dict.fromkeys(plans))
     )
     return tuple(document for document in documents if document.versions)
 
 
-def _versions(
-    accepted: Sequence[TermsVersion], plan: str | None, public: Sequence[str]
-) -> Iterator[SlaVersion]:
+def _versions(accepted: Sequence[TermsVersion], plan: str | None, private: set[str]) -> Iterator[SlaVersion]:
     """The versions that changed something for `plan`, the earliest first."""
     by_date: dict[date, tuple[TermsVersion, _Words]] = {}
     for version in accepted:
@@ -47,7 +46,7 @@ def _versions(
     for number, (version, words) in enumerate(changes, 1):
         if words is not None:
             yield SlaVersion(
-                shown_version(version.version, version.terms, public),
+                shown_version(version.version, private),
                 version.effective_on,
                 changes[number][0].effective_on if number < len(changes) else None,
                 {language: describe_terms(version.terms, language, plan) for language in LANGUAGES},

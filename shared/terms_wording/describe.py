@@ -6,7 +6,7 @@ staff are warned of a deadline), is not mentioned: terms with the same words are
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from datetime import date
 
 from shared.locale import Language
@@ -47,8 +47,6 @@ def describe_terms(
     return [Section(key, locale.text(f"title_{key}"), tuple(its)) for key, its in blocks.items()]
 
 
-def shown_version(version: str, terms: Terms, plans: Collection[str | None]) -> str:
-    """The name of a version for a reader who may know of `plans` only: "" where it tells of another one, as
-    "2027-acme" does."""
-    name = version.casefold()
-    return "" if any(plan.casefold() in name for plan in terms.plans if plan not in plans) else version
+def shown_version(version: str, private_plans: Iterable[str]) -> str:
+    """The name of a version; "" where it tells of a plan that the reader must not know of: "2027-acme"."""
+    return "" if any(plan.casefold() in version.casefold() for plan in private_plans) else version

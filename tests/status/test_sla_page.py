@@ -93,7 +93,10 @@ def test_a_plan_that_is_not_public_changes_no_byte_of_any_file(tmp_path):
 
 
 def test_a_version_that_is_named_after_such_a_plan_is_shown_without_its_name(tmp_path):
-    written = files(tmp_path, site(version("2026-ACME", "2026-01-01", acme=SPECIAL)))
+    written = files(
+        tmp_path,
+        site(version("2026-ACME", "2026-01-01", acme=SPECIAL), version("without Acme", "2027-01-01", "99")),
+    )
     assert "From 1 January 2026" in written["en/sla/index.html"]
     assert "acme" not in str(written).lower()
 

@@ -92,6 +92,7 @@ def terms_values(
 ) -> dict[str, Any]:
     """New terms for each of the customer's `plans`, and how they differ from those `before`, if known."""
     locale, since = email_locale(language), event.effective_on
+    others = {*terms.plans, *(before or terms).plans} - {one.plan for one in plans}
 
     def plan_values(one: CustomerPlan) -> dict[str, Any]:
         new = describe_terms(terms, language, one.plan, since=since)
@@ -107,7 +108,7 @@ def terms_values(
         }
 
     return {
-        "version": shown_version(event.version, terms, [one.plan for one in plans]),
+        "version": shown_version(event.version, others),
         "effective": locale.day(since),
         "transition": terms_locale(language).text("transition"),
         "nothing": terms_locale(language).text("nothing"),
