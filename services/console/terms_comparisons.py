@@ -45,12 +45,18 @@ class TermsComparisons:
         self._kafka = kafka
         self._tasks = BackgroundTasks[ComparisonTask]("comparison", _KEPT_MOST, at_a_time=1)
 
-    def compare(self, draft: TermsPublished, wait_s: float = 0, *, again: bool = False) -> ComparisonTask:
+    def compare(
+        self, draft: TermsPublished, wait_s: float = 0, *, again: bool = False, plan: str | None = None
+    ) -> ComparisonTask:
         """Compares a draft with the terms that there were, unless that is under way or done, and waits for
-        it. `again` replays a history that may have grown."""
+        it. `again` replays a history that may have grown. With `plan`, every subscription has that plan."""
         return self._tasks.request(
-            encode(draft), ComparisonTask, partial(self._compare, draft), again=again, wait_s=wait_s
+            encode(draft) + (plan or "").encode(),
+            ComparisonTask,
+            partial(self._compare, draft, plan),
+            again=again,
+            wait_s=wait_s,
         )
 
-    def _compare(self, draft: TermsPublished, task: ComparisonTask) -> None:
-        task.found = compare_terms(KafkaJournal(self._kafka), overrule_terms(draft), task, _PROCESSES)
+    def _compare(self, draft: TermsPublished, plan: str | None, task: ComparisonTask) -> None:
+        task.found = compare_terms(KafkaJournal(self._kafka), overrule_terms(draft, plan), task, _PROCESSES)

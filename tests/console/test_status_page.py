@@ -132,6 +132,14 @@ def test_terms_are_compared_and_published(olga: Page, installation: dict[str, st
     expect(olga.get_by_label("Saturday")).to_have_value("8:00 - 12:00")
     assert find_accessibility_problems(olga) == []
 
+    olga.get_by_text("Plans", exact=True).click()
+    olga.get_by_label("Name of a new plan").fill("gold")
+    olga.get_by_role("button", name="Add plan").click()
+    olga.get_by_role("button", name="as if everyone had this plan").click()
+    expect(olga.get_by_text("If every subscription had had plan ‘gold’")).to_be_visible()
+    olga.get_by_role("button", name="Remove plan").click()
+    expect(olga.get_by_label("Saturday")).to_be_visible()
+
     olga.get_by_label("Effective date").fill("2099-01-01")
     olga.get_by_role("button", name="Review changes").click()
     emails = int(olga.get_by_role("region", name="Recipients").locator(".total").inner_text().split()[0])

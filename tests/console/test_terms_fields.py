@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from random import Random
 from typing import Any
 
 import msgspec
@@ -9,8 +10,10 @@ import pytest
 
 from services.console.forms import Form
 from services.console.page_renderer import read_locale
+from services.console.screens.terms.plan_switch import go_to_other_part
 from services.console.screens.terms.terms_fields import read_terms, write_fields
 from shared.terms import BUILT_IN, Terms
+from tests.console.random_terms import random_terms
 
 
 def terms(**support: Any) -> dict[str, Any]:
@@ -54,6 +57,9 @@ def test_what_is_not_changed_stays_the_same(minutes: int) -> None:
         ("holidays", "3/4/2027", "‘3/4/2027’ can mean 2027-03-04 or 2027-04-03. Enter the one you mean."),
         ("notice_hours", "90 min", "Enter a whole number from 0 to 8760."),
         ("cloud-down", "soon", "Enter a whole number from 0 to 1000."),
+        ("target_percent", "0.0000001", "Enter a number from 0 to 100."),
+        ("limit_hours", "a lot", "Enter a whole number from 0 to 8760."),
+        ("period", "week", "Select an option."),
         ("warn_percent", "half", "Enter whole numbers separated by commas."),
     ],
 )
@@ -79,3 +85,73 @@ def test_fields_are_read_as_people_write_them() -> None:
     holidays = ["2027-12-31", "2027-04-03", {"date": "2027-12-24", "hours": [["08:00", "12:00"]]}]
     expected = terms(business_day_minutes=510, holidays=holidays)
     assert msgspec.convert(found, Terms) == msgspec.convert(expected, Terms)
+
+
+def as_api_has(terms):
+    return msgspec.json.decode(msgspec.json.encode(terms))
+
+
+def press(fields, then, **typed):
+    """The form after a button of the plans; browsers send the ends of lines as CRLF."""
+    sent = {name: value.replace("\n", "\r\n") for name, value in fields.items()}
+    form = Form(sent | typed | {"then": then}, read_locale("en", "terms"))
+    go_to_other_part(form)
+    return form
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_any_terms_keep_their_bytes_on_a_way_through_all_their_plans(seed):
+    random = Random(seed)
+    for _ in range(25):
+        published = random_terms(random)
+        fields = write_fields(as_api_has(published))
+        buttons = [one for n in range(len(published.plans)) for one in (f"open-{n + 1}", "base")]
+        for then in ("base", *buttons):
+            form = press(fields, then)
+            found, fields = read_terms(form, published.zone), form.values
+            assert form.errors == {}
+            assert msgspec.json.encode(msgspec.convert(found, Terms)) == msgspec.json.encode(published)
+
+
+def test_a_value_that_cannot_be_typed_gives_way_to_what_is_typed():
+    fields = write_fields(terms(business_day_minutes=7))
+    assert read(fields)[0]["support"]["business_day_minutes"] == 7
+    assert read(fields | {"business_day_hours": "8"})[0]["support"]["business_day_minutes"] == 480
+
+
+def test_the_form_of_the_first_release_is_still_read():
+    fields = write_fields(terms())
+    released = {name: value for name, value in fields.items() if not name.startswith("has-")}
+    found, errors = read(released | {"uptime_rule": "tiers", "below-1": "99", "fee-1": "10"})
+    expected = terms()
+    expected["uptime"]["credit"] = {
+        "rule": "tiers",
+        "tiers": [{"below_percent": "99", "percent_of_fee": "10"}],
+    }
+    assert (msgspec.convert(found, Terms), errors) == (msgspec.convert(expected, Terms), {})
+
+
+def test_a_renamed_plan_keeps_its_place_and_takes_no_other_plans_name():
+    fields = write_fields(terms() | {"plans": {"a": {"quota": None}, "b": {}}}, "a")
+    assert press(fields, "base", plan_name="b").errors == {"plan_name": "Another plan has this name."}
+    renamed = press(fields, "base", plan_name=" gold ").values
+    assert list(read(renamed)[0]["plans"].items()) == [("gold", {"quota": None}), ("b", {})]
+    assert press(renamed, "add_plan", new_plan="GOLD").errors == {"new_plan": "Another plan has this name."}
+
+
+def test_a_plan_with_a_mistake_can_be_removed_but_not_left():
+    fields = write_fields(terms() | {"plans": {"a": {}, "b": {}}}, "a") | {
+        "has-quota": "own",
+        "warn_percent": "x",
+    }
+    assert list(press(fields, "base").errors) == ["warn_percent"]
+    assert read(press(fields, "remove_plan").values)[0]["plans"] == {"b": {}}
+
+
+def test_a_hundred_plans_fit_in_a_form_and_no_more_are_added():
+    plan = {name: one for name, one in terms().items() if name != "zone"}
+    fields = write_fields(terms() | {"plans": {f"plan {n}": plan for n in range(100)}})
+    assert len(fields) < 200
+    assert press(fields, "add_plan", new_plan="more").errors == {
+        "new_plan": "Terms can have at most 100 plans."
+    }

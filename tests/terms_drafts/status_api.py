@@ -20,9 +20,11 @@ from tests.status.test_verdicts import new_projection
 
 
 @contextmanager
-def serve_terms(folder):
+def serve_terms(folder, subscriptions=None):
     """Yields the list of the published events."""
     projection, published = new_projection(), []
+    if subscriptions is not None:
+        projection.state.journal.subscriptions = subscriptions
 
     class Publisher(EventPublisher):
         async def publish(self, event):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import date, timedelta
 from itertools import count
 from typing import Any
@@ -11,22 +12,39 @@ from fastapi.responses import Response
 from msgspec import Struct
 
 from services.console.people import Role
+from services.console.screens.terms.field_values import ZONE, read_field
+from services.console.screens.terms.findings import describe_warnings, show_mistakes, show_refusal
 from services.console.screens.terms.holiday_picker import add_public_holidays, suggest_regions
+from services.console.screens.terms.plan_switch import go_to_other_part, wants_other_part
 from services.console.screens.terms.review import describe_rows, fingerprint
 from services.console.screens.terms.screen import SCREEN
-from services.console.screens.terms.terms_fields import WEEKDAYS, count_tiers, read_terms, write_fields
-from services.console.screens.terms.versions import SEVERITIES
+from services.console.screens.terms.section_fields import SEVERITIES, TIERS_LIMIT, list_used_options
+from services.console.screens.terms.subscription_checks import is_plan_in_use, is_zone_fixed
+from services.console.screens.terms.terms_fields import (
+    WEEKDAYS,
+    count_tiers,
+    find_open_plan,
+    list_hidden_fields,
+    name_open_plan,
+    read_plans,
+    read_terms,
+    write_fields,
+)
+from services.console.screens.terms.wording import describe_differences
 from services.console.staff_request import RequestContext, StaffRequest
 from services.console.terms_comparisons import ComparisonTask, TermsComparisons
 from services.sla.audit.terms_comparison import Comparison
 from shared.api_client import RequestRefused
 from shared.calendar import add_months, local_date, month_of
-from shared.codec import Undecodable, decode_event
 from shared.events import TermsPublished
 from shared.money import format_amount
-from shared.terms_drafts.preview import Preview, check_terms, preview_terms
+from shared.terms_drafts.draft_json import DraftInvalid, read_draft
+from shared.terms_drafts.preview import Preview, check_terms, preview_terms, request_body
+from shared.terms_drafts.shapes import SHAPES
 from shared.terms_drafts.values import read_day
+from shared.terms_drafts.zones import list_zones
 from shared.time import format_instant
+from shared.user_input.errors import UnreadableValue
 
 PUBLISHERS = (Role.OPERATIONS, Role.BILLING)
 _WAIT_S = 1.0
@@ -48,52 +66,72 @@ class Sum(Struct):
 
 
 @SCREEN.get("/new")
-def begin(request: StaffRequest, like: str = "") -> Response:
-    """A form that begins with the terms in force, or with the version `like`."""
-    return _render(request, like=like)
+def begin(request: StaffRequest, like: str = "", shape: str = "") -> Response:
+    """A form that begins with the terms in force, with the version `like`, or with a usual `shape`."""
+    return _render(request, like=like, shape=shape)
 
 
 @SCREEN.post("/new", *PUBLISHERS)
 def submit(request: StaffRequest) -> Response:
-    """Adds public holidays to the form, compares its terms with last year, shows them for review, or
-    publishes what was reviewed."""
-    form, then = request.form, request.form.values.get("then")
-    today = local_date(request.now, request.zone)
-    if then == "edit":
+    """Adds public holidays or a tier to the form, goes to another plan, compares its terms with last year,
+    shows them for review, or publishes what was reviewed."""
+    form, then = request.form, request.form.values.get("then", "")
+    if then in ("edit", "tier"):
         return _render(request)
-    if then == "holidays" or form.values.get("region", "").strip():  # also for Enter in that field
+    has_region = form.values.get("region", "").strip() and form.values.get("has-support", "own") == "own"
+    if then == "holidays" or has_region:  # also for Enter in that field
+        today = local_date(request.now, request.zone)
         return _render(request, added=add_public_holidays(form, today, request.locale.language))
-    every = request.status.get("/terms", rejected=True)
+    with form.sending():
+        if not wants_other_part(form):
+            return _check_draft(request, then) or _render(request)
+        go_to_other_part(form)
+    return _render(request)
+
+
+def _check_draft(request: RequestContext, then: str) -> Response | None:
+    """What becomes of the whole form; None where it has errors."""
+    form, every = request.form, request.status.get("/terms", rejected=True)
     versions = [one for one in every if one["state"] != "rejected"]
-    effective_on = form.read("effective_on", read_day)
-    body: dict[str, Any] = {
-        "version": _name_version(every, str(effective_on)),
-        "effective_on": str(effective_on),
-        "major": "major" in form.values,
-        "terms": read_terms(form, versions[0]["terms"]["zone"]),
-    }
+    zone = versions[0]["terms"]["zone"]
+    if _is_first(versions) and "zone" in form.values:
+        zone = read_field(form, "zone", ZONE)
+    effective_on, typed = form.read("effective_on", read_day), read_terms(form, zone)
+    today = local_date(request.now, request.zone)
     if effective_on is not None and effective_on <= today and not _is_first(versions):
         form.refuse("effective_on", "too_early")
     if form.errors:
-        return _render(request)
-    draft = msgspec.json.encode(body).decode()
-    with form.sending():
-        if then == "compare":
-            return _render(request, draft=draft, task=_compare(request, draft, again=True))
-        terms = _decode(draft)
+        return None
+    version = _name_version(every, str(effective_on))
+    body = {"version": version, "effective_on": str(effective_on), "major": "major" in form.values}
+    try:
+        terms = read_draft(body | {"terms": typed})
+        draft = msgspec.json.encode(request_body(terms)).decode()
+        if then in ("compare", "compare_plan"):
+            plan = name_open_plan(form.values, typed) if then == "compare_plan" else None
+            task = _compare(request, draft, plan, again=True)
+            return _render(request, comparison=_comparison_values(draft, task, plan))
         check_terms(terms, request.status)
-        preview = preview_terms(terms, today, request.status, request.billing, request.support)
-        if then == "publish" and form.values.get("shown") == fingerprint(terms, preview):
-            return _publish(request, body)
-        return _render_review(request, draft, preview)
-    return _render(request)
+    except DraftInvalid as error:
+        show_mistakes(form, typed, error.mistakes, request.locale)
+        return None
+    except RequestRefused as refusal:
+        if not show_refusal(form, typed, refusal):
+            raise
+        return None
+    today = local_date(request.now, zone)
+    preview = preview_terms(terms, today, request.status, request.billing, request.support)
+    if then == "publish" and form.values.get("shown") == fingerprint(terms, preview):
+        return _publish(request, request_body(terms))
+    return _render_review(request, draft, preview)
 
 
 @SCREEN.post("/comparison", *PUBLISHERS)
 def show_comparison(request: StaffRequest) -> Response:
     """How far the comparison of a draft is, or its result."""
-    draft = request.form.values.get("draft", "")
-    return request.render("comparison.html", 200, **_comparison_values(draft, _compare(request, draft)))
+    draft, plan = request.form.values.get("draft", ""), request.form.values.get("plan") or None
+    task = _compare(request, draft, plan)
+    return request.render("comparison.html", 200, **_comparison_values(draft, task, plan))
 
 
 def _publish(request: RequestContext, body: dict[str, Any]) -> Response:
@@ -108,25 +146,43 @@ def _publish(request: RequestContext, body: dict[str, Any]) -> Response:
 def _render(
     request: RequestContext,
     like: str = "",
-    draft: str = "",
-    task: ComparisonTask | None = None,
+    shape: str = "",
+    comparison: dict[str, Any] | None = None,
     added: tuple[str, int] | None = None,
 ) -> Response:
     versions: list[dict[str, Any]] = request.status.get("/terms")
     in_force = next(one for one in versions if one["state"] == "in force")
-    start = next((one for one in versions if one["version"] == like), in_force)
-    fields = write_fields(start["terms"])
+    start = next((one for one in versions if one["version"] == like), in_force)["terms"]
+    if shape in SHAPES:
+        start = msgspec.to_builtins(SHAPES[shape])
+    fields = request.form.values or write_fields(start)
+    plan, plans, is_first = find_open_plan(fields), read_plans(fields), _is_first(versions)
+    day = suggested = _next_quarter(local_date(request.now, request.zone))
+    with suppress(UnreadableValue):
+        day = read_day(fields.get("effective_on", ""))
+    tiers = min(count_tiers(fields) + (fields.get("then") == "tier"), TIERS_LIMIT)
     response = request.render(
         "draft.html",
         fields=fields,
-        is_first=_is_first(versions),
-        suggested=_next_quarter(local_date(request.now, request.zone)),
+        hidden=list_hidden_fields(fields),
+        used_options=list_used_options(fields),
+        is_first=is_first,
+        shapes=list(SHAPES) if is_first else [],
+        shape=shape,
+        zone=versions[0]["terms"]["zone"],
+        zones=list_zones(),
+        can_choose_zone=is_first and ("zone" in fields or not is_zone_fixed(request.status)),
+        plan=plan,
+        is_plan_in_use=plan is not None and is_plan_in_use(request.status, versions, plan, day),
+        plans={name: describe_differences(one, request.locale) for name, one in plans.items()},
+        suggested=suggested,
         weekdays=list(zip(WEEKDAYS, request.locale.translations["weekdays"], strict=True)),
         severities=SEVERITIES,
-        tiers=range(1, count_tiers(request.form.values or fields) + 1),
+        tiers=range(1, tiers + 1),
+        can_add_tier=tiers < TIERS_LIMIT,
         regions=suggest_regions(request.locale.language),
         added=added,
-        **_comparison_values(draft, task),
+        **(comparison or _comparison_values("", None)),
     )
     response.headers["Garant-Draft"] = "keep"
     return response
@@ -141,6 +197,7 @@ def _render_review(request: RequestContext, draft: str, preview: Preview) -> Res
         terms=terms,
         preview=preview,
         sections=describe_rows(preview, request.locale),
+        warnings=describe_warnings(preview.warnings, request.locale),
         customers=named,
         waiting=sum(not one.addresses for one in customers),
         replaced=request.who_and_when(
@@ -174,24 +231,25 @@ def _name_version(versions: list[dict[str, Any]], day: str) -> str:
     return next(name for name in candidates if name not in names)
 
 
-def _compare(request: RequestContext, draft: str, *, again: bool = False) -> ComparisonTask:
+def _compare(
+    request: RequestContext, draft: str, plan: str | None = None, *, again: bool = False
+) -> ComparisonTask:
     comparisons: TermsComparisons = request.request.app.state.comparisons
-    return comparisons.compare(_decode(draft), _WAIT_S, again=again)
+    return comparisons.compare(_decode(draft), _WAIT_S, again=again, plan=plan)
 
 
 def _decode(draft: str) -> TermsPublished:
     try:
-        event = decode_event(msgspec.json.encode({"type": "TermsPublished", **msgspec.json.decode(draft)}))
-    except (Undecodable, msgspec.DecodeError, TypeError) as error:
+        return read_draft(msgspec.json.decode(draft, type=dict[str, Any]))
+    except (DraftInvalid, msgspec.DecodeError) as error:
         raise RequestRefused(str(error)) from None
-    assert isinstance(event, TermsPublished)  # noqa: S101 - its type says so
-    return event
 
 
-def _comparison_values(draft: str, task: ComparisonTask | None) -> dict[str, Any]:
+def _comparison_values(draft: str, task: ComparisonTask | None, plan: str | None = None) -> dict[str, Any]:
     months = _sum_by_month(task.found) if task else []
     return {
         "draft": draft,
+        "compared_plan": plan,
         "task": task,
         "months": months,
         "years": _sum_years(months),

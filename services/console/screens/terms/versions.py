@@ -3,17 +3,28 @@
 from __future__ import annotations
 
 from datetime import date, timedelta
+from functools import partial
 from typing import Any
 
+import msgspec
 from fastapi.responses import Response
 from msgspec import Struct
 
 from services.console.screens.terms.screen import SCREEN
-from services.console.screens.terms.terms_fields import WEEKDAYS, format_hours
+from services.console.screens.terms.section_fields import SEVERITIES
+from services.console.screens.terms.wording import (
+    HEADINGS,
+    describe_differences,
+    describe_hours,
+    describe_options,
+    describe_value,
+)
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.calendar import local_date
+from shared.terms import BUILT_IN, WEEKDAYS, HolidayHours, Terms, Week
 
-SEVERITIES = ("down", "serious", "moderate", "limited")
+__all__ = ["SEVERITIES", "OpenDays", "show", "show_all"]
+
 _HOLIDAYS_NOTICE = timedelta(days=90)
 
 
@@ -51,8 +62,14 @@ def _render(request: RequestContext, versions: list[dict[str, Any]], shown: dict
         groups=groups,
         shown=shown,
         shown_group=_group_of(shown),
-        week=_describe_week(request, shown["terms"]["support"]["week"]),
-        holidays=[_describe_holiday(request, one) for one in shown["terms"]["support"]["holidays"]],
+        terms=msgspec.convert(shown["terms"], Terms),
+        has_built_in_zone=shown["terms"]["zone"] == BUILT_IN.zone,
+        headings=HEADINGS,
+        describe=partial(describe_value, locale=request.locale),
+        options=partial(describe_options, locale=request.locale),
+        differences=partial(describe_differences, locale=request.locale),
+        week=partial(_describe_week, request),
+        holiday=partial(_describe_holiday, request),
         holidays_end=_describe_holidays_end(request, shown, groups["coming"]),
         severities=SEVERITIES,
         day=lambda text: request.locale.day(date.fromisoformat(text)),
@@ -61,26 +78,34 @@ def _render(request: RequestContext, versions: list[dict[str, Any]], shown: dict
 
 def _describe_holidays_end(
     request: RequestContext, shown: dict[str, Any], coming: list[dict[str, Any]]
-) -> tuple[str, bool]:
-    """Until when holidays are listed, and whether it is time to publish more. A list counts until the end of
-    its last year."""
-    last = _find_last_holiday(shown)
-    if last is None:
-        return request.locale.text("no_holidays"), False
+) -> dict[str | None, tuple[str, bool]]:
+    """For the base, and each plan that has support of its own: until when holidays are listed, and whether it
+    is time to publish more. A list counts until the end of its last year."""
     soon = local_date(request.now, request.zone) + _HOLIDAYS_NOTICE
-    is_continued = any(
-        one["effective_on"] <= f"{last.year + 1}-01-01"
-        and (_find_last_holiday(one) or last).year >= soon.year
-        for one in coming
-    )
-    is_due = shown["state"] == "in force" and last.year < soon.year and not is_continued
-    return request.locale.text(
-        "holidays_run_out" if is_due else "holidays_until", day=request.locale.day(last)
-    ), is_due
+
+    def describe(plan: str | None) -> tuple[str, bool]:
+        if (last := _find_last_holiday(shown, plan)) is None:
+            return request.locale.text("no_holidays"), False
+        is_continued = any(
+            one["effective_on"] <= f"{last.year + 1}-01-01"
+            and (not _find_support(one, plan) or (_find_last_holiday(one, plan) or last).year >= soon.year)
+            for one in coming
+        )
+        is_due = shown["state"] == "in force" and last.year < soon.year and not is_continued
+        text = "holidays_run_out" if is_due else "holidays_until"
+        return request.locale.text(text, day=request.locale.day(last)), is_due
+
+    parts = {None: shown["terms"], **shown["terms"].get("plans", {})}
+    return {plan: describe(plan) for plan, sections in parts.items() if sections.get("support")}
 
 
-def _find_last_holiday(version: dict[str, Any]) -> date | None:
-    holidays = version["terms"]["support"]["holidays"]
+def _find_support(version: dict[str, Any], plan: str | None) -> dict[str, Any]:
+    terms = version["terms"]
+    return (terms | terms.get("plans", {}).get(plan, {}))["support"] or {}
+
+
+def _find_last_holiday(version: dict[str, Any], plan: str | None) -> date | None:
+    holidays = _find_support(version, plan).get("holidays", ())
     return max(
         (date.fromisoformat(one if isinstance(one, str) else one["date"]) for one in holidays), default=None
     )
@@ -90,11 +115,11 @@ def _group_of(version: dict[str, Any]) -> str:
     return "not judged yet" if version.get("verdict") == "not judged yet" else str(version["state"])
 
 
-def _describe_week(request: RequestContext, week: dict[str, Any]) -> list[OpenDays]:
+def _describe_week(request: RequestContext, week: Week) -> list[OpenDays]:
     """The support hours, with neighbouring days that have the same together."""
     locale, groups = request.locale, list[tuple[list[str], str]]()
     for name, weekday in zip(WEEKDAYS, locale.translations["weekdays"], strict=True):
-        hours = format_hours(week.get(name, ())).replace("-", "–") or locale.text("closed")
+        hours = describe_hours(getattr(week, name), locale)
         if groups and groups[-1][1] == hours:
             groups[-1][0].append(weekday)
         else:
@@ -107,8 +132,7 @@ def _describe_week(request: RequestContext, week: dict[str, Any]) -> list[OpenDa
     ]
 
 
-def _describe_holiday(request: RequestContext, holiday: str | dict[str, Any]) -> str:
-    if isinstance(holiday, str):
-        return request.locale.short_day(date.fromisoformat(holiday))
-    day, hours = request.locale.short_day(date.fromisoformat(holiday["date"])), format_hours(holiday["hours"])
-    return f"{day}: {hours.replace('-', '–') or request.locale.text('closed')}"
+def _describe_holiday(request: RequestContext, holiday: date | HolidayHours) -> str:
+    if isinstance(holiday, date):
+        return request.locale.short_day(holiday)
+    return f"{request.locale.short_day(holiday.date)}: {describe_hours(holiday.hours, request.locale)}"

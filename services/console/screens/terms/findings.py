@@ -1,0 +1,107 @@
+"""Contradictions, refusals and traps of a draft in the person's language, each at its field."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from datetime import date
+from decimal import Decimal
+from typing import Any
+
+from services.console.forms import Form
+from services.console.screens.terms.plan_switch import show_part
+from services.console.screens.terms.section_fields import SECTIONS, find_field
+from services.console.screens.terms.terms_fields import find_open_plan, name_open_plan
+from services.console.screens.terms.wording import describe_allowance, find_label
+from shared.api_client import RequestRefused
+from shared.locale import Locale
+from shared.terms_drafts.draft_json import Mistake
+from shared.terms_drafts.findings import MONEY, Finding
+from shared.terms_drafts.values import format_decimal
+from shared.user_input.unknown_keys import KeyPath
+
+_NAMED_MOST = 5
+
+
+def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake], locale: Locale) -> None:
+    """Puts each mistake in `terms` beside its field. Unless the part in the form has one, the form goes to
+    the first part that has."""
+    shown, places = name_open_plan(form.values, terms), [_split(one.path) for one in mistakes]
+    parts = [plan for plan, path in places if plan is not None or path[:1] in [(one,) for one in SECTIONS]]
+    if parts and shown not in parts:
+        show_part(form, terms, shown := parts[0])
+    for mistake, (plan, path) in zip(mistakes, places, strict=True):
+        text = describe_finding(mistake.finding, locale) if mistake.finding else str(mistake)
+        if mistake.finding and mistake.finding.plan not in (None, plan):
+            text = f"{locale.text('plan_named', name=mistake.finding.plan)}: {text}"
+        if path and path[0] in SECTIONS:
+            name = find_field(form, path)
+        elif plan is not None:
+            name = "plan_name"
+        else:
+            form.errors.setdefault(str(path[0]) if path and path[0] in form.values else "", text)
+            continue
+        if plan == shown:
+            form.errors.setdefault(name, text)
+
+
+def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> bool:
+    """Puts what the status service has against the zone or the plans beside them. False for anything else."""
+    if "zone" in refusal.fields and "zone" in form.values:
+        form.refuse("zone", "zone_refused", reason=refusal.fields["zone"])
+    elif "plans" in refusal.fields:
+        if find_open_plan(form.values) is not None:
+            show_part(form, terms, None)
+        form.refuse("plans", "plans_refused", reason=refusal.fields["plans"])
+    return bool(form.errors)
+
+
+def describe_warnings(warnings: Sequence[Finding], locale: Locale) -> list[str]:
+    """Each warning after the field that it is about; once, where several plans have the same."""
+    plans = defaultdict[tuple[str, bool], list[str]](list)
+    for one in warnings:
+        text, (_, path) = describe_finding(one, locale), _split(one.draft_path)
+        if path:
+            text = f"{find_label('.'.join(map(str, path)), locale)[1]}: {text}"
+        plans[text, one.plan is None].append(locale.text("quoted", name=one.plan))
+    return [
+        text if is_base else f"{_name_plans(names, locale)} · {text}"
+        for (text, is_base), names in plans.items()
+    ]
+
+
+def _name_plans(quoted: list[str], locale: Locale) -> str:
+    if len(quoted) == 1:
+        return f"{locale.text('plan')} {quoted[0]}"
+    named = quoted if len(quoted) <= _NAMED_MOST else [*quoted[:_NAMED_MOST], f"… ({len(quoted)})"]
+    return f"{locale.text('plans')} {', '.join(named)}"
+
+
+def describe_finding(finding: Finding, locale: Locale) -> str:
+    """What is wrong or surprising, and what to do."""
+    if f"finding_{finding.code}" not in locale.translations:
+        return finding.message
+    values = {name: _describe(name, value, locale) for name, value in finding.values.items()}
+    return locale.text(f"finding_{finding.code}", **values)
+
+
+def _describe(name: str, value: Any, locale: Locale) -> object:
+    if name in ("severity", "milder"):
+        return locale.text(f"severity_{value}")
+    if name.endswith("allowance"):
+        return describe_allowance(value, locale)
+    if isinstance(value, date):
+        return locale.day(value)
+    if isinstance(value, Decimal) and name not in MONEY:
+        return locale.percent(format_decimal(value)) if name.endswith("percent") else format_decimal(value)
+    return value
+
+
+def _split(path: KeyPath) -> tuple[str | None, KeyPath]:
+    """The plan that a place in a draft is in, and the rest of the way."""
+    match path:
+        case ("terms", "plans", str(plan), *rest):
+            return plan, tuple(rest)
+        case ("terms", *rest):
+            return None, tuple(rest)
+    return None, path

@@ -1,0 +1,57 @@
+"""Leads the form from the base terms to a plan and back, and adds and removes plans."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from services.console.forms import Form
+from services.console.screens.terms.field_values import NAME, read_field
+from services.console.screens.terms.terms_fields import (
+    PLANS_MOST,
+    find_open_plan,
+    read_base,
+    read_plans,
+    read_terms,
+    write_fields,
+)
+from shared.user_input.words import fold_text
+
+_OF_ALL_PARTS = ("form", "sent", "key", "effective_on", "major", "zone")
+
+
+def wants_other_part(form: Form) -> bool:
+    """Whether a button of the plans was pressed, or Enter in the name of a new one."""
+    then = form.values.get("then", "")
+    has_name = bool(form.values.get("new_plan", "").strip())
+    return has_name or then in ("base", "add_plan", "remove_plan") or then.startswith("open-")
+
+
+def go_to_other_part(form: Form) -> None:
+    """Does what that button asks for, unless the part that is left has errors."""
+    then, plan = form.values.get("then", ""), None
+    if then == "remove_plan" and (removed := find_open_plan(form.values)) is not None:
+        kept = {name: one for name, one in read_plans(form.values).items() if name != removed}
+        show_part(form, read_base(form.values) | {"plans": kept}, None)
+        return
+    terms = read_terms(form, "")
+    if then.startswith("open-"):
+        plan = {f"open-{number}": name for number, name in enumerate(terms["plans"], 1)}.get(then)
+    elif then != "base":
+        plan = read_field(form, "new_plan", NAME)
+        if plan is not None and fold_text(plan) in map(fold_text, terms["plans"]):
+            form.refuse("new_plan", "plan_exists")
+        if len(terms["plans"]) >= PLANS_MOST:
+            form.refuse("new_plan", "too_many_plans", most=PLANS_MOST)
+        terms["plans"][plan] = {}
+    if not form.errors:
+        left = (
+            form.values.get("open_plan", "") if plan is None else ""
+        )  # one goes on at its place in the list
+        show_part(form, terms, plan)
+        form.values = {**form.values, "left_plan": left}
+
+
+def show_part(form: Form, terms: dict[str, Any], plan: str | None) -> None:
+    """Fills the form with the base of `terms`, or with one of their plans."""
+    kept = {name: value for name, value in form.values.items() if name in _OF_ALL_PARTS}
+    form.values = {**write_fields(terms, plan), **kept, "then": "moved"}

@@ -1,0 +1,37 @@
+"""What the form cannot offer because of subscriptions. The status service decides it, so it is asked
+whether it would refuse such terms. Where it cannot tell, the form offers it, and the review checks again."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Any
+
+from shared.api_client import RequestRefused, ServiceClient
+
+_NO_PROMISES = dict.fromkeys(("uptime", "outage", "support", "quota"))
+
+
+def is_zone_fixed(status: ServiceClient) -> bool:
+    """Whether subscriptions keep the first terms from choosing a time zone."""
+    return _is_refused(status, date.min, {"zone": "UTC"}, "zone")
+
+
+def is_plan_in_use(status: ServiceClient, versions: list[dict[str, Any]], plan: str, day: date) -> bool:
+    """Whether terms that begin on `day` must keep `plan`, and its name."""
+    earlier = (
+        one for one in versions if one["state"] != "replaced" and (one["effective_on"] or "") <= str(day)
+    )
+    old: dict[str, Any] = next((one["terms"] for one in earlier), {})
+    if plan not in old.get("plans", {}):
+        return False
+    others: dict[str, Any] = {name: {} for name in old["plans"] if name != plan}
+    return _is_refused(status, day, {"zone": old["zone"], "plans": others}, "plans")
+
+
+def _is_refused(status: ServiceClient, day: date, terms: dict[str, Any], field: str) -> bool:
+    draft = {"version": "check", "effective_on": str(day), "major": False, "terms": _NO_PROMISES | terms}
+    try:
+        status.post("/terms/check-subscriptions", draft)
+    except RequestRefused as refusal:
+        return field in refusal.fields
+    return False
