@@ -121,7 +121,8 @@ def _compare_ledger(stored: Mapping[int, _Stored], entries: Iterable[LedgerEntry
     for events, of_credit in credits.values():
         settled = {number: one for number, one in events.items() if isinstance(one, CreditSettled)}
         approved = {number: one for number, one in events.items() if isinstance(one, CreditApproved)}
-        yield from _compare_uses(settled, [one for one in of_credit if one.kind != "credit"])
+        uses = [one for one in of_credit if one.kind not in ("credit", "write-off")]
+        yield from _compare_uses(settled, uses)
         yield from _compare_approvals(approved, of_credit)
 
 
@@ -144,8 +145,10 @@ def _compare_uses(events: Mapping[int, CreditSettled], uses: list[LedgerEntry]) 
 def _compare_approvals(
     events: Mapping[int, CreditApproved], entries: Sequence[LedgerEntry]
 ) -> Iterator[Difference]:
-    """Each approval is of a booked revision, and all of them add up to the credit unless it is held."""
+    """Each approval is of a booked revision, and all of them add up to the credit unless it is held, or not
+    claimed."""
     revisions = {one.revision: one for one in entries if one.kind == "credit"}
+    balances = compute_balances(revisions.values())
     approved = 0
     for number, event in events.items():
         approved += event.amount
@@ -157,12 +160,14 @@ def _compare_approvals(
                 f"total is {format_amount(event.total)}, and {format_amount(approved)} by the approved "
                 f"amounts; by the ledger {format_amount(entry.total or 0)}"
             )
+        elif balances[0].is_unclaimed:
+            detail = "the ledger has no claim of this credit"
         elif entry is entries[-1] and len(revisions) == len(entries) and compute_balances(entries)[0].held:
             detail = "the ledger holds this revision"
         else:
             continue
         yield _of_outbox("unbooked-billing-event", number, _describe_event(event), detail)
-    for balance in compute_balances(revisions.values()):
+    for balance in (one for one in balances if not one.is_unclaimed):
         last = revisions[max(balance.revisions)]
         is_approved = any(one.revision >= max(balance.revisions) for one in events.values())
         if not (is_approved or balance.held_amount > 0 or balance.incomplete or approved == balance.granted):

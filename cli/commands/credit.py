@@ -7,9 +7,9 @@ from typing import Any
 import click
 
 from cli.commands.invoice import print_invoices
-from cli.commands.options import author_option, json_option, required_key_option
+from cli.commands.options import account_option, author_option, json_option, required_key_option
 from cli.commands.output import print_json, print_rows
-from cli.commands.typed_values import AMOUNT
+from cli.commands.typed_values import AMOUNT, DATE
 from shared.api_client import BILLING, quote_path
 from shared.errors import OperatorError
 from shared.money import format_amount, parse_amount
@@ -17,17 +17,26 @@ from shared.money import format_amount, parse_amount
 _RELEASED_AT_ONCE = 500
 """The most that billing takes in one request."""
 
-app = click.Group(help="View, release and settle credits.")
+_STATUSES = ("held", "open", "deducted", "claimable", "expired", "written-off")
+
+app = click.Group(help="View, claim, release and settle credits.")
 
 
 @app.command("list")
 @click.argument("subscription", required=False)
+@click.option("--status", type=click.Choice(_STATUSES), help="Only credits with this status.")
 @json_option
-def list_credits(subscription: str | None, as_json: bool) -> None:
+def list_credits(subscription: str | None, as_json: bool, status: str | None = None) -> None:
     """List credits and how much of each is open."""
-    path = "/credits" if subscription is None else f"/subscriptions/{quote_path(subscription)}/credits"
-    rows = BILLING.get_all(path)
-    columns = ("credit", "granted", "used", "settled", "open", "currency", "held")
+    if subscription is None:
+        rows = BILLING.get_all("/credits", status=status)
+    else:
+        every = BILLING.get_all(f"/subscriptions/{quote_path(subscription)}/credits")
+        rows = [row for row in every if status in (None, row["status"])]
+    in_use = [
+        name for name in ("claimable", "written_off") if any(row.get(name, "0.00") != "0.00" for row in rows)
+    ]
+    columns = ("credit", "granted", "used", "settled", *in_use, "open", "currency", "held")
     print_rows(rows, columns, as_json, held=_why_not_deducted)
 
 
@@ -39,6 +48,61 @@ def show_ledger(subscription: str, as_json: bool) -> None:
     rows = BILLING.get_all(f"/subscriptions/{quote_path(subscription)}/ledger")
     columns = ("sequence", "kind", "credit", "revision", "amount", "currency", "invoice", "booked_at")
     print_rows(rows, columns, as_json)
+
+
+@app.command("claimable")
+@click.option("--expired", is_flag=True, help="List those whose last day is over instead.")
+@account_option
+@json_option
+def list_claimable_credits(expired: bool, account: str | None, as_json: bool) -> None:
+    """List credits that the customer has to ask for.
+
+    Those whose last day comes first are at the top.
+    """
+    rows = BILLING.get_all("/credits", status="expired" if expired else "claimable", account=account)
+    print_rows(
+        sorted(rows, key=lambda row: (row["claim_until"] is None, row["claim_until"], row["credit"])),
+        ("account", "credit", "claimable", "currency", "claim_until"),
+        as_json,
+        claim_until=lambda row: row["claim_until"] or "any time",
+    )
+
+
+@app.command("claim")
+@click.argument("credit")
+@required_key_option
+@click.option("--asked-on", type=DATE, help="The day on which the customer asked. Default: today.")
+@click.option("--reference", help="Where the request is, such as a ticket.")
+@click.option("--reason", help="Why a late claim is accepted.")
+@author_option
+def claim_credit(
+    credit: str, key: str, asked_on: str | None, reference: str | None, reason: str | None, author: str
+) -> None:
+    """Record that the customer has asked for a credit.
+
+    A month or quarter, such as S-1/uptime/2027-06, can be claimed before its credit is granted.
+    """
+    body = {"claim": key, "credit": credit, "asked_on": asked_on, "reference": reference, "reason": reason}
+    path = f"/subscriptions/{_subscription_of(credit)}/claims"
+    credits = {row["credit"]: row for row in BILLING.post(path, body | {"author": author})}
+    accepted = [
+        row for row in BILLING.get(path) if row["accepted"] and credit in (row["credit"], row["made_for"])
+    ]
+    for row in (credits[one["credit"]] for one in accepted):
+        hold = "; on hold until `garant credit release`" if row["held"] else ""
+        click.echo(f"claimed: {row['credit']} (open: {row['open']}{hold})")
+    if not accepted:
+        click.echo(f"noted: there is no credit {credit}. If one is granted, this claim counts by its date")
+
+
+@app.command("claims")
+@click.argument("subscription")
+@json_option
+def list_claims(subscription: str, as_json: bool) -> None:
+    """Show who recorded which claim of a subscription."""
+    rows = BILLING.get(f"/subscriptions/{quote_path(subscription)}/claims")
+    columns = ("credit", "asked_on", "accepted", "reference", "reason", "author", "recorded_at")
+    print_rows(rows, columns, as_json, accepted=lambda row: "yes" if row["accepted"] else "before its credit")
 
 
 @app.command("held")
@@ -120,6 +184,7 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
 
     An amount below zero (write `--` before it) waives what cannot be taken back. With --document it opens the
     credit again, because the document was voided; of a price rise it says that the document charged it.
+    What was written off can be paid out all the same.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
     BILLING.post(f"/subscriptions/{_subscription_of(credit)}/settlements", body)
@@ -198,6 +263,10 @@ def _subscription_of(credit: str) -> str:
 
 
 def _why_not_deducted(credit: dict[str, Any]) -> str:
+    if credit["status"] == "expired":
+        return f"expired after {credit['claim_until']}"
+    if credit["status"] == "claimable":
+        return f"to be claimed by {credit['claim_until']}" if credit["claim_until"] else "to be claimed"
     if credit["held"]:
         return "beyond a limit"
     return "incomplete" if credit["incomplete"] else ""

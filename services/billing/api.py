@@ -18,6 +18,7 @@ from services.billing import api_requests as requests
 from services.billing import api_responses as responses
 from services.billing import metrics
 from services.billing.accepted_terms import accepted_terms
+from services.billing.claims.api import claim_routes
 from services.billing.closed_months import describe_months, list_months
 from services.billing.connectors.connector import Connector
 from services.billing.credit_balances import LedgerEntry
@@ -89,7 +90,8 @@ def build_api(
         _final_invoice_routes(engine, rules, clock),
         invoice_email_routes(engine, clock),
         ledger_routes(engine, clock, connector, rules.zone),
-        credit_routes(engine, clock),
+        credit_routes(engine, clock, rules.zone),
+        claim_routes(engine, clock, rules.zone),
         customer_routes(engine, clock),
         taken_id_routes(engine),
         vat_routes(engine, rules, clock),

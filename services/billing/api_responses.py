@@ -12,7 +12,7 @@ from typing import Annotated, Any
 from msgspec import json, structs
 from pydantic import BaseModel, BeforeValidator, Field
 
-from services.billing.credit_balances import CreditStatus
+from services.billing.credit_balances import CreditBalance, CreditStatus
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_schedule import HELD, PendingInvoice
 from services.billing.plans import terms_on
@@ -142,7 +142,9 @@ class CreditResponse(BaseModel):
     number: int = Field(description="Later credits have higher numbers")
     booked_at: Time
     status: CreditStatus = Field(
-        description="held: beyond a daily limit; open: for the next invoice; deducted: nothing is left"
+        description="held: beyond a daily limit; open: for the next invoice; deducted: nothing is left; "
+        "claimable: the customer has to ask for it; expired: its last day for that is over; written-off: "
+        "nothing is left, and some of it was forfeited"
     )
     account: str
     subscription: str
@@ -156,6 +158,16 @@ class CreditResponse(BaseModel):
     open: Money
     held: bool = Field(description="Beyond a daily limit: not deducted until it is released")
     incomplete: bool = Field(description="Not deducted, because revisions are missing or do not add up")
+    claimable: Money = Field(default="0.00", description="What is not open until it is claimed")
+    claim_until: date | None = Field(default=None, description="The last day for the claim, if there is one")
+    forfeits: bool = Field(default=False, description="Whether what is left is written off at the end")
+    written_off: Money = "0.00"
+
+
+def credit_fields(balance: CreditBalance, today: date) -> dict[str, Any]:
+    """The fields of a `CreditResponse` on the local date `today`."""
+    fields = {name: getattr(balance, name) for name in CreditResponse.model_fields}
+    return fields | {"status": balance.status_on(today)}
 
 
 class QuotaWarningResponse(BaseModel):

@@ -47,6 +47,7 @@ from services.billing.tables import (
     terms_records,
 )
 from services.billing.work_poller import WorkPoller
+from services.billing.write_offs.schedule import write_off_credits
 from shared.database import (
     TRANSFERRING_CREDITS,
     Clock,
@@ -214,6 +215,8 @@ def issue_and_update_gauges(
     with read_transaction(engine) as connection:
         backlog = read_backlog(connection, rules, now, cache)
         is_unconfirmed = is_restore_unconfirmed(connection)
+    if not is_unconfirmed:
+        write_off_credits(engine, backlog.to_write_off, rules, clock, beat)
     numbers: list[str] = []
     blocked = to_approve = due = 0
     for start in range(0, len(backlog.to_invoice), MAX_IN_QUERY):  # all at once would not fit in memory
@@ -234,7 +237,7 @@ def issue_and_update_gauges(
     metrics.INVOICES_BLOCKED.set(blocked)
     metrics.SUBSCRIPTIONS_TO_APPROVE.set(to_approve)
     with read_transaction(engine) as connection:
-        if numbers or due:
+        if numbers or due or backlog.to_write_off:
             backlog = read_backlog(connection, rules, clock(), cache)
         update_ledger_gauges(connection, clock(), figures=backlog.figures)
     return numbers

@@ -6,6 +6,8 @@ on anything else, such as the time, an address or a closed month, is decided ane
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec import Struct
 from sqlalchemy import Connection
 
@@ -15,6 +17,7 @@ from services.billing.gauges import LedgerFigures, read_ledger_figures
 from services.billing.invoice_schedule import list_pending_ids
 from services.billing.parties import InvoicingRules
 from services.billing.settlements import list_unsettled
+from services.billing.write_offs.schedule import list_to_write_off
 from shared.calendar import local_date
 from shared.time import Instant
 
@@ -26,6 +29,8 @@ class Backlog(Struct, frozen=True):
     to_invoice: list[str]
     to_refund: list[str]
     figures: LedgerFigures
+    to_write_off: Sequence[str] = ()
+    """The subscriptions whose write-offs are not up to date."""
 
 
 def read_backlog(
@@ -39,7 +44,8 @@ def read_backlog(
         return Backlog(
             list_pending_ids(connection, rules, today),
             [one.subscription for one in unsettled if is_to_refund(one)],
-            read_ledger_figures(connection, unsettled),
+            read_ledger_figures(connection, unsettled, today),
+            list_to_write_off(connection, rules, today),
         )
 
     return cache.read(connection, now, (today, rules.zone), read)

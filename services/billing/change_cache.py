@@ -12,6 +12,8 @@ from typing import Generic, TypeVar
 from sqlalchemy import Connection, String, cast, column, func, select, table, text
 
 from services.billing.tables import (
+    claims,
+    credit_conditions,
     import_holds,
     invoice_lines,
     invoice_starts,
@@ -23,6 +25,7 @@ from services.billing.tables import (
     subscriptions,
     terms_records,
     voids,
+    write_offs,
 )
 from shared.time import HOUR, Instant
 
@@ -32,6 +35,7 @@ COUNTED = (
     *(subscriptions, subscription_events, invoice_starts),
     *(invoices, invoice_lines, voids),
     *(ledger_entries, limit_checks, releases),
+    *(credit_conditions, claims, write_offs),
 )
 """Append-only tables. A reading that is kept may depend on these, on the dates in `import_holds`, on the
 terms, and on nothing else that is not in its key."""

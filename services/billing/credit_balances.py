@@ -7,6 +7,7 @@ module reads no clock and no database.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from datetime import date
 from typing import Literal
 
 from msgspec import Struct
@@ -15,20 +16,24 @@ from msgspec.structs import replace
 from shared.money import Amount
 from shared.time import Instant
 
-EntryKind = Literal["credit", "deduction", "reversal", "settlement"]
+EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"]
 """What an entry records:
 
 - credit: by how much a revision changed a credit.
 - deduction: what an invoice deducted or, above zero, took back.
 - reversal: the undoing of a deduction, because its invoice was voided.
 - settlement: what was paid out or waived by hand.
+- write-off: what was forfeited when the subscription ended or, above zero, is no longer.
 """
-CreditStatus = Literal["held", "open", "deducted"]
+CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
 """What became of a credit:
 
+- claimable: nothing is deducted until the customer asks for it.
+- expired: the same, but its last day is over.
 - held: beyond a daily limit, so nothing is deducted until somebody releases it.
 - open: the next invoice deducts it, or takes it back.
 - deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
+- written-off: nothing is left, and some or all of it was forfeited.
 """
 PRICE = "price"
 """The cause of settlements that pay out the difference after a lower price (see price_settlement.py)."""
@@ -63,6 +68,11 @@ class LedgerEntry(Struct, frozen=True):
     """The number of another billing system's invoice or credit note that deducted the credit."""
     held: bool = False
     """Whether a daily limit holds this revision."""
+    needs_claim: bool = False
+    claim_until: date | None = None
+    forfeits: bool = False
+    claimed: bool = False
+    """These four are the conditions of this revision, and whether the credit is claimed by now."""
 
 
 class CreditBalance(Struct, frozen=True):
@@ -87,11 +97,33 @@ class CreditBalance(Struct, frozen=True):
     limit."""
     number: int = 0
     booked_at: Instant = Instant(0)
+    needs_claim: bool = False
+    claim_until: date | None = None
+    """The last local date for the claim; None: at any time."""
+    claimed: bool = False
+    forfeits: bool = False
+    """Whether what is left of it is written off when the subscription has ended."""
+    written_off: Amount = Amount(0)
+    was_earned: bool = False
+    """Whether any revision had a total. Only those have conditions."""
 
     @property
     def open(self) -> Amount:
         """Above zero: to be deducted from the next invoice. Below zero: to be taken back."""
-        return Amount(self.granted - self.used - self.settled)
+        return Amount(self.granted - self.used - self.settled - self.written_off - self.claimable)
+
+    @property
+    def is_unclaimed(self) -> bool:
+        return self.needs_claim and not self.claimed
+
+    @property
+    def claimable(self) -> Amount:
+        """What the customer has to ask for before it is open."""
+        return Amount(self.granted - self.used - self.settled if self.is_unclaimed else 0)
+
+    def is_late(self, day: date) -> bool:
+        """Whether a claim on that local date comes after the last day."""
+        return self.claim_until is not None and day > self.claim_until
 
     @property
     def incomplete(self) -> bool:
@@ -108,7 +140,15 @@ class CreditBalance(Struct, frozen=True):
 
     @property
     def status(self) -> CreditStatus:
-        return "held" if self.held else "open" if self.open else "deducted"
+        """What became of the credit; only `status_on` knows whether it has expired."""
+        if self.claimable:
+            return "claimable"
+        if self.open:
+            return "held" if self.held else "open"
+        return "written-off" if self.written_off else "deducted"
+
+    def status_on(self, today: date) -> CreditStatus:
+        return "expired" if self.claimable and self.is_late(today) else self.status
 
 
 def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
@@ -123,6 +163,8 @@ def compute_balances(entries: Iterable[LedgerEntry]) -> list[CreditBalance]:
             balances[key] = _add_revision(before, entry)
         elif before is None:
             raise ValueError(f"ledger entry {entry.sequence} uses {entry.credit}, which was never booked")
+        elif entry.kind == "write-off":
+            balances[key] = replace(before, written_off=Amount(before.written_off - entry.amount))
         elif entry.kind == "settlement":
             balances[key] = replace(before, settled=Amount(before.settled - entry.amount))
         else:
@@ -138,7 +180,7 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
         before = CreditBalance(*of_credit, entry.currency, number=entry.sequence, booked_at=entry.booked_at)
     is_newest = entry.revision > max(before.revisions, default=0)
     return replace(
-        before,
+        _add_conditions(before, entry) if entry.total else before,
         granted=Amount(before.granted + entry.amount),
         revisions=tuple(sorted((*before.revisions, entry.revision))),
         last_total=entry.total if is_newest else before.last_total,
@@ -146,10 +188,27 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
     )
 
 
+def _add_conditions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
+    """Of the conditions of all revisions, those that are best for the customer count, in whatever order they
+    were booked. So a credit that was approved without a claim never waits for one."""
+    needs_claim, until, forfeits = entry.needs_claim, entry.claim_until, entry.forfeits
+    if before.was_earned:
+        needs_claim, forfeits = needs_claim and before.needs_claim, forfeits and before.forfeits
+        until = max(until, before.claim_until) if until and before.claim_until else None
+    return replace(
+        before,
+        needs_claim=needs_claim,
+        claim_until=until,
+        claimed=before.claimed or entry.claimed,
+        forfeits=forfeits,
+        was_earned=True,
+    )
+
+
 def is_deductible(balance: CreditBalance, account: str, currency: str) -> bool:
     """Whether an invoice of `account` in `currency` may deduct this credit or take it back."""
     fits = balance.account == account and balance.currency == currency
-    return fits and not balance.incomplete and not balance.held
+    return fits and not balance.incomplete and not balance.held and not balance.is_unclaimed
 
 
 UnsettledReason = Literal[
@@ -183,6 +242,7 @@ def find_unsettled(
 
     `account` is None for a subscription that was never started, and `ended` is whether all its terms are
     invoiced. A credit below zero counts only as far as the subscription's other open credits do not cover it.
+    What is forfeited at the end is not among them.
     """
     unsettled: list[UnsettledCredit] = []
     deductible: list[CreditBalance] = []
@@ -204,7 +264,7 @@ def find_unsettled(
         below_zero = [balance for balance in deductible if balance.open < 0]
         return unsettled + _spread(below_zero, net, "cannot-be-taken-back")
     if net > 0 and ended:
-        above_zero = [balance for balance in deductible if balance.open > 0]
+        above_zero = [balance for balance in deductible if balance.open > 0 and not balance.forfeits]
         return unsettled + _spread(above_zero, net, "subscription-ended")
     return unsettled
 

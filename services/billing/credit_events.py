@@ -1,7 +1,8 @@
 """Publishes on billing.credits what invoices may deduct, and what became of it.
 
 The events are stored in the transaction that changes the ledger, so none is lost. Another billing system
-needs no more than these events: sla.credits also has credits that a daily limit holds.
+needs no more than these events: sla.credits also has credits that a daily limit holds, or that nobody has
+claimed.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from shared.time import Instant
 
 
 def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:
-    """Publishes what invoices may deduct of a credit, if that has changed and nothing holds it.
+    """Publishes what invoices may deduct of a credit, if that has changed and it waits for nobody.
 
     A restored database books revisions again that were approved before; those publish nothing. The caller
     holds the lock of the subscription.
@@ -33,7 +34,7 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
 
 def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
     """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
-    deductible = [one for one in balances if not one.held and not one.incomplete]
+    deductible = [one for one in balances if not (one.held or one.incomplete or one.is_unclaimed)]
     if not deductible:
         return
     approved, events = _read_approved(connection, {one.subscription for one in deductible}), []

@@ -14,16 +14,40 @@ from datetime import date
 from itertools import groupby
 from typing import Any, Literal
 
-from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Engine, Select, and_, bindparam, func, select, text
+from msgspec import Struct, ValidationError
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Engine,
+    Select,
+    and_,
+    bindparam,
+    case,
+    false,
+    func,
+    select,
+    text,
+)
 
+from services.billing.claims.coverage import apply_claims
 from services.billing.credit_balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credit_conditions import read_conditions
 from services.billing.credit_events import publish_all_approved, publish_approved
 from services.billing.credit_limits import CreditLimits, GrantedToday, LimitCheck, check_limits
 from services.billing.quarantine import quarantine_credit
 from services.billing.restore_tables import unbooked_events
 from services.billing.restored_events import book_restored_events
-from services.billing.tables import ledger_entries, limit_checks, positions, releases
+from services.billing.tables import (
+    claims,
+    credit_conditions,
+    ledger_entries,
+    limit_checks,
+    positions,
+    releases,
+    write_offs,
+)
+from services.billing.write_offs.amounts import plan_reversals
+from services.billing.write_offs.entries import book_write_offs, find_written_off
 from shared.calendar import local_date
 from shared.consumer_offsets import advance_offsets
 from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
@@ -75,14 +99,33 @@ IS_HELD = and_(limit_checks.c.hold_reason.is_not(None), ledger_entries.c.sequenc
 """The condition for ledger entries that are held, where they are joined with their limit checks."""
 CHECK_OF_ENTRY = limit_checks.c.entry == ledger_entries.c.sequence
 
+IS_CLAIMED = (
+    select(claims.c.sequence)
+    .where(claims.c.subscription == ledger_entries.c.subscription, claims.c.credit == ledger_entries.c.credit)
+    .where(claims.c.accepted)
+    .correlate(ledger_entries)
+    .exists()
+)
+"""The condition for the ledger entries of credits that were claimed."""
+
+_derived: dict[str, ColumnElement[Any]] = {
+    "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
+    "held": IS_HELD,
+    "needs_claim": func.coalesce(credit_conditions.c.needs_claim, false()),
+    "claim_until": credit_conditions.c.claim_until,
+    "forfeits": func.coalesce(credit_conditions.c.forfeits, false()),
+    "claimed": case((credit_conditions.c.needs_claim, IS_CLAIMED), else_=false()),
+}
 _entry_columns: list[ColumnElement[Any]] = [
-    IS_HELD.label(name) if name == "held" else ledger_entries.c[name]
+    _derived[name].label(name) if name in _derived else ledger_entries.c[name]
     for name in LedgerEntry.__struct_fields__
 ]
 # Every draft runs this, and building a statement takes longer than running it.
 _ENTRIES = (
     select(*_entry_columns)
     .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
+    .outerjoin(credit_conditions, credit_conditions.c.entry == ledger_entries.c.sequence)
+    .outerjoin(write_offs, write_offs.c.entry == ledger_entries.c.sequence)
     .where(ledger_entries.c.subscription.in_(bindparam("ids", expanding=True)))
     .order_by(ledger_entries.c.sequence)
 )
@@ -163,7 +206,7 @@ def book_credits(
 ) -> list[BookingResult]:
     """Books up to MAX_IN_QUERY credits in one transaction, and returns what became of each: the same as if
     they were booked one after another. The number of statements does not grow with theirs, except for those
-    that are quarantined or have restored events.
+    that are quarantined, have restored events or reverse a write-off.
 
     A consumer's `offsets` are stored with the entries: by them a restore knows that a database has credits
     which Kafka lacks.
@@ -179,7 +222,11 @@ def book_credits(
             else:
                 outcomes, balances = _book(connection, list(group), now, limits)
                 publish_all_approved(connection, balances, lambda: now)
+                publish_all_approved(connection, apply_claims(connection, balances, now), lambda: now)
                 results += outcomes
+        if revised := {one.credit.subscription for one in received if one.credit.revision > 1}:
+            for subscription in find_written_off(connection, revised):
+                reverse_write_offs(connection, subscription, now)
         advance_offsets(connection, positions, offsets or {})
         failpoint("billing.credit.booking")
     return results
@@ -192,6 +239,7 @@ def _book_restored(
     (result,), balances = _book(connection, [received], now, limits)
     if not balances:
         return result
+    apply_claims(connection, balances, now)
     is_approved = book_restored_events(connection, received.credit.subscription, received.credit.credit)
     publish_credit(connection, received.credit.subscription, received.credit.credit, lambda: now)
     return "booked" if is_approved else result
@@ -225,10 +273,12 @@ def _book(
             is_held = check.hold_reason is not None
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
-            of_credit.append(LedgerEntry(sequence=0, held=is_held, **_entry_values(credit, now)))
+            values = _entry_values(credit, now) | read_conditions(credit)
+            of_credit.append(LedgerEntry(sequence=0, held=is_held, **values))
             balances += compute_balances(of_credit)
             new.append((one, check))
-            results.append("held" if is_held and credit.amount > 0 else "booked")
+            waits_for_release = is_held and credit.amount > 0 and not balances[-1].is_unclaimed
+            results.append("held" if waits_for_release else "booked")
     _store_credits(connection, new, now, day)
     return results, balances
 
@@ -238,6 +288,13 @@ def publish_credit(connection: Connection, subscription: str, credit: str, clock
     entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
     (balance,) = compute_balances(entries)
     publish_approved(connection, balance, clock)
+
+
+def reverse_write_offs(connection: Connection, subscription: str, now: Instant) -> None:
+    """Reverses write-offs as far as their credits were lowered or used since. It belongs in the transaction
+    that does this, or the customer would seem to owe the difference."""
+    balances = compute_balances(read_entries(connection, subscription))
+    book_write_offs(connection, plan_reversals(balances), now)
 
 
 def _position(credit: Credit) -> _Key:
@@ -293,6 +350,10 @@ def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str |
         return "its id does not name its subscription, cause and period"
     if credit.revision < 1 or (credit.revision == 1 and credit.amount != credit.total):
         return "its revision, amount and total contradict each other"
+    try:
+        read_conditions(credit)
+    except ValidationError as error:
+        return f"its calculation has conditions that billing cannot read: {error}"
     booked = next((one for one in entries if one.kind == "credit"), None)
     if booked is not None and (booked.account, booked.currency) != (credit.account, credit.currency):
         return "an earlier revision names another account or currency"
@@ -343,3 +404,9 @@ def _store_credits(
         for (one, check), position in zip(new, at, strict=True)
     ]
     insert_all(connection, limit_checks, checks)
+    conditions = [
+        {"entry": sequences[position], **values}
+        for (one, _), position in zip(new, at, strict=True)
+        if (values := read_conditions(one.credit))
+    ]
+    insert_all(connection, credit_conditions, conditions)

@@ -4,21 +4,69 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from datetime import date
 
-from sqlalchemy import ColumnElement, Connection, Row, ScalarSelect, case, func, or_, select, text
+from sqlalchemy import ColumnElement, Connection, Row, ScalarSelect, and_, case, func, or_, select, text
 
 from services.billing.credit_balances import PRICE, LedgerEntry
-from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
-from services.billing.tables import ledger_entries, limit_checks
+from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_CLAIMED, IS_HELD, read_entries
+from services.billing.tables import credit_conditions, ledger_entries, limit_checks, write_offs
 
 _entry, _check = ledger_entries.c, limit_checks.c
 
 
 def sum_open(subscription: ColumnElement[str], credit: ColumnElement[str]) -> ScalarSelect[int]:
-    """`CreditBalance.open` of the credit that the outer query names."""
+    """`CreditBalance.open` of the credit that the outer query names, or else what is `claimable` of it."""
     c = ledger_entries.alias().c
     of_credit = c.subscription == subscription, c.credit == credit, c.cause != PRICE
     return select(func.sum(c.amount)).where(*of_credit).scalar_subquery()
+
+
+_condition, _other = credit_conditions.c, ledger_entries.alias("other_entry").c
+_to_claim = (
+    select(
+        *(_entry.subscription, _entry.credit),
+        func.min(_entry.currency).label("currency"),
+        func.count().label("revisions"),
+        case((func.count(_condition.claim_until) == func.count(), func.max(_condition.claim_until))).label(
+            "until"
+        ),
+    )
+    .join_from(credit_conditions, ledger_entries)
+    .where(_entry.sequence.in_(select(_condition.entry).where(_condition.needs_claim).correlate(None)))
+    .where(~IS_CLAIMED)
+    .group_by(_entry.subscription, _entry.credit)
+    .subquery()
+)
+_earned = select(func.count()).where(
+    _other.subscription == _to_claim.c.subscription, _other.credit == _to_claim.c.credit, _other.total != 0
+)
+_claimable = sum_open(_to_claim.c.subscription, _to_claim.c.credit)
+UNCLAIMED_CREDITS = (
+    select(_to_claim, _claimable.label("amount"))
+    .where(_to_claim.c.revisions == _earned.scalar_subquery(), _claimable != 0)
+    .subquery("unclaimed")
+)
+"""The credits of which something is `CreditBalance.claimable`: `subscription`, `credit`, `currency`, that
+`amount`, and `until` when."""
+
+WRITTEN_OFF_CREDITS = (
+    select(
+        *(_entry.subscription, _entry.credit),
+        func.min(_entry.currency).label("currency"),
+        (-func.sum(_entry.amount)).label("amount"),
+    )
+    .where(_entry.sequence.in_(select(write_offs.c.entry)))
+    .group_by(_entry.subscription, _entry.credit)
+    .having(func.sum(_entry.amount) != 0)
+    .subquery("written_off")
+)
+"""The credits of which something is `CreditBalance.written_off`, with the same first four columns."""
+
+
+def is_expired(today: date) -> ColumnElement[bool]:
+    """The condition for those of UNCLAIMED_CREDITS whose last day is over."""
+    return and_(UNCLAIMED_CREDITS.c.until.is_not(None), UNCLAIMED_CREDITS.c.until < today)
 
 
 _beyond_limit = (
@@ -37,7 +85,11 @@ _beyond_limit = (
     .subquery()
 )
 _open = sum_open(_beyond_limit.c.subscription, _beyond_limit.c.credit)
-HELD_CREDITS = select(_beyond_limit, _open.label("amount")).where(_open > 0).subquery("held")
+HELD_CREDITS = (
+    select(_beyond_limit, _open.label("amount"))
+    .where(_open > 0, _beyond_limit.c.credit.not_in(select(UNCLAIMED_CREDITS.c.credit)))
+    .subquery("held")
+)
 """The credits that are `CreditBalance.held`: `subscription`, `credit`, the open `amount`, and the last ledger
 `entry` that exceeded a limit."""
 

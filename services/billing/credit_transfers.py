@@ -45,7 +45,7 @@ from services.billing.credit_balances import OFFSET_NOTE, PRICE, CreditBalance, 
 from services.billing.credit_events import record_use
 from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
 from services.billing.credit_sums import read_ledgers
-from services.billing.find_credits import read_last_revisions
+from services.billing.find_credits import read_credit, read_last_revisions
 from services.billing.invoice_document import describe_credit, invoice_locale
 from services.billing.invoice_draft import InvoiceLine, credit_day
 from services.billing.settlements import settle_credit
@@ -198,7 +198,7 @@ def _list_unplanned(connection: Connection) -> list[str]:
         select(each.subscription).group_by(each.subscription, each.credit).having(func.sum(each.amount) != 0)
     )
     ids = connection.scalars(differing.distinct().order_by(each.subscription)).all()
-    # Credits that are held, incomplete or below zero may differ for good, with nothing to do about it.
+    # Credits that are unclaimed, held, incomplete or below zero may differ for good, with nothing to do.
     unplanned = []
     for start in range(0, len(ids), MAX_IN_QUERY):
         some = ids[start : start + MAX_IN_QUERY]
@@ -223,6 +223,7 @@ def _offset_credits(connection: Connection, subscription: str, now: Instant) -> 
 
 def _list_offsets(balances: Iterable[CreditBalance]) -> list[tuple[CreditBalance, int]]:
     usable = [one for one in balances if not one.held and not one.incomplete]
+    usable.sort(key=lambda one: not one.forfeits)  # what may be lost anyway is used first
     return [
         part
         for of in dict.fromkeys((one.account, one.currency) for one in usable)
@@ -329,7 +330,8 @@ def transfer_credits(
             if awaited and isinstance(connector, RationsReads):
                 due_at = connector.next_invoice_at(line, now) if awaited == "invoice" else None
                 wait_ms = wait_for_invoice(due_at, now)
-            told = {"written": transfer.amount, "unanswered": None}
+            if awaited != "write-off":
+                told = {"written": transfer.amount, "unanswered": None}
         except SystemUnreachable as error:
             _update(engine, c.number.in_([one.number for one in transfers]), problem=str(error))
             # It may fail at this credit only, so the next round begins with another.
@@ -392,10 +394,14 @@ def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) ->
 
 def _transfer_credit(
     engine: Engine, connector: Connector, line: CreditLine, system: str | None, is_ended: bool, clock: Clock
-) -> tuple[str | None, Literal["invoice", "payout"] | None]:
+) -> tuple[str | None, Literal["invoice", "payout", "write-off"] | None]:
     """Takes the next step. Returns what a person must do, and what the credit waits for where the other
     system had it as it should already. `system` is the one that is noted as having it."""
     placed = _find_one(connector, line)
+    # No invoice follows, and a credit note would pay it out. A line that is there may still be deducted.
+    is_forfeited = is_ended and _forfeits(engine, line)
+    if is_forfeited and placed is None and line.amount:
+        return None, "write-off"
     if (placed is not None or line.amount) and system != getattr(connector, "name", None):
         _note_system(engine, connector, line)
     if placed is not None and placed.document is not None:
@@ -410,7 +416,7 @@ def _transfer_credit(
         _book_document(engine, line, placed.document, amount, clock)
     elif placed is None and line.amount == 0:
         _close(engine, line.reference, clock())
-    elif is_ended and line.amount and (placed is None or not placed.has_invoice):
+    elif is_ended and not is_forfeited and line.amount and (placed is None or not placed.has_invoice):
         _note_call(engine, line, "credit-note")
         if placed is not None:  # it waits for an invoice that will not come
             connector.put_on_next_invoice(replace(line, amount=Amount(0)), placed)
@@ -421,6 +427,11 @@ def _transfer_credit(
     else:
         return placed.problem, "invoice"
     return None, None
+
+
+def _forfeits(engine: Engine, line: CreditLine) -> bool:
+    with read_transaction(engine) as connection:
+        return read_credit(connection, line.credit)[0].forfeits
 
 
 def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None:

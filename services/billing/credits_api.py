@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import date
 from itertools import islice
 from typing import Annotated, Any
 
@@ -12,18 +13,27 @@ from sqlalchemy import Connection, Engine, Row
 
 from services.billing import api_requests as requests
 from services.billing import api_responses as responses
+from services.billing.claims.api import ClaimResponse
+from services.billing.claims.record import list_claims
 from services.billing.connectors.connector import Connector
 from services.billing.credit_balances import CreditBalance, CreditStatus, LedgerEntry, compute_balances
 from services.billing.credit_ledger import read_entries
 from services.billing.credit_links import create_link, end_link, find_link, read_link
 from services.billing.credit_transfers import ask_before_payout, list_transfers, read_problem, read_references
-from services.billing.find_credits import find_credits, list_releases, read_credit, read_last_revisions
+from services.billing.find_credits import (
+    find_credits,
+    list_releases,
+    list_statuses,
+    read_credit,
+    read_last_revisions,
+)
 from services.billing.held_credits import HeldCredit, list_held_credits, release_credit, release_credits
 from services.billing.quarantine import list_quarantined, resolve_quarantined
 from services.billing.quota_warnings import list_warnings
 from services.billing.settlements import list_unsettled, settle_credit
 from services.billing.subscriptions import check_subscription
 from services.billing.transfer_schedule import retry_transfers
+from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
 from shared.http import AnyId, Text
 from shared.money import parse_amount
@@ -71,6 +81,7 @@ class LinkResponse(BaseModel):
 class CreditRecordResponse(BookedCreditResponse):
     entries: list[responses.LedgerEntryResponse]
     releases: list[ReleaseResponse]
+    claims: list[ClaimResponse] = Field(default_factory=list)
     hold: responses.HeldCreditResponse | None = Field(description="The limit that it exceeds, if it is held")
     link: LinkResponse | None
     transfer_problem: str | None = Field(
@@ -115,19 +126,27 @@ QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
 CreditPath = Annotated[AnyId, Path(description="The credit's id, like S-1/uptime/2026-11")]
 
 
-def credit_routes(engine: Engine, clock: Clock) -> APIRouter:
+def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC") -> APIRouter:
     """Lists and shows credits, and switches their links on and off."""
     routes = APIRouter(tags=["credits"])
 
     @routes.get("/credits", responses=PAGED, response_model=list[BookedCreditResponse])
     def list_all(page: Annotated[CreditQuery, Query()], cut: CutPage) -> list[dict[str, Any]]:
         """Lists the credits of all subscriptions, the newest first."""
+        today = local_date(clock(), zone)
         with read_transaction(engine) as connection:
             credits = find_credits(
-                connection, page.status, page.account, page.search, page.after, page.limit + 1
+                connection, page.status, page.account, page.search, page.after, page.limit + 1, today
             )
             references = read_references(connection, {one.subscription for one in credits})
-        return [_credit_fields(one, references) for one in cut(credits, page, lambda one: one.number)]
+        return [_credit_fields(one, references, today) for one in cut(credits, page, lambda one: one.number)]
+
+    @routes.get("/credit-statuses")
+    def statuses() -> list[CreditStatus]:
+        """Lists the statuses that are worth filtering by: those of claims and write-offs only once there are
+        such credits."""
+        with read_transaction(engine) as connection:
+            return list_statuses(connection)
 
     @routes.get("/transfers", responses=PAGED, response_model=list[TransferResponse])
     def transfers(page: Annotated[TransferQuery, Query()], cut: CutPage) -> Sequence[Row[Any]]:
@@ -158,7 +177,7 @@ def credit_routes(engine: Engine, clock: Clock) -> APIRouter:
     def show(credit: CreditPath) -> dict[str, Any]:
         """Shows a credit: its ledger entries, who released it, and how it was calculated."""
         with read_transaction(engine) as connection:
-            return _record(connection, credit)
+            return _record(connection, credit, local_date(clock(), zone))
 
     @routes.get("/credit-links/{number}", response_model=LinkResponse)
     def show_link(number: Annotated[int, Path(ge=1, lt=2**63)]) -> Row[Any]:
@@ -176,13 +195,14 @@ def ledger_routes(
     that issues the invoices."""
     routes = APIRouter(tags=["credits"])
 
-    def balances_of(subscription: str) -> list[CreditBalance]:
+    def balances_of(subscription: str) -> list[dict[str, Any]]:
         with read_transaction(engine) as connection:
             check_subscription(connection, subscription)
-            return compute_balances(read_entries(connection, subscription))
+            balances = compute_balances(read_entries(connection, subscription))
+        return [responses.credit_fields(one, local_date(clock(), zone)) for one in balances]
 
     @routes.get("/subscriptions/{subscription}/credits", response_model=list[responses.CreditResponse])
-    def credits(subscription: AnyId) -> list[CreditBalance]:
+    def credits(subscription: AnyId) -> list[dict[str, Any]]:
         """Lists a subscription's credits: what was granted, used by invoices and settled by hand, and what is
         open."""
         return balances_of(subscription)
@@ -212,7 +232,7 @@ def ledger_routes(
             return list_warnings(connection, subscription)
 
     @routes.post("/subscriptions/{subscription}/settlements", response_model=list[responses.CreditResponse])
-    def settle(subscription: AnyId, body: requests.SettleCredit) -> list[CreditBalance]:
+    def settle(subscription: AnyId, body: requests.SettleCredit) -> list[dict[str, Any]]:
         """Records that another billing system deducted a credit, that it was paid out, or that one which
         cannot be taken back is waived."""
         if connector is not None and body.document is None:
@@ -230,7 +250,7 @@ def ledger_routes(
         return balances_of(subscription)
 
     @routes.post("/subscriptions/{subscription}/releases", response_model=list[responses.CreditResponse])
-    def release(subscription: AnyId, body: requests.ReleaseCredit) -> list[CreditBalance]:
+    def release(subscription: AnyId, body: requests.ReleaseCredit) -> list[dict[str, Any]]:
         """Releases a held credit, so that the next invoice deducts it."""
         amount = None if body.amount is None else parse_amount(body.amount)
         release_credit(
@@ -291,18 +311,18 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
     return routes
 
 
-def _credit_fields(balance: CreditBalance, references: dict[str, str]) -> dict[str, Any]:
-    fields = {name: getattr(balance, name) for name in responses.CreditResponse.model_fields}
-    return {**fields, "reference": references.get(balance.credit)}
+def _credit_fields(balance: CreditBalance, references: dict[str, str], today: date) -> dict[str, Any]:
+    return {**responses.credit_fields(balance, today), "reference": references.get(balance.credit)}
 
 
-def _record(connection: Connection, credit: str) -> dict[str, Any]:
+def _record(connection: Connection, credit: str, today: date) -> dict[str, Any]:
     balance, entries = read_credit(connection, credit)
     held = list_held_credits(connection, subscription=balance.subscription) if balance.held else []
     return {
-        **_credit_fields(balance, read_references(connection, [balance.subscription])),
+        **_credit_fields(balance, read_references(connection, [balance.subscription]), today),
         "entries": entries,
         "releases": list_releases(connection, balance.subscription, credit),
+        "claims": [one for one in list_claims(connection, balance.subscription) if one.credit == credit],
         "hold": next((one for one in held if one.credit == credit), None),
         "link": find_link(connection, credit),
         "transfer_problem": read_problem(connection, credit),

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from datetime import date
 from typing import Any
 
 from msgspec import json
-from sqlalchemy import ColumnElement, Connection, Row, and_, func, or_, select
+from sqlalchemy import ColumnElement, Connection, Row, Select, Subquery, and_, func, or_, select
 
 from services.billing.credit_balances import (
     CreditBalance,
@@ -15,9 +16,15 @@ from services.billing.credit_balances import (
     compute_balances,
 )
 from services.billing.credit_ledger import read_entries
-from services.billing.credit_sums import HELD_CREDITS, sum_open
+from services.billing.credit_sums import (
+    HELD_CREDITS,
+    UNCLAIMED_CREDITS,
+    WRITTEN_OFF_CREDITS,
+    is_expired,
+    sum_open,
+)
 from services.billing.customers import has_name
-from services.billing.tables import ledger_entries, releases
+from services.billing.tables import credit_conditions, ledger_entries, releases, write_offs
 from shared.errors import NotFound
 
 
@@ -28,9 +35,11 @@ def find_credits(
     search: str | None = None,
     before: int = 0,
     limit: int = 100,
+    today: date = date.min,
 ) -> list[CreditBalance]:
     """The credits that meet all conditions, the newest first. `search` is a part of an account, of its
-    customer's name or of a credit's id; with `before` only those with lower numbers are found."""
+    customer's name or of a credit's id; with `before` only those with lower numbers are found. What has
+    expired depends on the local date `today`."""
     c, earlier = ledger_entries.c, ledger_entries.alias().c
     has_earlier = select(earlier.sequence).where(
         earlier.subscription == c.subscription, earlier.credit == c.credit, earlier.sequence < c.sequence
@@ -43,7 +52,7 @@ def find_credits(
         ids = (one.icontains(search, autoescape=True) for one in (c.credit, c.account))
         query = query.where(or_(has_name(c.account, search), *ids))
     if status is not None:
-        query = query.where(_has_status(status))
+        query = query.where(_has_status(status, today))
     if before:
         query = query.where(c.sequence < before)
     found = dict(connection.execute(query.order_by(c.sequence.desc()).limit(limit)).all())
@@ -51,19 +60,41 @@ def find_credits(
     return sorted((one for one in balances if one.number in found), key=lambda one: -one.number)
 
 
-def _has_status(status: CreditStatus) -> ColumnElement[bool]:
-    """The condition that is `CreditBalance.status` in SQL, for the first ledger entry of a credit."""
-    c, held, entry = ledger_entries.c, HELD_CREDITS.c, ledger_entries.alias().c
-    of_held = entry.subscription == held.subscription, entry.credit == held.credit
-    first_entry = select(func.min(entry.sequence)).where(*of_held).correlate(HELD_CREDITS).scalar_subquery()
-    is_held, open_amount = c.credit.in_(select(held.credit)), sum_open(c.subscription, c.credit)
+def _has_status(status: CreditStatus, today: date) -> ColumnElement[bool]:
+    """The condition that is `CreditBalance.status_on` in SQL, for the first ledger entry of a credit."""
+    c = ledger_entries.c
+    is_held, is_unclaimed, is_written_off = (
+        c.credit.in_(select(one.c.credit)) for one in (HELD_CREDITS, UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS)
+    )
+    open_amount = sum_open(c.subscription, c.credit)
     conditions: dict[CreditStatus, ColumnElement[bool]] = {
         # With a list of subscriptions and one of credits, the database would try every pair.
-        "held": c.sequence.in_(select(first_entry).select_from(HELD_CREDITS)),
-        "open": and_(open_amount != 0, ~is_held),
-        "deducted": open_amount == 0,
+        "claimable": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(~is_expired(today))),
+        "expired": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(is_expired(today))),
+        "held": c.sequence.in_(_first_entries(HELD_CREDITS)),
+        "open": and_(open_amount != 0, ~is_held, ~is_unclaimed),
+        "deducted": and_(open_amount == 0, ~is_written_off),
+        "written-off": and_(c.sequence.in_(_first_entries(WRITTEN_OFF_CREDITS)), open_amount == 0),
     }
     return conditions[status]
+
+
+def _first_entries(credits: Subquery) -> Select[Any]:
+    entry = ledger_entries.alias().c
+    same = entry.subscription == credits.c.subscription, entry.credit == credits.c.credit
+    first = select(func.min(entry.sequence)).where(*same).correlate(credits).scalar_subquery()
+    return select(first).select_from(credits)
+
+
+def list_statuses(connection: Connection) -> list[CreditStatus]:
+    """The statuses that credits can have here: without those of conditions that no credit ever had."""
+    needs_claim = select(credit_conditions).where(credit_conditions.c.needs_claim)
+    has_claims, has_write_offs = connection.execute(
+        select(needs_claim.exists(), select(write_offs).exists())
+    ).one()
+    of_claims: list[CreditStatus] = ["claimable", "expired"] if has_claims else []
+    of_write_offs: list[CreditStatus] = ["written-off"] if has_write_offs else []
+    return ["held", "open", "deducted", *of_claims, *of_write_offs]
 
 
 def read_credit(connection: Connection, credit: str) -> tuple[CreditBalance, list[LedgerEntry]]:

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from datetime import date
 
 from msgspec import Struct
-from sqlalchemy import Connection, Engine, func, select
+from sqlalchemy import ColumnElement, Connection, Engine, Subquery, func, select
 
 from services.billing import metrics
+from services.billing.accepted_terms import accepted_terms
+from services.billing.credit_sums import UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS, is_expired
 from services.billing.credit_transfers import count_problems
 from services.billing.held_credits import list_held_credits
 from services.billing.quarantine import count_quarantined
 from services.billing.settlements import Unsettled, list_unsettled
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, ledger_entries
 from services.billing.undelivered_invoices import list_undelivered
+from shared.calendar import local_date
 from shared.database import read_transaction
 from shared.time import Instant, seconds_since
 
@@ -28,10 +32,14 @@ class LedgerFigures(Struct, frozen=True):
     held_since: Instant | None
     held_amounts: dict[str, int]
     unsettled: int
+    claimable: dict[str, int] = {}
+    written_off: dict[str, int] = {}
 
 
-def read_ledger_figures(connection: Connection, unsettled: Iterable[Unsettled]) -> LedgerFigures:
-    """The figures; `unsettled` is all of `list_unsettled`."""
+def read_ledger_figures(
+    connection: Connection, unsettled: Iterable[Unsettled], today: date = date.min
+) -> LedgerFigures:
+    """The figures on the local date `today`; `unsettled` is all of `list_unsettled`."""
     held, held_amounts = list_held_credits(connection), Counter[str]()
     for one in held:
         held_amounts[one.currency] += one.amount
@@ -41,7 +49,18 @@ def read_ledger_figures(connection: Connection, unsettled: Iterable[Unsettled]) 
         min((one.held_at for one in held), default=None),
         held_amounts,
         sum(len(one.credits) + len(one.invoices_after_end) for one in unsettled),
+        _sum_by_currency(connection, UNCLAIMED_CREDITS, ~is_expired(today)),
+        _sum_by_currency(connection, WRITTEN_OFF_CREDITS),
     )
+
+
+def _sum_by_currency(
+    connection: Connection, credits: Subquery, *conditions: ColumnElement[bool]
+) -> dict[str, int]:
+    sums = select(credits.c.currency, func.sum(credits.c.amount)).where(*conditions)
+    return {
+        currency: int(amount) for currency, amount in connection.execute(sums.group_by(credits.c.currency))
+    }
 
 
 def _sum_granted(connection: Connection) -> dict[str, tuple[int, int]]:
@@ -63,15 +82,23 @@ def update_ledger_gauges(
 ) -> None:
     """Updates the gauges of credits; without `figures` it reads them."""
     if figures is None:
-        figures = read_ledger_figures(connection, list_unsettled(connection, credits_only=credits_only))
+        today = local_date(now, accepted_terms(connection).zone)
+        figures = read_ledger_figures(
+            connection, list_unsettled(connection, credits_only=credits_only), today
+        )
     quarantined, oldest = count_quarantined(connection)
     metrics.QUARANTINED.set(quarantined)
     metrics.QUARANTINE_OLDEST.set(seconds_since(oldest, now))
     metrics.HELD.set(figures.held)
     metrics.HELD_OLDEST.set(seconds_since(figures.held_since, now))
-    metrics.HELD_AMOUNT.clear()
-    for currency, amount in figures.held_amounts.items():
-        metrics.HELD_AMOUNT.labels(currency).set(amount)
+    for gauge, amounts in (
+        (metrics.HELD_AMOUNT, figures.held_amounts),
+        (metrics.CLAIMABLE_AMOUNT, figures.claimable),
+        (metrics.WRITTEN_OFF_AMOUNT, figures.written_off),
+    ):
+        gauge.clear()
+        for currency, amount in amounts.items():
+            gauge.labels(currency).set(amount)
     metrics.UNSETTLED.set(figures.unsettled)
     metrics.TRANSFER_PROBLEMS.set(count_problems(connection))
     metrics.INVOICES_UNDELIVERED.set(len(list_undelivered(connection)))

@@ -100,6 +100,8 @@ def release_credit(
         if not entries:
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit held`")
         (balance,) = compute_balances(entries)
+        if balance.claimable:
+            raise InvalidRequest(f"{credit} is not claimed; record the claim with `garant credit claim`")
         if not balance.held:
             raise InvalidRequest(_why_not_held(connection, subscription, credit))
         if amount not in (None, balance.open):

@@ -136,7 +136,11 @@ def write_invoice(
         *([locale.text(abroad)] if "0" in percents else ()),
         *(
             locale.text(key, amount=money(locale, amount, draft.currency))
-            for key, amount in ((left, draft.carried_over), (held, draft.held))
+            for key, amount in (
+                (left, draft.carried_over),
+                ("note_forfeited", draft.forfeited),
+                (held, draft.held),
+            )
             if amount
         ),
     ]

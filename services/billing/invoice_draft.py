@@ -91,6 +91,8 @@ class InvoiceDraft(Struct, frozen=True):
     """Credit, and refunds after a lower price, that are left for the next invoice."""
     held: Amount = Amount(0)
     """Credit that is held, so that it cannot be deducted yet."""
+    forfeited: Amount = Amount(0)
+    """Credit that a final invoice leaves over, and that is written off. It is not `carried_over`."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
@@ -144,7 +146,14 @@ def draft_invoice(
         lines.append(InvoiceLine("rounding", Amount(rounding)))
         total += rounding
     carried_over = Amount(available - deducted - price_changes_left)
-    return InvoiceDraft(subscription, term[0], term[1], currency, tuple(lines), Amount(total), carried_over)
+    draft = InvoiceDraft(subscription, term[0], term[1], currency, tuple(lines), Amount(total), carried_over)
+    if not draft.is_final:
+        return draft
+    forfeiting = {one.credit: one.open for one in credits if one.forfeits and one.open > 0}
+    forfeited = Amount(
+        sum(forfeiting.values()) + sum(one.amount for one in lines if one.credit in forfeiting)
+    )
+    return replace(draft, carried_over=Amount(carried_over - forfeited), forfeited=forfeited)
 
 
 def _settle_price_changes(

@@ -103,5 +103,9 @@ def _choose_price_changes(
 
 
 def deductible_credits(balances: Sequence[CreditBalance], subscription: Subscription) -> list[CreditBalance]:
-    """Those of the subscription's open credits that its next invoice may deduct or take back."""
-    return [one for one in balances if one.open and is_deductible(one, *subscription.payer)]
+    """Those of the subscription's open credits that its next invoice may deduct or take back. Those that
+    would be forfeited come first."""
+    # An invoice after a write-off shows that it came too early.
+    whole = (structs.replace(one, written_off=Amount(0)) for one in balances)
+    deductible = [one for one in whole if one.open and is_deductible(one, *subscription.payer)]
+    return sorted(deductible, key=lambda one: not one.forfeits)

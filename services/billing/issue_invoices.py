@@ -16,7 +16,7 @@ from sqlalchemy import Connection, Engine, func, insert, select
 
 from services.billing.credit_balances import compute_balances
 from services.billing.credit_events import record_use
-from services.billing.credit_ledger import read_entries
+from services.billing.credit_ledger import read_entries, reverse_write_offs
 from services.billing.credit_notes import credit_voided_invoice
 from services.billing.customers import Parties, find_parties
 from services.billing.final_invoices import FinalInvoice, find_final_invoice
@@ -238,6 +238,8 @@ def _store_lines(connection: Connection, number: str, draft: InvoiceDraft, now: 
         if line.credit is not None:
             credit, of_line = balances[line.credit], {"invoice": number, "invoice_line": place}
             record_use(connection, now, number, credit, line.amount, kind="deduction", **of_line)
+    if any(one.written_off for one in balances.values()):
+        reverse_write_offs(connection, draft.subscription, now)
 
 
 def void_invoice(

@@ -46,6 +46,12 @@ QUARANTINE_OLDEST = _gauge(
 HELD = _gauge("garant_billing_held", "Credits beyond a daily limit that wait for their release.")
 HELD_OLDEST = _gauge("garant_billing_held_oldest_seconds", "How long the oldest of those credits has waited.")
 HELD_AMOUNT = _gauge("garant_billing_held_hundredths", "The sum of those credits, in hundredths.", "currency")
+CLAIMABLE_AMOUNT = _gauge(
+    "garant_billing_claimable_hundredths", "The sum of the credits that can still be claimed.", "currency"
+)
+WRITTEN_OFF_AMOUNT = _gauge(
+    "garant_billing_written_off_hundredths", "The sum of what was written off of credits.", "currency"
+)
 UNSETTLED = _gauge(
     "garant_billing_unsettled",
     "Credits that no coming invoice settles, and invoices of terms that no longer begin.",

@@ -15,7 +15,7 @@ from sqlalchemy import Connection, Engine, insert, select
 from sqlalchemy.exc import IntegrityError
 
 from services.billing.accepted_terms import accepted_terms
-from services.billing.credit_ledger import book_credit
+from services.billing.credit_ledger import book_credit, reverse_write_offs
 from services.billing.credit_limits import CreditLimits
 from services.billing.parties import InvoicingRules
 from services.billing.published_subscriptions import merge_by_time, store_published
@@ -209,3 +209,4 @@ def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditL
             lock_name(connection, subscription)
             book_restored_events(connection, subscription, credit)
             finish_voids(connection, subscription, clock())
+            reverse_write_offs(connection, subscription, clock())

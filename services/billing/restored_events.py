@@ -20,15 +20,19 @@ from sqlalchemy import (
     select,
 )
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.credit_balances import OFFSET_NOTE, PRICE, RESTORED
 from services.billing.restore_tables import unbooked_events
 from services.billing.tables import (
+    claims,
+    credit_conditions,
     credit_events,
     credit_transfers,
     ledger_entries,
     limit_checks,
     releases,
 )
+from shared.calendar import local_date
 from shared.codec import decode_billing_event
 from shared.database import insert_missing
 from shared.events import CreditApproved, CreditSettled
@@ -72,6 +76,7 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
             is_approved = is_approved or event.revision >= revision
             if event.revision > revision:
                 continue  # a limit may hold the revisions that are still to come
+            _claim(connection, event, row.recorded_at)
         else:
             _settle(connection, event, row.settled_by, row.sequence, row.recorded_at)
         connection.execute(delete(unbooked_events).where(c.sequence == row.sequence))
@@ -118,6 +123,29 @@ def _release(connection: Connection, event: CreditApproved, sequence: int, at: I
                 author="restore",
                 reason="approved before the database was restored",
                 released_at=at,
+            )
+        )
+
+
+def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
+    """Notes the claim that the approval of a revision which needs one proves. Who asked when is lost."""
+    c, claim = ledger_entries.c, claims.c
+    of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
+    needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
+    needing = needing.where(*of_revision, credit_conditions.c.needs_claim)
+    accepted = select(claim.sequence).where(
+        claim.subscription == event.subscription, claim.credit == event.credit, claim.accepted
+    )
+    if connection.execute(needing.where(~accepted.exists())).first() is not None:
+        connection.execute(
+            insert(claims).values(
+                subscription=event.subscription,
+                credit=event.credit,
+                asked_on=local_date(at, accepted_terms(connection).zone),
+                reason="approved before the database was restored",
+                accepted=True,
+                author="restore",
+                recorded_at=at,
             )
         )
 

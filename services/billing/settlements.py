@@ -19,7 +19,7 @@ from services.billing.credit_balances import (
     find_unsettled,
 )
 from services.billing.credit_events import record_use
-from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
+from services.billing.credit_ledger import MAX_IN_QUERY, read_entries, reverse_write_offs
 from services.billing.credit_sums import HELD_CREDITS, list_open_credits, read_ledgers
 from services.billing.imports.holds import read_holds
 from services.billing.invoice_draft import PriceChange
@@ -105,6 +105,13 @@ def _find_ended(connection: Connection, some: Mapping[str, Subscription], credit
     return ended - {id for id, hold in holds.items() if hold.waiting_terms(some[id])}
 
 
+def find_fully_invoiced(connection: Connection, some: Mapping[str, Subscription]) -> set[str]:
+    """Those of a page of subscriptions that get no further invoice from here, not even a final one."""
+    ended = _find_ended(connection, some, credits_only=False)
+    changes = read_changes_of_all(connection, {id: some[id] for id in ended})
+    return {id for id in ended if not any(one.is_rise for one in changes.get(id, []))}
+
+
 def read_unsettled(connection: Connection, subscription: Subscription) -> list[UnsettledCredit]:
     """The credits of one subscription that no coming invoice settles."""
     ledger = read_entries(connection, subscription.id)
@@ -168,7 +175,8 @@ def settle_credit(
 
     `document` is the number of another billing system's invoice or credit note that deducted the amount or,
     below zero, that no longer counts. A refund after a lower price can be settled like a credit, and a rise
-    like one below zero, which `document` then has charged. Returns False where the same was settled before.
+    like one below zero, which `document` then has charged. What was written off can be settled all the same.
+    Returns False where the same was settled before.
     Raises NotFound for an unknown credit, Conflict where the key was used for something else or the
     document's deduction is booked under another key, and InvalidRequest for more than is open, or than a
     document can have deducted.
@@ -201,6 +209,11 @@ def settle_credit(
         balance = next((one for one in balances if one.credit == credit), None)
         if balance is None:
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")
+        if balance.is_unclaimed:
+            raise InvalidRequest(
+                f"{credit} is not claimed; first record the claim with `garant credit claim`"
+            )
+        left = balance.open + balance.written_off
         if document is None and _is_on_lost_invoice(connection, balance, amount, key):
             return False
         if document is not None and balance.cause != PRICE:
@@ -208,9 +221,10 @@ def settle_credit(
                 _close_transfer(connection, key, document, clock())
                 return False
             _check_deducted(amount, balance, ledger, document)
-        elif amount == 0 or amount * balance.open < 0 or abs(amount) > abs(balance.open):
+        elif amount == 0 or amount * left < 0 or abs(amount) > abs(left):
+            state = "open or written off" if balance.written_off else "open"
             raise InvalidRequest(
-                f"{format_amount(balance.open)} is open on {credit}; settle that or less, with the same sign"
+                f"{format_amount(left)} is {state} on {credit}; settle that or less, with the same sign"
             )
         now = clock()
         record_use(
@@ -224,6 +238,8 @@ def settle_credit(
             note=reason,
             document=document,
         )
+        if any(one.written_off for one in balances):
+            reverse_write_offs(connection, subscription, now)
         if document is not None:
             _close_transfer(connection, key, document, now)
         return True
@@ -285,10 +301,10 @@ def _check_deducted(amount: Amount, balance: CreditBalance, ledger: list[LedgerE
 
 
 def _most_open(entries: list[LedgerEntry]) -> int:
-    """The most that was open of a credit since the customer last got something of it. An offset gives the
-    customer nothing, and may come after the other system has written its line."""
+    """The most that was open of a credit since the customer last got something of it. An offset or a
+    write-off gives the customer nothing, and may come after the other system has written its line."""
     open_amount = most = 0
-    for entry in entries:
+    for entry in (one for one in entries if one.kind != "write-off"):
         open_amount += entry.amount
         is_paid = entry.kind != "credit" and entry.amount < 0 and entry.note != OFFSET_NOTE
         most = open_amount if is_paid else max(most, open_amount)

@@ -83,6 +83,9 @@ APPEND_ONLY = (
     "releases",
     "invoice_starts",
     "credit_notes",
+    "credit_conditions",
+    "claims",
+    "write_offs",
 )
 
 counters = Table(
@@ -391,6 +394,43 @@ releases = Table(
 )
 """Held credits that somebody released. A release covers the credit's revisions up to the ledger entry
 `through_entry`."""
+
+credit_conditions = Table(
+    "credit_conditions",
+    metadata,
+    Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
+    Column("needs_claim", Boolean, nullable=False),
+    Column("claim_until", Date),
+    Column("forfeits", Boolean, nullable=False),
+    CheckConstraint("needs_claim OR claim_until IS NULL", name="last_day_is_of_a_claim"),
+)
+"""The credit revisions in the ledger that must be claimed (`claim_until` NULL: at any time), or that are
+forfeited when the subscription ends."""
+
+claims = Table(
+    "claims",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("subscription", String(200), nullable=False),
+    Column("credit", String(500), nullable=False),
+    Column("asked_on", Date, nullable=False),
+    Column("reference", String(200)),
+    Column("reason", Text),
+    Column("accepted", Boolean, nullable=False),
+    Column("made_for", String(500)),
+    Column("claim_key", String(200)),
+    Column("author", String(200), nullable=False),
+    Column("recorded_at", _INSTANT, nullable=False),
+    UniqueConstraint("subscription", "claim_key", name="one_claim_per_key"),
+    Index("claims_by_credit", "subscription", "credit"),
+)
+"""When customers asked for credits. A claim that came before its credit is not `accepted`. Where it counts
+for a credit later, an accepted copy follows, with the id that it was `made_for`."""
+
+write_offs = Table(
+    "write_offs", metadata, Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True)
+)
+"""The settlements in the ledger that write a forfeited credit off, or reverse that."""
 
 credit_events = Table(
     "credit_events",

@@ -17,7 +17,7 @@ from services.billing.connectors.connector import (
     SystemUnreachable,
 )
 from services.billing.credit_balances import OFFSET_NOTE
-from services.billing.tables import ledger_entries
+from services.billing.tables import ledger_entries, write_offs
 from shared.database import read_transaction
 from shared.errors import InvalidRequest
 from shared.money import Amount, format_amount
@@ -32,7 +32,8 @@ def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
     c = ledger_entries.c
     by_hand = c.kind == "settlement", c.document.is_(None), c.note != OFFSET_NOTE, c.amount < 0
     of_credit = c.subscription == subscription, c.credit == credit
-    return select(func.coalesce(-func.sum(c.amount), 0)).where(*of_credit, *by_hand)
+    is_write_off = c.sequence.in_(select(write_offs.c.entry))
+    return select(func.coalesce(-func.sum(c.amount), 0)).where(*of_credit, *by_hand, ~is_write_off)
 
 
 def amount_to_book(engine: Engine, line: CreditLine, placed: PlacedCredit) -> Amount:

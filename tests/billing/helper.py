@@ -12,6 +12,7 @@ from typing import Concatenate, ParamSpec, TypeVar
 import pytest
 from sqlalchemy import Connection, Engine
 
+from services.billing.claims.record import Claim, record_claim
 from services.billing.credit_balances import compute_balances
 from services.billing.credit_ledger import book_credit, read_entries
 from services.billing.credit_limits import CreditLimits
@@ -125,6 +126,12 @@ class Billing:
             self.engine, subscription, credit, seen, key, "anna", "looked at it", self.clock
         )
 
+    def claim(
+        self, credit: str = CREDIT, key: str = "C-1", on: str | None = None, reason: str | None = None
+    ) -> bool:
+        claim = Claim(credit, "anna", date.fromisoformat(on) if on else None, "T-000812", reason)
+        return record_claim(self.engine, credit.split("/")[0], claim, key, RULES.zone, self.clock)
+
     def open_amounts(self, subscription: str = "S-1") -> dict[str, str]:
         """What is open of each credit."""
         balances = compute_balances(self.read(read_entries, subscription))
@@ -191,6 +198,7 @@ def credit(
     account: str = "A-1",
     currency: str = "CHF",
     at: tuple[int, int, int] | None = None,
+    **calculation: object,
 ) -> Credit:
     """A record of sla.credits. Its journal position follows from the credit and its revision unless given as
     `at`."""
@@ -208,7 +216,7 @@ def credit(
         total=parse_amount(total or amount),
         currency=currency,
         terms="2023-02-02",
-        calculation={},
+        calculation=calculation,
         journal=JournalPosition(*position, digest="00"),
     )
 

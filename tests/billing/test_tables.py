@@ -34,6 +34,7 @@ from services.billing.tables import (
     limit_checks,
     metadata,
     releases,
+    write_offs,
 )
 from shared.database import migrate, write_transaction
 from tests.billing.helper import ON_BOTH, Billing, credit, month_closed, quota_warning
@@ -51,12 +52,14 @@ def billing(billing: Billing) -> Billing:
     store_warning(billing.engine, quota_warning(), billing.clock)
     set_invoice_from(billing.engine, "S-1", date(2025, 1, 1), billing.clock)
     store_closed_months(billing.engine, [month_closed("2025-11")], "sla.credits/0", 0)
-    billing.book(credit("20000.00", subscription="S-2"))
+    billing.book(credit("20000.00", subscription="S-2", claim={"until": None}))
+    billing.claim("S-2/uptime/2025-11")
     billing.release("S-2/uptime/2025-11")
     note = {"number": "2026-000009", "subscription": "S-1", "account": "A-1", "currency": "CHF", "total": 1}
     note |= {"issued_on": date(2026, 1, 15), "issued_at": 0, "document": "{}"}
     with write_transaction(billing.engine) as connection:
         connection.execute(insert(credit_notes).values(note))
+        connection.execute(insert(write_offs).values(entry=1))
     return billing
 
 

@@ -8,11 +8,16 @@ from typing import Any
 from fastapi.responses import Response
 
 from services.console.people import Role
+from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import quote_path
+from shared.calendar import local_date
+from shared.credit_periods import period_dates
+from shared.money import format_amount, parse_amount
+from shared.time import parse_instant
 
 
 @SCREEN.get("/{credit:path}/explanation")
@@ -33,20 +38,32 @@ def _render(request: RequestContext, record: dict[str, Any]) -> Response:
     return request.render(
         "credit.html",
         history=_history(record),
+        today=local_date(request.now, request.zone).isoformat(),
+        granted_on=local_date(parse_instant(record["booked_at"]), request.zone).isoformat(),
+        left=format_amount(parse_amount(record["open"]) + parse_amount(record.get("written_off", "0"))),
         link=None if link is None else link_address(request.console, link["number"]),
         **add_explanation(request, record),
     )
 
 
 def _history(record: dict[str, Any]) -> list[dict[str, Any]]:
-    """What happened to a credit, in order: its ledger entries and its releases."""
-    entries = [{**one, "kind": _name_entry(one), "at": one["booked_at"]} for one in record["entries"]]
+    """What happened to a credit, in order: its ledger entries, its releases and its claim."""
+    entries = [
+        {**one, "kind": _name_entry(one), "at": one["booked_at"]}
+        | ({"note": None} if one["kind"] == "write-off" else {})  # billing's own words, in English
+        for one in record["entries"]
+    ]
     releases = [
         {"kind": "released", "amount": one["amount"], "author": one["author"], "note": one["reason"]}
         | {"invoice": None, "at": one["released_at"]}
         for one in record["releases"]
     ]
-    return sorted([*entries, *releases], key=itemgetter("at"))
+    claims = [
+        {**one, "kind": "claimed", "note": one["reason"], "invoice": None, "at": one["recorded_at"]}
+        for one in record.get("claims", ())
+        if one["accepted"]
+    ]
+    return sorted([*entries, *releases, *claims], key=itemgetter("at"))
 
 
 def _name_entry(entry: dict[str, Any]) -> str:
@@ -55,7 +72,25 @@ def _name_entry(entry: dict[str, Any]) -> str:
         return "lowered" if is_less else "raised"
     if entry["kind"] == "deduction" and not is_less:
         return "taken_back"
+    if entry["kind"] == "write-off":
+        return "written_off" if is_less else "write_off_reversed"
     return str(entry["kind"])
+
+
+@SCREEN.post("/{credit:path}/claim", Role.BILLING)
+def claim(request: StaffRequest, credit: str) -> Response:
+    """Records that the customer has asked for the credit."""
+    form, record = request.form, request.billing.get(address_of(credit))
+    if first := next((one for one in record.get("claims", ()) if one["accepted"]), None):
+        return _already_done(request, credit, first["author"], first["recorded_at"])
+    dates = period_dates(record["period"])
+    first_day = dates[0] if dates else local_date(parse_instant(record["period"]), request.zone)
+    asked = read_claim(request, first_day, record.get("claim_until"))
+    if not form.errors:
+        with form.sending():
+            send_claim(request, record["subscription"], credit, asked)
+            return request.redirect(address_of(credit), request.locale.text("claim_recorded"))
+    return _render(request, record)
 
 
 @SCREEN.post("/{credit:path}/release", Role.BILLING)

@@ -10,8 +10,12 @@ from fastapi.responses import Response
 
 from services.console.people import Role
 from services.console.screen import Match
+from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
 from services.console.staff_request import RequestContext, StaffRequest
+from shared.api_client import RequestRefused
+from shared.calendar import local_date
+from shared.credit_periods import period_dates
 from shared.money import format_amount, parse_amount
 
 STATUSES = ("held", "open", "deducted")
@@ -26,8 +30,9 @@ _SHOWN = "credit:"
 def show(
     request: StaffRequest, status: str = "", q: str = "", account: str = "", before: int = 0
 ) -> Response:
-    """The credits, the newest first: all, or those that are held, open or deducted."""
-    search, status = q.strip()[:200], status if status in STATUSES else ""
+    """The credits, the newest first: all, or those with one status."""
+    statuses = _read_statuses(request)
+    search, status = q.strip()[:200], status if status in statuses else ""
     most = _HELD_MOST if status == "held" else _SHOWN_MOST
     credits = request.billing.get(
         "/credits",
@@ -47,7 +52,8 @@ def show(
         "list.html",
         credits=credits,
         chosen=status,
-        statuses=STATUSES,
+        statuses=statuses,
+        today=local_date(request.now, request.zone).isoformat(),
         total=_total(credits),
         search=search,
         account=account,
@@ -55,6 +61,30 @@ def show(
         more=more,
         is_first_page=not before,
     )
+
+
+def _read_statuses(request: RequestContext) -> tuple[str, ...]:
+    try:
+        return tuple(request.billing.get("/credit-statuses"))
+    except RequestRefused as refusal:
+        if refusal.status != 404:
+            raise
+        return STATUSES  # billing is of an earlier release
+
+
+@SCREEN.post("/claim", Role.BILLING)
+def claim_ahead(request: StaffRequest) -> Response:
+    """Records a claim for a month or quarter whose credit may not be granted yet."""
+    form = request.form
+    subscription, period = form.id("subscription"), form.line("period").upper()
+    if (dates := period_dates(period)) is None:
+        form.refuse("period", "claim_period_unreadable")
+    asked = read_claim(request, dates[0] if dates else None, None)
+    if not form.errors:
+        with form.sending():
+            send_claim(request, subscription, f"{subscription}/uptime/{period}", asked)
+            return request.redirect("/credits?status=claimable", request.locale.text("claim_recorded"))
+    return show(request, "claimable")
 
 
 @SCREEN.post("/release", Role.BILLING)

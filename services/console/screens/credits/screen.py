@@ -17,9 +17,9 @@ def address_of(credit: str) -> str:
     return f"/credits/{quote(credit, safe='/:')}"
 
 
-def read_reason(form: Form, name: str) -> str:
+def read_reason(form: Form, name: str, *, required: bool = True) -> str:
     """The field `name`, which billing keeps beside a decision and wants to say something."""
-    reason = form.line(name)
+    reason = form.line(name, required=required)
     if 0 < len(reason) < 3:
         form.refuse(name, "reason_too_short")
     return reason

@@ -1,0 +1,1 @@
+"""Credits that the customer has to ask for."""

@@ -1,0 +1,1 @@
+"""Credits that are forfeited when their subscription ends."""

@@ -1,0 +1,32 @@
+"""Records that a customer has asked for a credit."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Any
+
+from services.console.screens.credits.screen import read_reason
+from services.console.staff_request import RequestContext
+from shared.api_client import quote_path
+from shared.calendar import local_date
+
+
+def read_claim(request: RequestContext, first_day: date | None, last_day: str | None) -> dict[str, Any]:
+    """What the form says of a claim that can be made from `first_day` on, and is late after `last_day`."""
+    form = request.form
+    asked_on, reason = form.day("asked_on"), read_reason(form, "reason", required=False)
+    if asked_on and asked_on > local_date(request.now, request.zone):
+        form.refuse("asked_on", "claim_in_future")
+    elif asked_on and first_day and asked_on < first_day:
+        form.refuse("asked_on", "claim_too_early", day=request.locale.short_day(first_day))
+    elif asked_on and last_day and asked_on > date.fromisoformat(last_day) and not reason:
+        form.refuse("reason", "claim_is_late", day=request.locale.short_day(date.fromisoformat(last_day)))
+    reference = form.line("claim_reference", 200, required=False)
+    return {"asked_on": str(asked_on), "reference": reference or None, "reason": reason or None}
+
+
+def send_claim(request: RequestContext, subscription: str, credit: str, claim: dict[str, Any]) -> None:
+    """Has billing record the claim. Raises RequestRefused."""
+    body = {"claim": f"console-{request.form.key}", "credit": credit, "author": request.person.id, **claim}
+    request.billing.post(f"/subscriptions/{quote_path(subscription)}/claims", body)
+    request.announce("credits", subscription)

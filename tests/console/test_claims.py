@@ -1,0 +1,60 @@
+"""Staff record claims and see write-offs, in a real browser. Billing is the only service that runs."""
+
+from playwright.sync_api import expect
+
+from services.billing.api import build_api
+from services.billing.claims.record import list_claims
+from tests.billing.helper import CREDIT, RULES, Billing, billing_database, credit
+from tests.billing.test_write_offs import end_with, write_off
+from tests.commands.helper import TOKEN, serve_api
+from tests.console.conftest import find_accessibility_problems
+from tests.console.test_invoices import open_page, others_away
+from tests.databases import SetClock
+
+
+def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console, tmp_path):
+    with billing_database("sqlite", tmp_path) as engine, others_away() as away:
+        nowhere = away["GARANT_SLA_URL"].removeprefix("http://")
+        billing = Billing(engine, SetClock("2026-01-15T12:00:00.000Z"))
+        with serve_api(build_api(engine, RULES, TOKEN, billing.clock, list, list), "billing"):
+            page = open_page(browser, start_console(GARANT_KAFKA_BOOTSTRAP=nowhere, **away), "/credits")
+            views = page.get_by_role("navigation", name="Views").get_by_role("link")
+            expect(views).to_have_text(["All", "On hold", "Open", "Deducted"])
+
+            end_with(billing, "30.00")
+            write_off(billing)
+            billing.book(credit("120.00", period="2025-Q3", claim={"until": "2026-01-15"}))
+            billing.book(credit("8.00", period="2025-06", claim={"until": "2025-07-30"}))
+            page.goto("/credits?status=claimable")
+            expect(page.get_by_text("Claim by 15 Jan 2026")).to_be_visible()
+            page.get_by_text("Record a claim before").click()
+            page.get_by_label("Subscription", exact=True).fill("S-1")
+            page.get_by_label("Month or quarter").fill("2025-q4")
+            page.get_by_label("The customer asked on").fill("2025-12-20")
+            page.get_by_role("button", name="Record claim").click()
+            expect(page.get_by_text("Claim recorded.")).to_be_visible()
+
+            page.get_by_role("link", name="Uptime in Q3 2025").click()
+            page.get_by_label("The customer asked on").fill("2026-01-14")
+            page.get_by_label("Reference, such as").fill("<b>T-7</b>")
+            page.get_by_role("button", name="Record claim").click()
+            expect(page.get_by_text("Claimed on 14 Jan 2026 · <b>T-7</b>")).to_be_visible()
+
+            page.goto("/credits/S-1/uptime/2025-06")
+            page.get_by_label("The customer asked on").fill("2025-07-31")
+            page.get_by_role("button", name="Record claim").click()
+            expect(page.get_by_text("Give a reason to accept the claim anyway.")).to_be_visible()
+            assert find_accessibility_problems(page) == []
+            page.get_by_label("Reason for accepting").fill("a good customer")
+            page.get_by_role("button", name="Record claim").click()
+            expect(page.get_by_text("a good customer")).to_be_visible()
+            claims = billing.read(list_claims, "S-1")
+            assert [one.credit[-7:] for one in claims] == ["2025-Q4", "2025-Q3", "2025-06"]
+
+            page.goto(f"/credits/{CREDIT}")
+            expect(page.get_by_text("30.00 written off because the subscription ended")).to_be_visible()
+            page.get_by_text("Settle manually").click()
+            page.get_by_label("Reference (such as").fill("goodwill")
+            page.get_by_role("button", name="Record settlement").click()
+            expect(page.get_by_text("Write-off of CHF 30.00 reversed")).to_be_visible()
+            page.close()
