@@ -74,13 +74,14 @@ BILLING_PURE = [
         "invoice_draft",
         "subscription_state",
         "vat",
+        "write_offs/amounts",
     )
 ]
 
 
 @pytest.mark.parametrize("path", BILLING_PURE)
 def test_what_billing_computes_needs_no_clock_and_no_database(path: str) -> None:
-    allowed = PURE_MODULES | {"shared.errors"} | {module(path) for path in BILLING_PURE}
+    allowed = PURE_MODULES | {"shared.errors", "shared.credit_periods"} | set(map(module, BILLING_PURE))
     for name in imported(path):
         top = name.partition(".")[0]
         if top in ("services", "shared"):
