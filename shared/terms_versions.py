@@ -54,7 +54,7 @@ class TermsVersions(Struct):
     @property
     def zone(self) -> str:
         """The time zone of all dates, which the first accepted terms fix."""
-        return _published_zone(self)
+        return _published_zone(self) if self.accepted else BUILT_IN.zone
 
     def on(self, day: date) -> TermsVersion:
         """The version in force on the local date `day`."""

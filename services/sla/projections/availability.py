@@ -21,7 +21,6 @@ from services.sla.projections.maintenance import (
     MaintenanceBudget,
     announced_time,
     excluded_time,
-    has_maintenance_limit,
 )
 from services.sla.projections.spans import join_equal
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
@@ -55,8 +54,6 @@ Span = tuple[int, int, Availability]
 """From one instant (ms) up to another, and the state between them."""
 _NO_SPANS: list[Span] = []
 """Always this one object: results are cached by the identity of the list that they were computed from."""
-_HAS_LIMIT = ("has a limit of maintenance",)
-"""A key in the cache. A plain string would be that of a target."""
 
 _AVAILABILITY_OF = {
     TimelineState.UP: Availability.UP,
@@ -65,6 +62,13 @@ _AVAILABILITY_OF = {
     TimelineState.NO_DATA_SINCE_DOWN: Availability.NO_DATA_SINCE_DOWN,
     TimelineState.DOWN: Availability.DOWN,
 }
+
+
+class TermsUse(Struct, frozen=True):
+    """Whether any plan of any version of the terms has these rules. Without them, their work is skipped."""
+
+    quarters: bool
+    maintenance_limit: bool
 
 
 class SubscriptionView(Struct, frozen=True):
@@ -98,7 +102,8 @@ class SubscriptionView(Struct, frozen=True):
     def coverage(self) -> Hashable:
         """A key that is equal for subscriptions with the same service window, targets and plans."""
         subscription, targets = self.subscription, self.subscription.targets
-        return (subscription.starts_on, subscription.ends_on, self._plans, *targets.days, *targets.values)
+        plans = subscription.plans and self._plans
+        return (subscription.starts_on, subscription.ends_on, plans, *targets.days, *targets.values)
 
     @property
     def _plans(self) -> Hashable:
@@ -139,9 +144,28 @@ class SubscriptionView(Struct, frozen=True):
     def quarter_terms(self, month: date) -> TermsVersion | None:
         """The terms of the month's quarter if that is judged as a whole, which its first day in service
         decides; else None."""
+        if not (self.cache.get(TermsUse) or self.uses).quarters:  # every month asks, so a call is saved
+            return None
         version = self.terms_on(self.first_day(calendar.quarter_of(month)))
         uptime = version.terms.uptime
         return version if uptime is not None and uptime.period == "quarter" else None
+
+    @property
+    def uses(self) -> TermsUse:
+        """Which of the costly rules any terms have."""
+        if (uses := self.cache.get(TermsUse)) is not None:
+            return cast("TermsUse", uses)
+        promises = [
+            terms.uptime
+            for version in self.terms.since(date.min)
+            for terms in version.terms.of_all_plans()
+            if terms.uptime is not None
+        ]
+        self.cache[TermsUse] = uses = TermsUse(
+            quarters=any(uptime.period == "quarter" for uptime in promises),
+            maintenance_limit=any(uptime.maintenance.limit for uptime in promises),
+        )
+        return uses
 
     def bridge_ms(self, instant: int) -> int:
         """The longest unmeasured time (ms) that counts as down when it begins at `instant`."""
@@ -174,9 +198,7 @@ def availability_between(view: SubscriptionView, start: int, end: int) -> list[S
     Neighbouring spans have different states.
     """
     spans = availability_without_limit(view, start, end)
-    if (has_limit := view.cache.get(_HAS_LIMIT)) is None:
-        has_limit = view.cache[_HAS_LIMIT] = has_maintenance_limit(view.terms)
-    if not has_limit:
+    if not view.uses.maintenance_limit:
         return spans
     key = "limited", id(spans), view.coverage  # `spans` stays in the cache, so its id is not used again
     if (limited := view.cache.get(key)) is None:

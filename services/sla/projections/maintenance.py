@@ -9,7 +9,7 @@ from datetime import date
 
 from services.sla.projections.sorted_dict import items_since
 from services.sla.projections.spans import merge_overlaps
-from services.sla.projections.terms import TermsVersion, TermsVersions
+from services.sla.projections.terms import TermsVersion
 from services.sla.projections.timeline import Timeline, maintenance_ends
 from shared import calendar
 from shared.terms import Maintenance
@@ -53,15 +53,6 @@ def maintenance_rule(version: TermsVersion) -> Maintenance:
     """What the terms say of maintenance. Without a promise of uptime, they exclude none."""
     uptime = version.terms.uptime
     return _NOT_EXCLUDED if uptime is None else uptime.maintenance
-
-
-def has_maintenance_limit(versions: TermsVersions) -> bool:
-    """Whether any plan of any version limits the excluded maintenance."""
-    return any(
-        terms.uptime is not None and terms.uptime.maintenance.limit is not None
-        for version in versions.since(date.min)
-        for terms in version.terms.of_all_plans()
-    )
 
 
 class MaintenanceBudget:
