@@ -31,7 +31,7 @@ from tests.billing.seller import close_month, move_to, rules_with_seller
 from tests.billing.test_connectors import spreadsheet, transfer  # noqa: F401
 from tests.billing.test_credits_only import CREDITS_ONLY, LOW, events
 
-LOST = {"rule": "exact", "at_end": "forfeited"}
+LOST = {"rule": "none", "at_end": "forfeited"}
 OTHER = "S-1/uptime/2025-10"
 
 

@@ -23,8 +23,8 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
 
             end_with(billing, "30.00")
             write_off(billing)
-            billing.book(credit("120.00", period="2025-Q3", rule="exact", claim={"until": "2026-01-15"}))
-            billing.book(credit("8.00", period="2025-06", rule="exact", claim={"until": "2025-07-30"}))
+            billing.book(credit("120.00", period="2025-Q3", rule="none", claim={"until": "2026-01-15"}))
+            billing.book(credit("8.00", period="2025-06", rule="none", claim={"until": "2025-07-30"}))
             page.goto("/credits?status=claimable")
             expect(page.get_by_text("Claim by 15 Jan 2026")).to_be_visible()
             page.get_by_text("Record a claim before").click()
