@@ -54,7 +54,7 @@ class TermsVersions(Struct):
     @property
     def zone(self) -> str:
         """The time zone of all dates, which the first accepted terms fix."""
-        return _published_zone(self) if self.accepted else BUILT_IN.zone
+        return self.accepted[0].terms.zone if self.accepted else BUILT_IN.zone
 
     def on(self, day: date) -> TermsVersion:
         """The version in force on the local date `day`."""
@@ -76,11 +76,6 @@ class TermsVersions(Struct):
         return self.accepted[number - 1] if number else _BUILT_IN
 
 
-def _published_zone(versions: TermsVersions) -> str:
-    """A comparison with other terms overrules `zone`, and must still accept what the journal has accepted."""
-    return versions.accepted[0].terms.zone if versions.accepted else BUILT_IN.zone
-
-
 _MAX_WAIT_WEEKS = 520
 
 
@@ -91,10 +86,10 @@ def publish_terms(versions: TermsVersions, event: TermsPublished, recorded_at: i
     a response would hardly ever be due. Only the first terms may take effect on any date, and only they, as
     `TermsPublishedV2`, may choose the time zone.
     """
-    chooses_zone = not versions.accepted and isinstance(event, TermsPublishedV2)
-    if event.terms.zone != (zone := _published_zone(versions)) and not chooses_zone:
+    zone, is_v2 = versions.zone, isinstance(event, TermsPublishedV2)
+    if event.terms.zone != zone and (versions.accepted or not is_v2):
         raise TermsRejected(f"the time zone is {zone} and cannot be changed to {event.terms.zone}")
-    if event.terms.zone != BUILT_IN.zone and not isinstance(event, TermsPublishedV2):
+    if event.terms.zone != BUILT_IN.zone and not is_v2:
         raise TermsRejected(f"terms in the time zone {zone} need the event TermsPublishedV2")
     _check_zone(event.terms.zone)
     recorded_on = calendar.local_date(recorded_at, zone)

@@ -51,7 +51,7 @@ def what_if(
     Credits and missed deadlines are compared by month and customer. TERMS is a file like that of `garant
     terms template`. The history is this installation's, or that of a replay FILE. It is replayed with these
     terms in place of all others: from `effective_on` on, or from the beginning if that is left out or still
-    to come. Dates are those of their time zone, and every credit counts as claimed. Nothing is published.
+    to come. Every credit counts as claimed. Nothing is published.
     """
     if file is not None and archive is not None:
         raise click.UsageError("Give either a FILE or --archive.")

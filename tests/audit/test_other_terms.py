@@ -116,11 +116,12 @@ def test_what_if_counts_a_quarter_in_its_last_month(tmp_path):
     assert amounts(result) == [("2026-11", "25.00", "0.00"), ("2026-12", "0.00", "920.00")]
 
 
-def test_what_if_has_the_dates_of_the_other_zone(tmp_path):
-    story = run_quarter(promise(), ("2026-11-30 14:00", "2026-11-30 20:00"))
-    story.pass_time("2027-01-02 00:00")
-    result = what_if(tmp_path, story, replace(promise(), zone="Pacific/Auckland"), "--json")
-    assert amounts(result) == [("2026-11", "25.00", "0.00"), ("2026-12", "0.00", "25.00")]
+def test_what_if_has_the_dates_of_the_historys_zone(tmp_path):
+    auckland = replace(promise(), zone="Pacific/Auckland")
+    story = run_quarter(auckland, ("2026-11-30 14:00", "2026-11-30 20:00"))
+    result = what_if(tmp_path, story, replace(auckland, uptime=uptime(credit=t.Exact(Decimal(2)))), "--json")
+    assert amounts(result) == [("2026-12", "25.00", "50.00")]
+    assert "Set zone to Pacific/Auckland" in str(what_if(tmp_path, story, promise()).exception)
 
 
 def test_what_if_puts_everybody_on_a_plan(tmp_path):

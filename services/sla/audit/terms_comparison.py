@@ -74,11 +74,6 @@ class OverruledTerms(TermsVersions, kw_only=True):
 
     overruling: TermsVersion
 
-    @property
-    def zone(self) -> str:
-        """That of the overruling terms, for all of history: there is only ever one."""
-        return self.overruling.terms.zone
-
     def on(self, day: date) -> TermsVersion:
         """The version in force on the local date `day`."""
         return self.overruling if day >= self.overruling.effective_on else super().on(day)
@@ -150,7 +145,7 @@ def sum_up_partition(
     journal: Journal, partition: int, overruling: TermsVersion | None
 ) -> Iterator[int | FiguresByKey]:
     """Replays a partition, with `overruling` terms if there are any. Yields the number of entries as it goes
-    on, and at last the figures."""
+    on, and at last the figures. Raises TermsUnusable where the time zone is another one."""
     history = History(partition=partition)
     if overruling is not None:
         history.terms = OverruledTerms(overruling=overruling)
@@ -160,6 +155,12 @@ def sum_up_partition(
         for event, _ in emitted:
             _count(history, event, figures, missed)
         yield entries
+    zone = history.terms.zone  # only now: the first terms may have come after the first subscription
+    if overruling is not None and history.subscriptions and overruling.terms.zone != zone:
+        raise TermsUnusable(
+            f"The time zone is {zone} and cannot be changed to {overruling.terms.zone}. Set zone to {zone}; "
+            "support.zone can give the opening hours another one."
+        )
     for key in missed.values():
         figures[key].missed += 1
     yield {key: each for key, each in figures.items() if each.credits or each.missed}
