@@ -30,6 +30,7 @@ from shared.calendar import local_date
 from shared.credit_periods import is_quarter, period_dates
 from shared.database import Clock
 from shared.locale import LANGUAGES, Language, Locale, preferred_language
+from shared.terms import BUILT_IN
 from shared.time import MINUTE, parse_instant
 
 log = structlog.get_logger()
@@ -85,6 +86,11 @@ class RequestContext:
     def zone(self) -> str:
         """The time zone of every instant and date on the page, and in its form."""
         return self.console.zone.read()
+
+    @property
+    def named_zone(self) -> str:
+        """The time zone where pages name it, since staff may live in another one; "" for the built-in one."""
+        return "" if self.zone == BUILT_IN.zone else self.zone
 
     @cached_property
     def colleagues(self) -> dict[str, str]:

@@ -117,4 +117,6 @@ def test_months_credits_invoices_emails_and_pages_are_in_the_zone_of_the_terms(h
     eventually(lambda: began in plain(send_request("GET", page).text))
     assert ZONE in send_request("GET", page).text
     eventually(lambda: began in plain(console.get("/targets/demo-app").text))
+    assert f"· {ZONE}</p>" in console.get("/today").text
+    assert f"({ZONE})</label>" in console.get("/status-page/maintenance/new").text
     assert f"{tuesday.day} {tuesday:%b %Y}, 08:30" in plain(console.get(f"/tickets/{ticket}").text)
