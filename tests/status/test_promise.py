@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from services.status.history.component_history import page_time, refresh_month
+from services.status.history.figures import decides_credits
 from services.status.history.projection import ProjectionState
 from services.status.site import Quarter
 from services.status.snapshot import encode_snapshot, open_projection
@@ -105,12 +106,17 @@ def test_a_yearly_limit_of_maintenance_remembers_months_that_are_no_longer_shown
     [
         (promising(period="quarter"), True),
         (replace(promising(credit=Tiers(())), outage=None), False),
-        (replace(BUILT_IN, plans={"gold": Plan(quota=None)}), True),
-        (replace(BUILT_IN, plans={"gold": Plan(uptime=promising(step_minutes=5).uptime)}), False),
     ],
 )
 def test_the_page_says_that_credits_follow_from_its_figures_only_where_they_do(terms, is_said):
     assert ("calculate SLA credits" in render(page_under(terms).at(NOW), "index.html")) == is_said
+
+
+def test_only_a_public_plan_with_its_own_promise_takes_that_sentence_away():
+    plans = {"gold": Plan(uptime=promising(step_minutes=5).uptime), "silver": Plan(quota=None)}
+    terms = replace(BUILT_IN, plans=plans)
+    assert decides_credits(terms, ("silver",))
+    assert not decides_credits(terms, ("gold",))
 
 
 @pytest.mark.parametrize("seed", range(4))
