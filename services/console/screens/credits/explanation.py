@@ -109,6 +109,8 @@ def add_explanation(
     found = task.found and task.found.explanation
     credit = found.credit if found else decode_credit(msgspec.json.encode(record["event"]))
     path = request.request.url.path
+    if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
+        path = path.rpartition("/")[0]
     return {
         "record": record,
         "sum": _read_sum(request, credit),
