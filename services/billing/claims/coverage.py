@@ -47,7 +47,7 @@ def apply_claims(
 
 
 def _counts_for(claim: Row[Any], balance: CreditBalance, outage_ends: Mapping[str, str]) -> bool:
-    period = claim.credit.rpartition("/")[2]
+    period: str = claim.credit.rpartition("/")[2]
     if balance.cause == "outage":
         # Instants are written so that their texts are in the order of time.
         ends = outage_ends.get(claim.credit, ""), outage_ends.get(balance.credit, "")
