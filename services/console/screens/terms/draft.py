@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 from contextlib import suppress
 from datetime import date, timedelta
 from itertools import count
@@ -249,6 +250,7 @@ def _comparison_values(draft: str, task: ComparisonTask | None, plan: str | None
     months = _sum_by_month(task.found) if task else []
     return {
         "draft": draft,
+        "comparison_id": secrets.token_hex(4),
         "compared_plan": plan,
         "task": task,
         "months": months,

@@ -6,7 +6,7 @@ from collections import defaultdict
 from hashlib import sha256
 
 import msgspec
-from msgspec import Struct
+from msgspec import UNSET, Struct
 
 from services.console.screens.terms.wording import describe_hours, describe_value, find_label
 from shared.events import TermsPublished
@@ -48,6 +48,8 @@ def describe_rows(preview: Preview, locale: Locale) -> dict[str, list[ReviewRow]
         lambda: {name: [] for name in _SECTIONS}
     )
     for row in preview.rows:
+        if row.new is UNSET:  # the row of its section says that it is gone
+            continue
         section, label = find_label(row.path, locale)
         old, new = (describe_value(row.path, value, locale) for value in (row.old, row.new))
         parts[row.plan][section].append(ReviewRow(label, old, new, row.is_changed))

@@ -19,7 +19,7 @@ from services.console.screens.terms.field_values import (
 )
 from shared.terms import WEEKDAYS, Interval
 from shared.terms_drafts import values
-from shared.user_input.numbers import read_decimal, read_percent
+from shared.user_input.numbers import read_percent
 
 Section = dict[str, Any]
 """As the API has it."""
@@ -32,12 +32,12 @@ TIERS_LIMIT = 100
 _HOURS = whole(0, 8_760, values.read_hours)
 _MINUTES = whole(0, 100_000, values.read_minutes)
 _PERCENT = decimal(0, 100, read_percent)
-_HOURS_OF_FEE = decimal(0, 100_000, read_decimal)
-_TIMES = optional(decimal(0, 1_000, read_decimal), "1")
+_HOURS_OF_FEE = decimal(0, 100_000, values.read_hours_of_fee)
+_TIMES = optional(decimal(0, 1_000, values.read_times), "1")
 _PRICE = decimal(1, 1_000_000, values.read_price)._replace(
     write=lambda price: values.format_decimal(Decimal(price))
 )
-_CLAIM_DAYS = whole(0, 3_660)
+_CLAIM_DAYS = whole(0, 3_660, values.read_days)
 _TIER_FEES = {"percent_of_fee": decimal(0, 1_000, read_percent), "hours_of_fee": _HOURS_OF_FEE}
 _PLAIN: dict[str, dict[str, tuple[str, Kind]]] = {
     "uptime": {
