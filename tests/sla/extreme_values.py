@@ -95,7 +95,9 @@ class Extremes:
                 size = most if rng.random() < 0.01 else min(rng.choice((0, 1, 1, 2, 3)), most)
                 return [self._value(kind.item_type, name.removesuffix("s")) for _ in range(size)]
             case inspect.DictType():
-                return {plan: self._value(kind.value_type, name) for plan in rng.sample(PLANS, rng.randrange(3))}
+                return {
+                    plan: self._value(kind.value_type, name) for plan in rng.sample(PLANS, rng.randrange(3))
+                }
             case inspect.Metadata():  # a subscription's plan, which may be anything
                 return rng.choice((*PLANS, None))
             case inspect.TupleType():

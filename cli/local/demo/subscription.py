@@ -18,7 +18,7 @@ from shared.demonstration import DEMO_TERMS
 from shared.events import TermsPublished
 from shared.kafka import read_topic
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms import BUILT_IN, BUILT_IN_OUTAGE
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS
 
 ACCOUNT = "demo"
@@ -47,7 +47,7 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
             BILLING.post("/invoices", {"through": today.isoformat()})
     kafka = find_kafka()
     if not are_terms_published(kafka):
-        outage = replace(BUILT_IN.outage, longer_than_hours=0)
+        outage = replace(BUILT_IN_OUTAGE, longer_than_hours=0)
         terms = TermsPublished(TERMS, today, major=False, terms=replace(BUILT_IN, outage=outage))
         asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
     anna = {"account": ACCOUNT, "addresses": [CUSTOMER], "name": "Anna Keller", "language": "en"}

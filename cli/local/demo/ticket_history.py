@@ -28,7 +28,7 @@ from shared import events
 from shared.author import set_author
 from shared.calendar import day_start, local_date
 from shared.database import Clock, write_transaction
-from shared.terms import BUILT_IN
+from shared.terms import BUILT_IN, BUILT_IN_SUPPORT
 from shared.time import HOUR, MINUTE, SECOND, Instant
 
 _TICKETS = Path(__file__).parent / "tickets.yaml"
@@ -92,7 +92,7 @@ def _received_at(ticket: Ticket, outages: Mapping[str, Outage], now_ms: int) -> 
 
 def _before_open_time(now_ms: int, open_ms: int) -> int:
     """The latest instant since which support was open for `open_ms`."""
-    hours, start = SupportHours(BUILT_IN.zone, BUILT_IN.support), now_ms
+    hours, start = SupportHours(BUILT_IN.zone, BUILT_IN_SUPPORT), now_ms
     while hours.between(start, now_ms) < open_ms:
         start -= _STEP
     return start
