@@ -5,6 +5,7 @@ What all pages have in common is in `locales/*.toml`. A blank at which no line m
 
 from __future__ import annotations
 
+import re
 import tomllib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -24,6 +25,17 @@ LANGUAGES: tuple[Language, ...] = get_args(Language)
 
 _HARD_BLANK = "\u00a0"
 _DAY_S = 86_400
+_ITALIAN_ARTICLE = re.compile(
+    r"\b(?:([Ii])l|([Dd]al|[Aa]l|[Dd]el|[Nn]el|[Ss]ul)) (?=(?:1|11|8\d{0,2})(?:[.,]\d+)?\u00a0)"
+)
+"""Before a day or a percentage that is spoken with a vowel first: uno, undici, otto, ottanta, ottocento."""
+
+
+def elide_articles(text: str, language: Language) -> str:
+    """Italian "dall’8 marzo" for "dal 8 marzo", which no translation can foresee."""
+    if language != "it":
+        return text
+    return _ITALIAN_ARTICLE.sub(lambda found: f"{found[2] or ''}{'L' if found[1] == 'I' else 'l'}’", text)
 
 
 def read_translations(package: str, folder: str, language: Language) -> dict[str, Any]:
@@ -57,11 +69,12 @@ class Locale:
     def text(self, key: str, **values: object) -> str:
         """The translation of `key`, with `values` in it."""
         text: str = self.translations[key]
-        return text.format(**values) if values else text
+        return elide_articles(text.format(**values), self.language) if values else text
 
     def markup(self, key: str, **values: object) -> Markup:
         """The same as markup, where `values` may be markup themselves."""
-        return Markup("{}").format(self.translations[key]).format(**values)
+        markup = Markup("{}").format(self.translations[key]).format(**values)
+        return Markup(elide_articles(markup, self.language))  # noqa: S704 - it is escaped already
 
     def count(self, key: str, n: int) -> str:
         """ "1 day", "3 days": the translation of `key_one` or `key_many`."""

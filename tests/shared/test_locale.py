@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import date
+
 import pytest
 
 from shared.locale import LANGUAGES, Language, Locale, read_translations
@@ -49,3 +51,13 @@ def test_a_recent_instant_is_as_short_as_can_be_understood(at: str, expected: st
 def test_money_is_written_as_in_switzerland() -> None:
     assert LOCALES["de"].money("1234567.05", "CHF") == "CHF\xa01’234’567.05"
     assert LOCALES["en"].money("-1234.50", "CHF") == "CHF\xa0−1,234.50"
+
+
+def test_italian_articles_are_elided_before_numbers_that_begin_with_a_vowel() -> None:
+    locale = Locale("it", {"days": "Il {day}, dal {day}", "share": "al {percent}"})
+    said = [locale.text("days", day=locale.day_of_year(date(2027, 3, day))) for day in (1, 8, 11, 18)]
+    said += [locale.markup("share", percent=locale.percent(one)) for one in ("80", "1,5", "100", "99.8")]
+    assert "; ".join(said).replace("\xa0", " ") == (
+        "Il 1º marzo, dal 1º marzo; L’8 marzo, dall’8 marzo; L’11 marzo, dall’11 marzo; "
+        "Il 18 marzo, dal 18 marzo; all’80 %; all’1,5 %; al 100 %; al 99.8 %"
+    )

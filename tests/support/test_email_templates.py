@@ -211,3 +211,9 @@ def test_numbers_dates_and_lists_are_written_as_the_language_does() -> None:
     assert translations.format_support_hours(OTHER_TERMS.support.week, "en") == (
         "Monday, 08:00–12:00 and 13:00–17:30; Saturday, 09:00–12:00"
     )
+
+
+def test_an_italian_email_elides_the_article_before_its_date() -> None:
+    event = events.TermsNoticeDue("A-1", "2027", date(2027, 1, 11), JOURNAL)
+    email = render_email("terms", "it", COMMON | terms_values(event, BUILT_IN, "it"))
+    assert email.subject.endswith("dall’11 gennaio 2027")

@@ -16,7 +16,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from msgspec import Struct
 
 from services.support.email.encoded_words import sanitize_header
-from shared.locale import Language
+from shared.locale import Language, elide_articles
 
 _WIDTH = 72
 _LONGEST_LABEL = 32
@@ -64,6 +64,7 @@ def render_email(
     Raises jinja2.UndefinedError if a value is missing.
     """
     source = _texts.get_template(f"{template}.{language}.txt").render(_sanitize(values, longest_value))
+    source = elide_articles(source, language)
     subject, *parts = [part for part in re.split(r"\n[ \t]*\n", source.strip()) if part.strip()]
     subject = sanitize_header(subject.replace("\u00a0", " "), _LONGEST_SUBJECT)
     blocks = [_parse_block(part) for part in parts]
