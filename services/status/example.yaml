@@ -9,6 +9,7 @@ product:
 language: fr          # of the addresses without one
 # url: https://status.example.ch
 # contact: mailto:support@example.ch
+# sla_page: true        # the SLA page shows the built-in terms too
 # public_plans: [team]  # the plans that the SLA page shows beside the base
 groups:
   - id: demo

@@ -106,7 +106,8 @@ class PageConfig(_StrictModel):
     url: _Url = ""
     contact: _Contact = ""
     language: Language = "fr"
-    sla_page: bool = True
+    sla_page: bool | None = None
+    """None: only of terms that the vendor has published. True: of the built-in ones too."""
     public_plans: Annotated[tuple[_Plan, ...], Field(strict=False)] = ()
     """The plans that the SLA page shows beside the base."""
     groups: Annotated[

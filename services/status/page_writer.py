@@ -106,7 +106,7 @@ class PageWriter:
     async def _withdraw_sla(self) -> None:
         """What is no longer public goes at once, even while Kafka is away and the other pages stay."""
         config = self._projection.config
-        plans = [public_id(plan) for plan in config.public_plans] if config.sla_page else None
+        plans = [public_id(plan) for plan in config.public_plans] if config.sla_page is not False else None
         try:
             await asyncio.to_thread(self._pages.withdraw_sla, plans)
         except OSError as error:

@@ -22,8 +22,8 @@ _Words = list[Section] | None
 
 
 def public_terms(accepted: Sequence[TermsVersion], plans: Sequence[str]) -> tuple[SlaDocument, ...]:
-    """The base, and those of `plans` that any version has. The built-in terms are not among the accepted
-    ones, so that nobody publishes another vendor's promise."""
+    """The base, and those of `plans` that any version has. The built-in terms are another vendor's promise,
+    so they are shown only if they are given among the `accepted` ones."""
     private = {plan for version in accepted for plan in version.terms.plans} - set(plans)
     documents = (
         SlaDocument("" if plan is None else public_id(plan), plan, tuple(_versions(accepted, plan, private)))

@@ -274,6 +274,16 @@ class SlaVersion(Struct, frozen=True):
     sections: Mapping[Language, Sequence[Section]]
 
     @property
+    def first_day(self) -> date | None:
+        """None for terms that apply from the beginning, as the built-in ones do."""
+        return None if self.starts_on == date.min else self.starts_on
+
+    @property
+    def folder(self) -> str:
+        """Where its page is, in the folder of its document."""
+        return f"{self.first_day or 'first'}/"
+
+    @property
     def last_day(self) -> date | None:
         return None if self.ends_on is None else self.ends_on - timedelta(days=1)
 

@@ -95,7 +95,10 @@ def test_a_plan_that_is_not_public_changes_no_byte_of_any_file(tmp_path):
 def test_a_version_that_is_named_after_such_a_plan_is_shown_without_its_name(tmp_path):
     written = files(
         tmp_path,
-        site(version("2026-ACME", "2026-01-01", acme=SPECIAL), version("without Acme", "2027-01-01", "99")),
+        site(
+            version("2026-ACME-AG", "2026-01-01", acme_ag=SPECIAL),
+            version("without Acme AG", "2027-01-01", "99"),
+        ),
     )
     assert "From 1 January 2026" in written["en/sla/index.html"]
     assert "acme" not in str(written).lower()
@@ -136,3 +139,27 @@ def test_names_stay_text_and_every_link_leads_to_a_file(written):
         assert not re.search("<script|<b>", pages[path])
         for link in re.findall('href="([^"#:]+)"', pages[path]):
             assert re.sub("/$", "/index.html", urljoin(f"/{path}", link))[1:] in pages, (path, link)
+
+
+def test_the_built_in_terms_are_shown_to_those_who_ask_and_become_an_earlier_version(tmp_path):
+    written = files(tmp_path, site(config="sla_page: true"))
+    assert sla_pages(written) == ["sla/", "sla/first/"]
+    assert "First version · Version <bdi>2023-02-02" in written["en/sla/index.html"]
+    assert "at least 99.5%" in written["en/sla/index.html"]
+    written = files(tmp_path, site(version("1", "2026-01-09"), config="sla_page: true"))
+    assert 'sla/first/">Until 8 January 2026' in written["en/sla/index.html"]
+    assert "Fino all’8 gennaio 2026" in written["it/sla/first/index.html"]
+    assert "no longer in force" in written["en/sla/first/index.html"]
+
+
+def test_terms_from_the_beginning_replace_the_built_in_ones_and_have_no_date(tmp_path):
+    written = files(tmp_path, site(version("1", "0001-01-01"), config="sla_page: true"))
+    assert sla_pages(written) == ["sla/", "sla/first/"]
+    assert not re.search("99.5|January 1", written["en/sla/first/index.html"])
+
+
+def test_the_built_in_terms_are_not_shown_while_it_is_unknown_whether_others_apply():
+    now = instant("2026-11-28 12:00")
+    projection = PageProjection(parse(CONFIG + "sla_page: true", "status.yaml"), now, SILENT_AFTER)
+    projection.consumed_until = 0
+    assert projection.site(now).sla == ()

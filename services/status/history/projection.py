@@ -13,6 +13,7 @@ from types import MappingProxyType
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from services.sla.projections.terms import TermsRejected, TermsVersions, publish_terms
 from services.sla.projections.timeline import NEVER, extend_observation
@@ -378,9 +379,15 @@ class PageProjection:
         )
 
     def _public_terms(self) -> tuple[SlaDocument, ...]:
-        accepted = self.state.terms.accepted
-        if self.config.sla_page and accepted != self._sla_of:
-            self._sla, self._sla_of = public_terms(accepted, self.config.public_plans), list(accepted)
+        state = self.state
+        versions = list(state.terms.accepted)
+        # Before the events are read, the built-in terms would seem to be in force whatever was published.
+        is_read = self.consumed_until is None or (bool(state.positions) and not state.partial)
+        if self.config.sla_page and is_read:
+            built_in = state.terms.numbered(0)
+            versions.insert(0, replace(built_in, terms=replace(built_in.terms, zone=state.terms.zone)))
+        if self.config.sla_page is not False and versions != self._sla_of:
+            self._sla, self._sla_of = public_terms(versions, self.config.public_plans), versions
         return self._sla
 
     def _collect_changes(self) -> None:

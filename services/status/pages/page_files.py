@@ -202,7 +202,7 @@ class SiteFiles:
         offered = [one for one in site.sla if one.version_on(today).state_on(today) != "past"]
         shows = (self._frame, site.sla, today)
         for document in site.sla:
-            dated = {f"{one.starts_on}/": one for one in document.versions}
+            dated = {one.folder: one for one in document.versions}
             for folder, version in {"": document.version_on(today), **dated}.items():
                 values = {"document": document, "version": version, "offered": offered, "today": today}
                 for language in LANGUAGES:
