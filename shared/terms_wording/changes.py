@@ -9,6 +9,10 @@ from msgspec import Struct
 
 from shared.terms_wording.sections import Block, Paragraph, Section, SectionKey, Table
 
+_DETAILS = ("downtime", "maintenance", "credits")
+"""These go with the promises that they explain. To say that they no longer apply would mislead: that credit
+is no longer owed, or that downtime during maintenance no longer counts."""
+
 
 class SectionChange(Struct, frozen=True):
     """The statements of a section that no longer hold, and those that are new. Either may be empty."""
@@ -25,7 +29,7 @@ def compare_sections(before: Sequence[Section], after: Sequence[Section], colon:
     changes = []
     for key in get_args(SectionKey):
         was, now = old.get(key, ()), new.get(key, ())
-        if was != now:
+        if was != now and (now or key not in _DETAILS):
             changes.append(SectionChange(titles[key], _only_in(was, now, colon), _only_in(now, was, colon)))
     return changes
 

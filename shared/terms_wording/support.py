@@ -32,13 +32,9 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, sinc
     yield from _holidays(locale, support, since)
 
 
-def describe_quota(locale: TermsLocale, quota: QuotaTerms, currency: str | None) -> Iterator[Block]:
+def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:
     """The hours of support that a subscription includes."""
-    amount = locale.number(quota.chf_per_hour)
-    if currency is None:
-        yield locale.paragraph("quota", "any_currency", amount=amount)
-    else:
-        yield locale.paragraph("quota", amount=f"{currency}\u00a0{amount}")
+    yield locale.paragraph("quota", amount=locale.number(quota.chf_per_hour))
     yield locale.paragraph("quota_price")
     yield locale.paragraph("quota_work")
     if quota.warn_percent:

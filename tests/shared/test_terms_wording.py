@@ -6,9 +6,11 @@ from string import Formatter
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from shared.locale import LANGUAGES, read_translations
-from shared.terms import BUILT_IN, Terms
+from shared.terms import BUILT_IN, Claim, CreditTerms, Terms
+from shared.terms_wording.changes import compare_sections
 from shared.terms_wording.describe import describe_terms
 
 TIERS = [{"below_percent": "99.5", "percent_of_fee": "10"}, {"below_percent": "95", "hours_of_fee": "1.5"}]
@@ -152,7 +154,7 @@ def test_nothing_is_said_of_what_is_not_promised(change, keys):
         ("en", {}, "For each outage of more than 24 hours, we credit you one day’s fee for every 24 hours"),
         ("de", {}, "Liegt die Verfügbarkeit eines Monats unter 99,5 %, zählen wir"),
         ("fr", EVERYTHING, "Inférieure à 95 %: Le prix de 1,5 heure\n"),
-        ("it", EVERYTHING, "Inferiore a 95 %: Il prezzo di 1,5 ore\n"),
+        ("it", EVERYTHING, "Inferiore al 95 %: Il prezzo di 1,5 ore\n"),
         ("en", {"outage.longer_than_hours": 0}, "For each outage, we"),
         (
             "en",
@@ -177,7 +179,7 @@ def test_sentences(language, change, expected):
 
 
 def test_the_quota_is_in_the_currency_of_the_subscription():
-    assert "every full EUR 1,000 of" in words(BUILT_IN, currency="EUR")
+    assert "1,000 of the annual price, in the currency of your subscription" in words(BUILT_IN)
     assert "CHF" not in words(BUILT_IN)
 
 
@@ -186,3 +188,14 @@ def test_a_plan_has_its_own_sections_but_the_bridge_of_the_base():
     terms = terms_with({"plans": {"gold": {"uptime": uptime}}})
     assert words(terms, plan="gold") == words(BUILT_IN).replace("99.5", "99.9")
     assert words(terms, plan="unknown") == words(terms) == words(BUILT_IN)
+
+
+def test_the_time_for_a_claim_runs_from_the_last_day_in_service():
+    terms = replace(BUILT_IN, credits=CreditTerms(claim=Claim(30)))
+    assert "(or of your subscription, if that ends earlier)" in words(terms)
+
+
+def test_details_of_a_promise_that_is_dropped_are_not_told_as_changes():
+    after = replace(BUILT_IN, uptime=None, outage=None)
+    changes = compare_sections(describe_terms(BUILT_IN, "en"), describe_terms(after, "en"), ": ")
+    assert [one.title for one in changes] == ["Uptime", "Credit for missed uptime", "Credit for an outage"]
