@@ -15,7 +15,6 @@ from faststream.kafka import KafkaBroker
 
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
-from shared.api_client import RequestRefused
 from shared.cloudevents import event_headers
 from shared.codec import Undecodable, decode_event, encode
 from shared.errors import OperatorError
@@ -67,11 +66,10 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     """Publishes the events in `lines` to this installation's Kafka. Raises Unpublishable, with nothing
     published, if one is wrong."""
     events = read_events(lines)
-    for draft in (one for one in events if isinstance(one, TermsPublished)):
-        try:
-            check_against_installation(draft)
-        except RequestRefused as error:
-            raise Unpublishable(f"version {draft.version}: {error}\nNothing was published.") from None
+    try:
+        check_against_installation([one for one in events if isinstance(one, TermsPublished)])
+    except OperatorError as error:
+        raise Unpublishable(f"{error}\nNothing was published.") from None
     settings = connect_kafka()
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
@@ -98,7 +96,8 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
                 continue
             event = decode_event(line)
         except (Undecodable, DraftInvalid) as error:
-            raise Unpublishable(f"line {number}: {error}. Nothing was published.") from None
+            stop = "" if str(error).endswith("?") else "."
+            raise Unpublishable(f"line {number}: {error}{stop} Nothing was published.") from None
         if isinstance(event, ClockAdvanced):
             raise Unpublishable(
                 f"line {number}: only the journal has ClockAdvanced events. Nothing was published."

@@ -42,17 +42,19 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
     return draft
 
 
-def check_against_installation(draft: TermsPublished) -> None:
-    """Raises RequestRefused where the terms change the time zone, or drop a plan in use. The journal must not
-    look at subscriptions, so only the status service can tell."""
-    try:
-        STATUS.post("/terms/check-subscriptions", request_body(draft))
-    except OperatorError as error:
-        if isinstance(error, RequestRefused) and error.status in (422, 503):
-            raise
-        if isinstance(draft, TermsPublishedV2):  # publishing needs nothing but Kafka
-            click.echo(
-                f"warning: the time zone and plans of terms {draft.version} could not be checked against "
-                f"earlier terms and subscriptions. {error}",
-                err=True,
-            )
+def check_against_installation(drafts: Sequence[TermsPublished]) -> None:
+    """Raises OperatorError where terms change the time zone, or drop a plan in use. The journal must not look
+    at subscriptions, so only the status service can tell. Without it there is a warning, whatever the terms:
+    those that have no plans drop all that there are."""
+    for index, draft in enumerate(drafts):
+        try:
+            STATUS.post("/terms/check-subscriptions", request_body(draft))
+        except OperatorError as error:
+            # A 503 may be a proxy's, and publishing TermsPublished must need nothing but Kafka.
+            refusals = (422, 503) if isinstance(draft, TermsPublishedV2) else (422,)
+            if isinstance(error, RequestRefused) and error.status in refusals:
+                raise OperatorError(f"version {draft.version}: {error}") from None
+            versions = ", ".join(one.version for one in drafts[index:])
+            doubt = f"whether terms {versions} change the time zone or drop a plan in use"
+            click.echo(f"warning: it could not be checked {doubt}. {error}", err=True)
+            return

@@ -36,7 +36,18 @@ class Row(Struct, frozen=True):
 
     @property
     def is_changed(self) -> bool:
+        if self.path.startswith("support.first_response."):
+            return _in_minutes(self.old) != _in_minutes(self.new)
+        if self.path == "support.always_open" and UNSET not in (self.old, self.new):
+            return set(self.old) != set(self.new)
         return bool(self.old != self.new)
+
+
+def _in_minutes(allowance: object) -> object:
+    """Files read 120m as 2h, and forms and the API keep it; it is the same promise."""
+    if isinstance(allowance, str) and allowance[-1] in "mh":
+        return int(allowance[:-1]) * (60 if allowance[-1] == "h" else 1)
+    return allowance
 
 
 class HolidayChange(Struct, frozen=True):

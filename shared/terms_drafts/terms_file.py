@@ -17,6 +17,7 @@ from msgspec import UNSET, Struct, UnsetType, structs
 from shared.events import TermsPublished, TermsPublishedV2, terms_event
 from shared.terms import (
     WEEKDAYS,
+    CreditTerms,
     HolidayHours,
     Interval,
     Plan,
@@ -57,7 +58,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
     written = {
         key: one
         for key, one in _as_typed(document.root).items()
-        if not document.only_holds_anchors(key, fields) or _lacks_own_section(document, key)
+        if not document.only_holds_anchors(key, fields) or _is_misplaced_section(document, key, one)
     }
     written = yaml.load(json.dumps(defaults, default=str), yaml.BaseLoader) | written  # noqa: S506 - all text
     reader = _Reader(document)
@@ -75,9 +76,13 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
     return terms_event(draft.version, draft.effective_on, draft.major, draft.terms), document
 
 
-def _lacks_own_section(document: Document, key: str) -> bool:
+def _is_misplaced_section(document: Document, key: str, written: Any) -> bool:
     """Optional sections that stand beside `terms` instead of in it must not pass for holders of anchors."""
-    return key in ("plans", "credits") and find_line(document.root, ("terms", key))[1] != ["terms", key]
+    if key not in ("plans", "credits") or not isinstance(written, dict):
+        return False
+    kind, parts = (Plan, list(written.values())) if key == "plans" else (CreditTerms, [written])
+    has_fields = any(isinstance(one, dict) and one.keys() & set(kind.__struct_fields__) for one in parts)
+    return has_fields and find_line(document.root, ("terms", key))[1] != ["terms", key]
 
 
 class _Null(str):
@@ -151,6 +156,8 @@ class _Reader:
                 found[field.name] = self._read[place] = self._convert(value, field.type, place)
             elif field.required:
                 advice = f"; {IF_EMPTY[field.name]}" if field.name in IF_EMPTY else ""
+                if not advice and at[:2] == ("terms", "plans") and len(at) == 4:
+                    advice = "; a plan's section replaces that of the base whole, so copy it from there"
                 found[field.name] = self._refuse(place, f"is missing{advice}")
         if kind is SupportTerms:
             self._check_open_time(written.get("first_response"), found.get("always_open") or (), at)

@@ -16,7 +16,6 @@ from shared import calendar
 from shared.terms import (
     BUILT_IN,
     BUILT_IN_UPTIME,
-    DEFAULT_BRIDGE_HOURS,
     WEEKDAYS,
     Allowances,
     CreditTerms,
@@ -213,14 +212,13 @@ def _has_credits(terms: Terms) -> bool:
 
 def _check_plans(terms: Terms) -> Iterator[Finding]:
     base = replace(terms, plans={})
-    bridge_hours = terms.uptime.bridge_hours if terms.uptime else DEFAULT_BRIDGE_HOURS
     for name in terms.plans:
         own = terms.for_plan(name)
         if own == base:
             yield Finding("plan_same_as_base", ("plans", name), {}, name)
-        if own.uptime is not None and own.uptime.bridge_hours != bridge_hours:
+        if own.uptime is not None and own.uptime.bridge_hours != terms.bridge_hours:
             path = ("plans", name, "uptime", "bridge_hours")
-            yield Finding("plan_bridge_ignored", path, {"bridge_hours": bridge_hours}, name)
+            yield Finding("plan_bridge_ignored", path, {"bridge_hours": terms.bridge_hours}, name)
 
 
 def _rounded(minutes: Fraction) -> Decimal:

@@ -11,7 +11,6 @@ import yaml
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from cli.commands.terms import read_terms
 from shared.events import TermsPublished, TermsPublishedV2, terms_event
 from shared.terms import (
     BUILT_IN,
@@ -82,17 +81,6 @@ terms:
 
 
 @pytest.fixture
-def read(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-
-    def read(text):
-        (tmp_path / "f").write_text(text)
-        return read_terms((tmp_path / "f").relative_to(tmp_path))
-
-    return read
-
-
-@pytest.fixture
 def mistakes(read):
     def mistakes(text):
         with pytest.raises(ConfigurationInvalid) as refused:
@@ -152,6 +140,11 @@ def test_nothing_that_is_left_empty_or_out_drops_a_promise(mistakes, old, new, m
 def test_plans_beside_the_terms_are_not_taken_for_holders_of_anchors(mistakes):
     text = "plans: {gold: {quota: &no null}}\n" + TERMS.partition("  plans:")[0].replace("~", "*no")
     assert mistakes(text) == ["f:1: plans: is not known here; it belongs under `terms`"]
+
+
+def test_a_holder_of_anchors_may_have_the_name_of_a_section(read):
+    text = garant("terms template --yaml").replace("rule: started-day", "<<: *rule")
+    assert read("credits: &rule {rule: started-day}\n" + text).terms == BUILT_IN
 
 
 @pytest.mark.parametrize(

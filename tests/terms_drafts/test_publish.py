@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import json
+from datetime import date
 from pathlib import Path
 
 import pytest
+from fastapi import FastAPI, Response
 from msgspec.structs import replace
 
 from cli.commands.terms import read_terms
 from cli.publish import Unpublishable, publish_lines, read_events
+from cli.publish_terms import check_against_installation
 from services.billing.api import build_api as build_billing_api
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.api_client import STATUS, RequestRefused
 from shared.codec import decode_event, encode
 from shared.database import wall_clock
-from shared.events import TermsPublishedV2
+from shared.events import TermsPublishedV2, terms_event
 from shared.terms import BUILT_IN, CreditTerms
 from shared.terms_drafts.preview import request_body
 from tests.billing.helper import RULES, billing_database
@@ -180,3 +183,31 @@ def test_a_line_of_the_older_type_loses_no_field_and_no_zone(published, write, c
     garant("terms publish", write(""))
     with pytest.raises(Unpublishable, match="the time zone is Europe/Zurich and cannot be changed to Japan"):
         publish_lines([line(tokyo)])
+
+
+@pytest.mark.parametrize("status", [404, 503])
+def test_terms_without_plans_that_cannot_be_checked_are_warned_of_once(status, clean_environment, capsys):
+    other = FastAPI()
+    other.post("/terms/check-subscriptions")(lambda: Response(status_code=status))
+    with serve_api(other, "status"):
+        check_against_installation([terms_event(name, date(2027, 1, 1), False, BUILT_IN) for name in "ab"])
+    (warning,) = capsys.readouterr().err.splitlines()
+    assert "could not be checked whether terms a, b change the time zone or drop a plan in use" in warning
+
+
+def test_the_same_promise_in_another_spelling_is_no_change(published, write, tmp_path):
+    body = json.loads(garant("terms template plans --effective-on 2025-01-01").replace('"30m"', '"120m"'))
+    STATUS.post("/terms", body)
+    file = tmp_path / "next.yaml"
+    shown = garant("terms show --effective-on 2099-01-01")
+    assert "120m" in shown
+    assert "[down, serious]" in shown
+    file.write_text(shown.replace("[down, serious]", "[serious, down]"))
+    assert "Changes (*): none" in garant("terms publish --dry-run", str(file))
+
+
+def test_a_plan_with_a_part_of_a_section_is_told_that_it_needs_the_whole(write):
+    file = write("tiers")
+    with Path(file).open("a") as end:
+        end.write("  plans: {gold: {uptime: {target_percent: 99.99}}}")
+    assert "credit: is missing; a plan's section replaces" in refusal("terms publish", file)

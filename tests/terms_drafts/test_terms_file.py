@@ -10,7 +10,6 @@ import msgspec
 import pytest
 import yaml
 
-from cli.commands.terms import read_terms
 from shared.codec import decode_event, encode
 from shared.terms import BUILT_IN, Exact, HolidayHours, Tier, Tiers
 from shared.terms_drafts.holiday_lines import read_holiday
@@ -51,17 +50,6 @@ terms:
 """
 EVE = HolidayHours(date(2027, 12, 24), (("08:00", "12:00"),))
 CHRISTMAS = date(2027, 12, 25)
-
-
-@pytest.fixture
-def read(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-
-    def read(text):
-        (tmp_path / "f").write_text(text)
-        return read_terms((tmp_path / "f").relative_to(tmp_path))
-
-    return read
 
 
 def test_values_are_read_as_people_write_them(read):
