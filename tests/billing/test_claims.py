@@ -12,17 +12,15 @@ from services.billing.app import issue_and_update_gauges
 from services.billing.change_cache import ChangeCache
 from services.billing.claims.record import list_claims
 from services.billing.find_credits import find_credits, list_statuses
-from services.billing.tables import BILLING_DATABASE
-from shared.database import migrate, open_engine
 from shared.errors import InvalidRequest, NotFound
 from shared.time import DAY
-from tests.billing.helper import CREDIT, ON_BOTH, RULES, Billing, credit, lines
+from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines
+from tests.billing.released_database import upgraded_billing
 from tests.billing.restores import Restorable
 from tests.billing.test_connectors import spreadsheet, transfer  # noqa: F401
 from tests.billing.test_credits_only import LOW, approved, program  # noqa: F401
 from tests.commands.helper import garant, garant_json
-from tests.databases import SetClock, empty_url
-from tests.upgrade.releases import load_dump, unpack
+from tests.databases import SetClock
 
 TODAY, OVER = {"until": "2026-01-15"}, {"until": "2025-12-30"}
 
@@ -234,20 +232,11 @@ def test_the_program_in_the_guide_deducts_what_the_command_has_claimed(billing, 
 
 @ON_BOTH
 def test_the_database_of_a_release_keeps_its_credits_and_takes_claims(kind, tmp_path):
-    with empty_url(kind, tmp_path) as url:
-        if kind == "sqlite":
-            url = f"sqlite:///{unpack('0.1.0', 'home', tmp_path) / 'billing.db'}"
-        else:
-            load_dump("0.1.0", "billing", url)
-        billing = Billing(open_engine(url, BILLING_DATABASE), SetClock("2030-01-01T12:00:00.000Z"))
-        try:
-            migrate(billing.engine, BILLING_DATABASE)
-            credits = billing.read(find_credits)
-            assert credits
-            assert not any(one.needs_claim or one.forfeits or one.written_off for one in credits)
-            assert billing.read(list_statuses) == ["held", "open", "deducted"]
-            billing.book(credit("10.00", subscription="new", claim={"until": None}))
-            billing.claim("new/uptime/2025-11")
-            assert billing.open_amounts("new") == {"new/uptime/2025-11": "10.00"}
-        finally:
-            billing.engine.dispose()
+    with upgraded_billing(kind, tmp_path) as billing:
+        credits = billing.read(find_credits)
+        assert credits
+        assert not any(one.needs_claim or one.forfeits or one.written_off for one in credits)
+        assert billing.read(list_statuses) == ["held", "open", "deducted"]
+        billing.book(credit("10.00", subscription="new", claim={"until": None}))
+        billing.claim("new/uptime/2025-11")
+        assert billing.open_amounts("new") == {"new/uptime/2025-11": "10.00"}

@@ -12,12 +12,10 @@ from services.billing.invoice_schedule import list_pending_invoices
 from services.billing.migrations.versions import v20261225_price_rises
 from services.billing.price_waivers import list_waivers
 from services.billing.subscriptions import set_invoice_from
-from services.billing.tables import BILLING_DATABASE
-from shared.database import migrate, open_engine, write_transaction
+from shared.database import write_transaction
 from shared.money import format_amount
 from tests.billing.helper import ON_BOTH, RULES, Billing, credit, lines
-from tests.databases import SetClock, empty_url
-from tests.upgrade.releases import load_dump, unpack
+from tests.billing.released_database import upgraded_billing
 
 FAR = "2027-12-01"
 
@@ -33,19 +31,10 @@ def upgrade(billing: Billing) -> None:
 
 @ON_BOTH
 def test_the_database_of_that_release_has_no_final_invoice_to_come(kind: str, tmp_path: Path) -> None:
-    with empty_url(kind, tmp_path) as url:
-        if kind == "sqlite":
-            url = f"sqlite:///{unpack('0.1.0', 'home', tmp_path) / 'billing.db'}"
-        else:
-            load_dump("0.1.0", "billing", url)
-        billing = Billing(open_engine(url, BILLING_DATABASE), SetClock("2030-01-01T12:00:00.000Z"))
-        try:
-            migrate(billing.engine, BILLING_DATABASE)
-            assert billing.read(list_pending_invoices, RULES, billing.clock(), only_final=True) == []
-            ids = ("rise-then-ended", "rise-then-ending", "rise-running", "fall-then-ended")
-            assert [len(billing.read(list_waivers, id)) for id in ids] == [1, 1, 0, 0]
-        finally:
-            billing.engine.dispose()
+    with upgraded_billing(kind, tmp_path) as billing:
+        assert billing.read(list_pending_invoices, RULES, billing.clock(), only_final=True) == []
+        ids = ("rise-then-ended", "rise-then-ending", "rise-running", "fall-then-ended")
+        assert [len(billing.read(list_waivers, id)) for id in ids] == [1, 1, 0, 0]
 
 
 @ON_BOTH

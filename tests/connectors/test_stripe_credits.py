@@ -20,6 +20,7 @@ from services.billing.credit_transfers import count_problems, list_transfers, pl
 from services.billing.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfer_schedule import retry_transfers
+from services.billing.write_offs.schedule import write_off_credits
 from shared.database import write_transaction
 from shared.money import parse_amount
 from shared.settings import SettingsInvalid
@@ -411,6 +412,20 @@ def test_a_payout_of_one_credit_note_leaves_the_rest_of_the_credit_open(vendor, 
     account.balances.clear()
     vendor.run()
     assert (vendor.open(), vendor.notes(), vendor.verify()) == ("80.00", [100_00, 80_00], [])
+
+
+def test_a_forfeited_credit_gets_no_credit_note_and_its_item_is_removed(vendor, account):
+    account.pay(account.issue_invoice("ST-1"))
+    vendor.grant("20.00", at_end="forfeited")
+    vendor.run()
+    vendor.leave()
+    vendor.run(7 * DAY)
+    assert len(account.stored["invoiceitems"]) == 1
+    write_off_credits(
+        vendor.billing.engine, ["sub_1"], replace(RULES, credits_only=True), vendor.billing.clock
+    )
+    assert vendor.run() is None
+    assert (vendor.open(), vendor.notes(), account.stored["invoiceitems"]) == ("0.00", [], {})
 
 
 def test_a_payout_from_before_a_credit_note_is_not_taken_for_its_money(vendor, account):
