@@ -168,8 +168,12 @@ def _target(builder: HistoryBuilder, target: str) -> None:
             change(free := free + rng.choice(GAPS), "down")
             free += rng.choice(OUTAGES)
         change(free, "up")
+    if rng.random() < 0.3:  # an outage that is open at one close after another
+        first = next((end for end in month_ends if end > free + 2 * DAY), builder.end + 2 * DAY)
+        change(free := max(free + 1, first - rng.choice((3 * MINUTE, 100 * MINUTE, 26 * HOUR))), "down")
+        month_ends += [builder.day_start(later(builder.opens, builder.months + more)) for more in (1, 2)]
     for end in month_ends:
-        if rng.random() < 0.6:
+        if rng.random() < 0.7:
             observe(end + rng.choice((0, HOUR, 5 * HOUR)), 1)
     observe(max(free, builder.end) + HOUR, 1)
 

@@ -82,6 +82,7 @@ def _uptime(rng: Random) -> Body:
         {"rule": "started-day"},
         {"rule": "exact", **_some_of(rng, times=("10", "2.5", "0"))},
         {"rule": "tiers", "tiers": tiers},
+        {"rule": "tiers", "tiers": [{"below_percent": "99.99", "percent_of_fee": "10"}]},
         {"rule": "tiers", "tiers": tiers[: rng.randrange(3)]},
         {"rule": "per-day", "longer_than_minutes": rng.choice((0, 5, 30, 60)), "hours_of_fee": "10"},
     )
@@ -138,4 +139,5 @@ def _quota(rng: Random) -> Body:
 
 def _credits(rng: Random) -> Body:
     claims = (None, *({"within_days": days} for days in (None, 0, 30, 30)))
-    return _some_of(rng, fee=("twelfth", "twelfth", "days"), claim=claims, at_end=("forfeited", "owed"))
+    fee = rng.choice(({"fee": "twelfth"}, {"fee": "twelfth"}, {"fee": "twelfth"}, {"fee": "days"}, {}))
+    return {**fee, **_some_of(rng, claim=claims, at_end=("forfeited", "owed"))}
