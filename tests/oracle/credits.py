@@ -10,7 +10,7 @@ from tests.oracle.history import History, in_force, starts_on, terms_of, window
 from tests.oracle.periods import Period, days_in_service, days_with_targets, first_day, month_terms, period_of
 from tests.oracle.support_hours import MINUTE
 from tests.oracle.terms import Terms
-from tests.oracle.timeline import Outage, Stretch, find_outages, subscription_stretches
+from tests.oracle.timeline import LONG_AGO, Outage, Stretch, find_outages, subscription_stretches
 
 Parts = list[tuple[int, int]]
 
@@ -81,7 +81,7 @@ class SubscriptionView:
     def _counted(self, outage: Outage) -> CountedOutage | None:
         parts = list(outage.parts)
         if outage.is_lasting:
-            parts = outage.until(self.history.day_start(next_month(self.closed[-1]))) if self.closed else []
+            parts = outage.until(self._judged_until())
         terms = self._terms_at(outage.start)
         uptime, length = terms.body["uptime"] or {}, _length(parts)
         if length < uptime.get("min_outage_minutes", 0) * MINUTE:
@@ -93,6 +93,15 @@ class SubscriptionView:
             if left := length - _length(kept):
                 kept.append((start, min(end, start + left)))
         return CountedOutage(kept, parts[-1][1], terms) if kept else None
+
+    def _judged_until(self) -> int:
+        """The end of the last month with a promise of uptime, of those up to the last closed one."""
+        until, first = LONG_AGO, month_first(starts_on(self.history, self.subscription))
+        while self.closed and first <= self.closed[-1]:
+            if month_terms(self.history, self.subscription, first).body["uptime"] is not None:
+                until = self.history.day_start(next_month(first))
+            first = next_month(first)
+        return until
 
     def _terms_at(self, instant: int) -> Terms:
         return terms_of(self.history, self.subscription, self.history.local_date(instant))

@@ -102,6 +102,7 @@ Plans, quarters, minimum, step and limit
     quarter the `period` of each month's terms is ignored. The quarter's figures and credit come with the last
     of its months that has a window, while that month is closed.
 37. A month without a promise of uptime excludes nothing and never closes; if it was closed, it is as in 11.
+    A lasting outage does not count up to the end of such a month, or the order of events would decide.
 38. The limit of maintenance is that of the month in which an instant lies. Used is all downtime that was
     excluded since the limit's calendar period began, by whatever terms.
 39. The rule `per-day` leaves out outages with a credit of their own, and each date earns at its own rate.

@@ -21,7 +21,7 @@ from services.sla.projections.outages import counted_downtime, down_spans_to_cre
 from services.sla.projections.periods import ends_quarter, period_of
 from services.sla.projections.spans import overlay
 from services.sla.projections.subscriptions import MonthFigures
-from services.sla.projections.uptime import Shortfall, closed_until, month_figures, month_shortfall
+from services.sla.projections.uptime import Shortfall, month_figures, month_shortfall
 from shared import calendar
 
 
@@ -79,13 +79,22 @@ def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int
 
 def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
     """Subscriptions that began before `start` share these, whenever they began."""
-    window_is_over, closed_end = now >= view.window_end, closed_until(view)
+    window_is_over, closed_end = now >= view.window_end, _judged_until(view)
     spans = availability_between(view, start, max(known_until(view), now, closed_end or now) + 1)
     key = id(spans), window_is_over, closed_end  # `spans` stays in the cache, so its id is not used again
     if (findings := view.cache.get(key)) is None:
         outages = down_spans_to_credit(find_outages(spans, window_is_over), closed_end)
         view.cache[key] = findings = count_outages(view, spans, outages)
     return findings
+
+
+def _judged_until(view: SubscriptionView) -> int | None:
+    """The end of the last closed month (ms), not counting those at the end that have lost their promise: had
+    that been known in time, they would not have closed."""
+    month = next(reversed(view.subscription.months), None)
+    while month is not None and view.terms_of(month).terms.uptime is None:
+        month = calendar.add_months(month, -1) if month > view.subscription.starts_on else None
+    return None if month is None else month_bounds(view, month)[1]
 
 
 def count_outages(view: SubscriptionView, spans: list[Span], outages: list[list[DownSpan]]) -> Findings:

@@ -135,6 +135,18 @@ def test_a_month_that_loses_its_promise_is_restated_with_nothing():
     assert (month.revision, month.window_ms, month.met, totals(story.emitted)) == (2, 0, None, {})
 
 
+def test_a_lasting_outage_earns_the_same_whenever_the_loss_of_the_promise_is_told():
+    terms = promise(outage=OutageTerms(24, StartedDay()), plans={"free": Plan(uptime=None, outage=None)})
+    for effective_on, expected in (("2026-12-01", ["200.00"]), ("2026-11-01", [])):
+        for is_told_late in (False, True):
+            story, change = subscribed(terms), changed(effective_on, plan="free")
+            story.record(*[] if is_told_late else [change])
+            story.observe("2026-11-01 00:00", "2027-01-01 00:00", ("2026-11-29 00:00", "2027-01-01 00:00"))
+            story.pass_time("2027-01-01 06:00")
+            story.record(*[change] if is_told_late else [])
+            assert list(totals(story.emitted).values()) == expected
+
+
 def test_gaps_are_bridged_by_the_base_under_every_plan():
     terms = promise(uptime=None, plans={"gold": Plan(uptime=uptime(bridge_hours=0))})
     story = subscribed(terms, plan="gold")
