@@ -79,6 +79,7 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
             credits += _revise_credit(subscription, "uptime", granted, month, month_name(month), amount)
     if quarters or subscription.quarter_credits:
         credits += _update_quarter_credits(view, calendar.quarter_of(first_month), quarters)
+        credits.sort(key=lambda credit: credit.period)
     return [*months, *_update_outage_credits(view, start, findings), *credits]
 
 

@@ -95,6 +95,16 @@ def test_a_backdated_plan_moves_the_credit_from_the_quarter_to_the_month():
     assert totals(story.emitted) == {Q4: "25.00"}
 
 
+def test_a_quarter_is_revised_before_the_months_of_the_next_year():
+    story = run_quarter(promise(BY_QUARTER, plans={"monthly": Plan(uptime=uptime())}), IN_NOVEMBER)
+    story.record(changed("2027-01-01", plan="monthly"))
+    story.observe("2027-01-01 00:00", "2027-02-02 00:00", ("2027-01-10 06:00", "2027-01-10 12:00"))
+    assert credits(story.record(changed("2026-10-01", price="73000.00"))) == [
+        ("uptime/2026-Q4", "25.00", "50.00"),
+        ("uptime/2027-01", "25.00", "50.00"),
+    ]
+
+
 def test_subscriptions_on_one_target_each_have_their_plan():
     plans = {"S-2": "gold", "S-3": "free", "S-4": "unknown"}
     others = [
