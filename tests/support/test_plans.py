@@ -29,7 +29,7 @@ from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events.terms import terms_event
 from shared.locale import LANGUAGES
 from shared.terms import BUILT_IN, Plan
-from shared.time import DAY, HOUR
+from shared.time import DAY, HOUR, MINUTE
 from tests.sla.service import sla_service
 from tests.sla.story import cancelled, changed, started
 from tests.stored_terms import store_terms
@@ -51,7 +51,7 @@ def support(engine):
 
 
 def mark_all(support):
-    for ticket in find_tickets_without_support(support.engine):
+    for ticket in find_tickets_without_support(support.engine, support.clock()):
         mark_without_support(support.engine, support.settings, ticket, support.clock)
 
 
@@ -122,7 +122,29 @@ def test_only_tickets_received_under_an_active_plan_without_support_stop_waiting
     open_for(support, "ended", "S-2")
     open_for(support, "the base", "S-3")
     open_for(support, "no subscription", None)
-    assert find_tickets_without_support(support.engine) == ["today"]
+    assert find_tickets_without_support(support.engine, support.clock()) == ["today"]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda support: support.consume(changed("2026-01-01", plan=None)),
+        lambda support: support.consume(cancelled("2026-11-01")),
+        lambda support: store_terms(support.engine, BUILT_IN, "2", date(2026, 11, 24)),
+    ],
+    ids=["plan", "end", "terms"],
+)
+def test_a_ticket_that_a_change_has_overtaken_is_acknowledged_once_no_deadline_comes(support, change):
+    support.consume(on_plan("free"), on_plan(None, "S-2", "A-2"))
+    inbox = Inbox(support.engine, support.clock)
+    inbox.receive_one(email())
+    open_for(support, "always had support", "S-2", "A-2")
+    change(support)
+    assert find_tickets_without_support(support.engine, support.clock() + 4 * MINUTE) == []
+    (ticket,) = find_tickets_without_support(support.engine, support.clock() + 5 * MINUTE)
+    mark_without_support(support.engine, support.settings, ticket, support.clock)
+    assert [one.purpose for one in inbox.rows(outgoing_emails)] == ["acknowledgement"]
+    assert worklist(support).without_deadline == 1
 
 
 def test_a_deadline_from_the_sla_service_counts_whatever_support_knows_of_plans(support):

@@ -1,30 +1,37 @@
 """Find the tickets whose terms promise no response time, and acknowledge them.
 
 The SLA service says nothing about such a ticket, so support applies the same rule to what it knows of terms
-and plans. Where a change of either has reached only one of them yet, a deadline from the SLA service counts.
+and plans. Where a change of either has reached only one of them yet, a deadline from the SLA service counts,
+and so does its lasting silence.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from datetime import date
+from typing import Any
 
 import structlog
-from sqlalchemy import Engine, select, update
+from sqlalchemy import Engine, Row, func, select, update
 
 from services.support import metrics
 from services.support.accepted_terms import accepted_terms
 from services.support.plans import is_always_promised, plan_on, read_plans
 from services.support.settings import SupportSettings
-from services.support.tables import subscriptions, tickets
+from services.support.tables import plan_changes, subscriptions, ticket_events, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from services.support.tickets.ticket_events import get_ticket, lock_ticket
 from shared.calendar import local_date
 from shared.database import Clock, WriteWatch, read_transaction, write_transaction
+from shared.terms_versions import TermsVersions
+from shared.time import MINUTE
 
 log = structlog.get_logger()
 
 _LOOK_EVERY_S = 1.0
+_SILENCE_MS = 5 * MINUTE
+"""The SLA service needs seconds for a deadline."""
 
 
 async def watch_new_tickets(
@@ -35,22 +42,26 @@ async def watch_new_tickets(
     writes = WriteWatch(engine)
     while True:
         progress()
-        for ticket in await asyncio.to_thread(find_tickets_without_support, engine):
+        for ticket in await asyncio.to_thread(find_tickets_without_support, engine, clock()):
             await asyncio.to_thread(mark_without_support, engine, settings, ticket, clock)
             progress()
         await writes.wait(_LOOK_EVERY_S)
 
 
-def find_tickets_without_support(engine: Engine) -> list[str]:
-    """The tickets that wait for a deadline which will never come, the oldest first."""
+def find_tickets_without_support(engine: Engine, now: int) -> list[str]:
+    """The tickets that wait at `now` (ms) for a deadline which will never come, the oldest first."""
     with read_transaction(engine) as connection:
         versions = accepted_terms(connection)
         if is_always_promised(versions, "support"):
             return []
-        t, s = tickets.c, subscriptions.c
+        t, s, c, e = tickets.c, subscriptions.c, plan_changes.c, ticket_events.c
         is_pending = (t.deadline_revision == 0) & t.covered.is_(None)
+        recorded_at = select(func.min(e.recorded_at)).where(e.ticket == t.ticket).scalar_subquery()
+        changed_on = select(func.min(c.effective_on)).where(c.subscription == s.subscription)
         rows = connection.execute(
             select(t.ticket, t.received_at, s.subscription, s.starts_on, s.ends_on)
+            .add_columns(func.coalesce(recorded_at, t.received_at).label("recorded_at"))
+            .add_columns(changed_on.scalar_subquery().label("plan_changed_on"))
             .join(subscriptions, (s.subscription == t.subscription) & (s.account == t.account))
             .where(is_pending)
             .order_by(t.number)
@@ -59,11 +70,24 @@ def find_tickets_without_support(engine: Engine) -> list[str]:
     found = []
     for row in rows:
         day = local_date(row.received_at, versions.zone)
+        plan = plan_on(plans[row.subscription], day)
         is_active = row.starts_on <= day and (row.ends_on is None or day < row.ends_on)
-        terms = versions.on(day).terms.for_plan(plan_on(plans[row.subscription], day))
-        if is_active and terms.support is None:
+        if (is_active and versions.on(day).terms.for_plan(plan).support is None) or (
+            now - row.recorded_at >= _SILENCE_MS and _may_have_lacked_support(row, day, plan, versions)
+        ):
             found.append(row.ticket)
     return found
+
+
+def _may_have_lacked_support(row: Row[Any], day: date, plan: str | None, versions: TermsVersions) -> bool:
+    """Whether the SLA service may have recorded the ticket without support, just before a change that reaches
+    back to its `day`: of the plan, of the subscription's end, or of the terms."""
+    known = [versions.on(day)]
+    if known[0].effective_on == day:
+        known += [one for one in versions.accepted if one.effective_on <= day]
+    if row.plan_changed_on is not None and row.plan_changed_on <= day:
+        return any(terms.support is None for one in known for terms in one.terms.of_all_plans())
+    return any(one.terms.for_plan(plan).support is None for one in known)
 
 
 def mark_without_support(engine: Engine, settings: SupportSettings, ticket: str, clock: Clock) -> None:
