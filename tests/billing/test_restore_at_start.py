@@ -4,26 +4,35 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from datetime import date
 from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from cli.archive.align_database import align_database
 from cli.local.ports import free_port
 from services.billing.app import issue_and_update_gauges
+from services.billing.awaited_months import find_awaited_months
 from services.billing.credit_notes import issue_credit_notes, list_credit_notes
+from services.billing.subscriptions import read_subscription, record_event
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
 from shared.database import wall_clock
+from shared.events import SubscriptionChanged
+from shared.events.sla import QuarterFigures
+from shared.events.terms import terms_event
 from shared.kafka import read_topic
 from shared.settings import KafkaSettings
-from shared.topics import BILLING_CREDITS, CREDITS
+from shared.topics import BILLING_CREDITS, CREDITS, MONTHS, TERMS_EVENTS
 from tests.archive.test_align_database import publish as publish_outboxes
-from tests.billing.helper import CREDIT, billing_database, credit
+from tests.billing.helper import CREDIT, billing_database, credit, month_closed, started
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, issue_credit_note, move_to, rules_with_seller
 from tests.billing.service import Service, run_service, wait_for
 from tests.billing.test_service import publish
+from tests.plans import QUARTERLY, with_plans
+from tests.stored_terms import store_terms
 from tests.waiting import WITHIN_S
 
 PAYOUT = {"settlement": "PAY-2", "credit": CREDIT, "amount": "20.00", "reason": "by transfer"}
@@ -121,6 +130,42 @@ async def test_a_refund_that_a_lost_void_took_back_is_not_paid_again(
         await wait_for(service.is_ready)
     issue_and_update_gauges(it.engine, it.rules, it.clock)
     assert [one.number for one in it.read(list_credit_notes)] == [refund.number]
+
+
+async def test_plans_terms_and_quarters_come_back_from_kafka(
+    topics: KafkaSettings, it: Restorable, tmp_path: Path
+) -> None:
+    """The dump has neither the terms nor the plans, and the invoice waits for the quarter."""
+    it.issue("2025-01-01", it.rules)
+    it.dump()
+    terms = with_plans("gold", quarterly=QUARTERLY)
+    store_terms(it.engine, terms)
+    record_event(it.engine, SubscriptionChanged("A-1", "S-1", date(2025, 10, 1), plan="quarterly"), it.clock)
+    record_event(it.engine, replace(started(), subscription="S-2", plan="gold"), it.clock)
+    it.book(credit("20.00", period="2025-Q4"))
+    await asyncio.to_thread(publish, topics, TERMS_EVENTS, [terms_event("1", date(2020, 1, 1), False, terms)])
+    await asyncio.to_thread(lose_database, it, topics)
+
+    async with run_service(topics, str(it.engine.url), tmp_path, issue_invoices=False) as service:
+        await wait_for(service.is_ready)
+        listed = await service.request("GET", "/subscriptions")
+        assert [(one["plan"], one["plan_unknown"]) for one in listed] == [
+            ("quarterly", False),
+            ("gold", False),
+        ]
+        assert await service.granted() == {"2025-Q4": "20.00"}
+
+        def awaited() -> dict[str, date]:
+            year = date(2026, 1, 1), date(2027, 1, 1)
+            return it.read(find_awaited_months, [(it.read(read_subscription, "S-1"), year)])
+
+        assert awaited() == {"S-1": date(2025, 12, 1)}
+        quarter = QuarterFigures(10**9, 0, 0, 10**7, "99.000", False)
+        december = replace(month_closed("2025-12"), met=None, quarter=quarter)
+        await asyncio.to_thread(publish, topics, MONTHS, [december])
+        await wait_for(lambda: asyncio.to_thread(lambda: not awaited()))
+        (month,) = await service.request("GET", "/months?account=A-1&since=2025-12-01")
+    assert (month["met"], month["quarter"]["met"]) == (None, False)
 
 
 async def test_no_money_moves_before_kafka_has_answered_once(
