@@ -1,4 +1,4 @@
-"""Asks billing which plans a subscription can be given."""
+"""Asks billing which plans a subscription can be given, and what they promise."""
 
 from __future__ import annotations
 
@@ -12,4 +12,15 @@ def fetch_plans(billing: ServiceClient) -> list[str]:
     except RequestRefused as refusal:
         if refusal.status == 404:  # billing is of a release without plans
             return []
+        raise
+
+
+def promises_uptime(billing: ServiceClient, plan: str | None, day: str) -> bool:
+    """Whether a plan, or with None the base of the terms, promises uptime on a date. Raises like
+    `fetch_plans`."""
+    try:
+        return billing.get("/uptime-promise", plan=plan, on=day)["promised_percent"] is not None
+    except RequestRefused as refusal:
+        if refusal.status == 404:
+            return True
         raise

@@ -11,7 +11,7 @@ from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_op
 from cli.commands.output import print_json, print_rows
 from cli.commands.typed_values import AMOUNT, DATE
 from shared.api_client import BILLING, STATUS, SUPPORT, quote_path
-from shared.plan_names import fetch_plans
+from shared.plan_names import fetch_plans, promises_uptime
 
 app = click.Group(help="Start, change and end subscriptions.")
 
@@ -58,8 +58,7 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     "--target",
     "targets",
     multiple=True,
-    required=True,
-    help="A target covered by the SLA; may be repeated.",
+    help="A target covered by the SLA; may be repeated. Required unless no uptime is promised.",
 )
 @click.option("--deployment", type=DEPLOYMENTS, default="cloud", show_default=True)
 @click.option("--plan", help="A plan of the terms. Without it, their base applies.")
@@ -76,6 +75,9 @@ def show_subscription(subscription: str, as_json: bool) -> None:
 )
 def start_subscription(**subscription: Any) -> None:
     """Start a subscription."""
+    plan, starts_on = subscription.get("plan"), subscription["starts_on"]
+    if not subscription["targets"] and promises_uptime(BILLING, plan, starts_on):
+        raise click.UsageError("Missing option '--target': this subscription has a promise of uptime.")
     _print(BILLING.post("/subscriptions", subscription))
 
 
@@ -150,6 +152,7 @@ def _mention_waiting_invoices() -> None:
 )
 @click.option("--plan", help="A plan of the terms.")
 @click.option("--no-plan", is_flag=True, help="Go back to the base of the terms.")
+@click.option("--dry-run", is_flag=True, help="Change nothing; show the credits that would follow.")
 @key_option
 def change_subscription(
     subscription: str,
@@ -160,6 +163,7 @@ def change_subscription(
     key: str | None,
     plan: str | None = None,
     no_plan: bool = False,
+    dry_run: bool = False,
 ) -> None:
     """Change the price, deployment, targets or plan from a date on.
 
@@ -172,7 +176,22 @@ def change_subscription(
         "targets": targets or None,
         "plan": _choose_plan(plan, no_plan),
     }
-    _print(BILLING.post(f"/subscriptions/{quote_path(subscription)}/changes", body, key))
+    path = f"/subscriptions/{quote_path(subscription)}/changes"
+    if dry_run:
+        _print_credits(BILLING.post(f"{path}/check", body))
+    else:
+        _print(BILLING.post(path, body, key))
+
+
+def _print_credits(event: dict[str, Any]) -> None:
+    from cli.outages import credit_report  # these load the projections
+    from shared.codec import decode_event, encode
+
+    preview = credit_report.try_preview([decode_event(encode(event))])
+    if preview is None:
+        raise SystemExit(1)
+    credit_report.print_credits(preview)
+    click.echo("Nothing was changed.")
 
 
 @app.command("cancel")

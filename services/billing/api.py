@@ -12,6 +12,7 @@ from typing import Annotated, Any
 
 from fastapi import APIRouter, FastAPI, Query, Response
 from fastapi.exceptions import RequestValidationError
+from msgspec import json
 from sqlalchemy import Engine, Row
 
 from services.billing import api_requests as requests
@@ -34,11 +35,12 @@ from services.billing.invoices import Invoice, list_invoices, read_invoice
 from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
 from services.billing.overview import overview_routes
 from services.billing.parties import InvoicingRules
-from services.billing.plans import PlanMissing, list_plans
+from services.billing.plans import PlanMissing, check_plan, list_plans
 from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.restore_api import restore_routes
 from services.billing.seller.api import seller_routes
 from services.billing.settings import TOKEN
+from services.billing.subscription_state import apply_event
 from services.billing.subscriptions import (
     check_account,
     check_subscription,
@@ -54,6 +56,7 @@ from services.billing.taken_ids import taken_id_routes
 from services.billing.target_dependents import find_dependents
 from services.billing.vat_api import vat_routes
 from shared.calendar import add_months, local_date
+from shared.codec import encode
 from shared.database import Clock, read_transaction
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionCancelled, SubscriptionEvent
@@ -106,6 +109,10 @@ def build_api(
     return api
 
 
+def _wrong_plan(error: PlanMissing, where: str = "body") -> RequestValidationError:
+    return RequestValidationError([{"loc": (where, "plan"), "msg": str(error), "type": "value_error"}])
+
+
 def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
     routes = APIRouter(tags=["subscriptions"])
 
@@ -122,9 +129,7 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         try:
             subscription, is_new = record_event(engine, event, clock, key, invoice_from, last_event)
         except PlanMissing as error:
-            raise RequestValidationError(
-                [{"loc": ("body", "plan"), "msg": str(error), "type": "value_error"}]
-            ) from None
+            raise _wrong_plan(error) from None
         response.status_code = 201 if is_new else 200
         with read_transaction(engine) as connection:
             versions = accepted_terms(connection)
@@ -161,6 +166,18 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         changes in a term that is invoiced already. The terms must have the plan for as long as it is kept."""
         event = body.to_event(account_of(subscription), subscription)
         return record(event, key, response, last_event=body.last_event)
+
+    @routes.post("/subscriptions/{subscription}/changes/check")
+    def check_change(subscription: AnyId, body: requests.ChangeSubscription) -> dict[str, Any]:
+        """Checks a change, and returns the event that it would publish. Nothing is changed."""
+        with read_transaction(engine) as connection:
+            before, versions = read_subscription(connection, subscription), accepted_terms(connection)
+        event = body.to_event(before.started.account, subscription)
+        try:
+            check_plan(before, event, apply_event(before, event), versions)
+        except PlanMissing as error:
+            raise _wrong_plan(error) from None
+        return json.decode(encode(event), type=dict[str, Any])
 
     @routes.post(
         "/subscriptions/{subscription}/cancellation", status_code=201, response_model_exclude_unset=True
@@ -206,6 +223,15 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         day = today()
         with read_transaction(engine) as connection:
             return [responses.PlanResponse(plan=one) for one in list_plans(accepted_terms(connection), day)]
+
+    @routes.get("/uptime-promise")
+    def uptime_promise(on: requests.Day, plan: requests.PlanName | None = None) -> responses.PromiseResponse:
+        """Shows the uptime that the terms of a local date promise: their base, or one of their plans."""
+        with read_transaction(engine) as connection:
+            versions = accepted_terms(connection)
+        if plan and plan not in versions.on(on).terms.plans:
+            raise _wrong_plan(PlanMissing(plan, on, versions), "query")
+        return responses.PromiseResponse.of(versions.on(on).terms.for_plan(plan or None))
 
     @routes.get("/dependents")
     def dependents(

@@ -6,7 +6,7 @@ name one of these models as `response_model=`; FastAPI fills its fields from the
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, timedelta
 from typing import Annotated, Any
 
 from msgspec import json, structs
@@ -18,6 +18,7 @@ from services.billing.invoice_schedule import HELD, PendingInvoice
 from services.billing.plans import terms_on
 from services.billing.subscription_state import Subscription
 from shared.money import format_amount
+from shared.terms import Terms
 from shared.terms_versions import TermsVersions
 from shared.time import format_instant
 
@@ -57,6 +58,14 @@ class PlanResponse(BaseModel):
     plan: str
 
 
+class PromiseResponse(BaseModel):
+    promised_percent: str | None = Field(description="The uptime promised; null: none is")
+
+    @classmethod
+    def of(cls, terms: Terms) -> PromiseResponse:
+        return cls(promised_percent=None if terms.uptime is None else str(terms.uptime.target_percent))
+
+
 class SubscriptionResponse(BaseModel):
     """The fields about plans are left out unless the terms have plans, or the subscription ever had one."""
 
@@ -84,15 +93,24 @@ class SubscriptionResponse(BaseModel):
         later = sorted({one.effective_on for one in subscription.changes if one.effective_on > day})
         fields = structs.asdict(subscription.started)
         del fields["plan"]
-        if versions is not None and (subscription.has_plans or versions.on(day).terms.plans):
-            plan, terms = subscription.plan_on(day), terms_on(subscription, day, versions)
-            promised = terms.terms.uptime and str(terms.terms.uptime.target_percent)
-            fields |= {"plan": plan, "plan_unknown": plan != terms.plan, "promised_percent": promised}
+        if versions is not None:
+            fields |= _describe_plan(subscription, day, versions)
         return cls(
             **fields | _state_on(subscription, day),
             ends_on=subscription.ends_on,
             coming=[ComingChange(effective_on=one, **_state_on(subscription, one)) for one in later],
         )
+
+
+def _describe_plan(subscription: Subscription, day: date, versions: TermsVersions) -> dict[str, Any]:
+    """One that has ended keeps the terms of its last day: later ones may drop its plan."""
+    if subscription.ends_on is not None and subscription.ends_on <= day:
+        day = max(subscription.ends_on - timedelta(days=1), subscription.started.starts_on)
+    plan, version = subscription.plan_on(day), terms_on(subscription, day, versions)
+    promise = PromiseResponse.of(version.terms).model_dump()
+    if subscription.has_plans or versions.on(day).terms.plans:
+        return {"plan": plan, "plan_unknown": plan != version.plan, **promise}
+    return promise if version.terms.uptime is None else {}
 
 
 def _state_on(subscription: Subscription, day: date) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
 from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
-from services.billing.plans import terms_on
+from services.billing.plans import needs_monitoring
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.seller.store import NO_SELLER, current_seller
 from services.billing.subscription_state import Subscription
@@ -41,7 +41,7 @@ Reason = Literal["no-seller", "seller", "no-iban", "no-address", "restored", "ot
 
 class Dependents(BaseModel):
     target: str | None = Field(description="null: these cloud subscriptions have no target")
-    subscriptions: int = Field(description="How many run today")
+    subscriptions: int = Field(description="How many run today with a promise of uptime")
     account: str = Field(description="That of the first one")
 
 
@@ -139,12 +139,13 @@ def _count_dependents(
     subscriptions: Iterable[Subscription], today: date, versions: TermsVersions
 ) -> list[Dependents]:
     accounts: dict[str | None, list[str]] = {}
+    # Spares looking up each plan where all have a promise.
+    all_count = all(terms.uptime for one in versions.versions for terms in one.terms.of_all_plans())
     for one in subscriptions:
-        if one.runs_on(today):
+        if one.runs_on(today) and (all_count or needs_monitoring(one, today, versions)):
             targets: Iterable[str | None] = one.targets_on(today)
             # Nobody promises the uptime of what customers run themselves.
-            is_promised = one.deployment_on(today) == "cloud" and terms_on(one, today, versions).terms.uptime
-            for target in targets or ([None] if is_promised else []):
+            for target in targets or ([None] if one.deployment_on(today) == "cloud" else []):
                 accounts.setdefault(target, []).append(one.started.account)
     return [
         Dependents(target=target, subscriptions=len(every), account=every[0])

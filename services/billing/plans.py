@@ -12,7 +12,7 @@ from datetime import date
 from msgspec import UNSET
 
 from services.billing.subscription_state import Subscription
-from shared.calendar import quarter_of
+from shared.calendar import month_of, quarter_of
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from shared.terms import UptimeTerms
@@ -106,3 +106,9 @@ def uptime_promise(subscription: Subscription, month: date, versions: TermsVersi
     """The promise by which the SLA service judges `month`; without one it never closes the month."""
     first = quarter_of(month) if is_judged_by_quarter(subscription, month, versions) else month
     return terms_on(subscription, first, versions).terms.uptime
+
+
+def needs_monitoring(subscription: Subscription, day: date, versions: TermsVersions) -> bool:
+    """Whether downtime on `day` counts: by the plan of that day, or by that of its month or quarter."""
+    of_month = uptime_promise(subscription, month_of(day), versions)
+    return of_month is not None or terms_on(subscription, day, versions).terms.uptime is not None

@@ -1,5 +1,6 @@
 """A subscription's plan in billing's API and commands, and the months that follow from it."""
 
+import re
 from datetime import date
 
 import pytest
@@ -18,6 +19,7 @@ from shared.events.sla import QuarterFigures
 from shared.kafka import Record
 from shared.terms import BUILT_IN, Maintenance, Plan
 from tests.billing.helper import ON_BOTH, RULES, Billing, month_closed, started
+from tests.billing.short_outage import publish_short_outage
 from tests.billing.test_api import STARTED, start
 from tests.commands.helper import TOKEN, run, serve_api
 from tests.databases import SetClock, empty_url
@@ -138,10 +140,40 @@ def serve_billing(billing):
         yield
 
 
+def test_only_a_promise_of_uptime_needs_a_target(serve_billing):
+    sold = ("--account", "A-1", "--price", "1200", "--starts-on", "2025-01-01")
+    assert run("subscription start S-1 --plan none", *sold).exit_code == 0
+    for plan in ((), ("--plan", "gold")):
+        assert "Missing option '--target'" in run("subscription start S-2", *sold, *plan).output
+    assert "they have 'gold'" in str(run("subscription start S-2 --plan None", *sold).exception)
+
+
 def test_no_target_is_missed_where_no_uptime_is_promised(http):
-    start(http, "S-1", targets=[], plan="none")
+    start(http, targets=["until-february"])
+    change(http, "2026-01-02", plan="none")
     start(http, "S-2", targets=[], plan="gold")
-    assert [one["subscriptions"] for one in http.get("/overview").json()["targets"]] == [1]
+    start(http, "S-3", targets=[], plan="none")
+    start(http, "S-4", targets=["unpromised"], plan="none")
+    listed = [(one["target"], one["subscriptions"]) for one in http.get("/overview").json()["targets"]]
+    assert listed == [("until-february", 1), (None, 1)]
+
+
+def test_an_ended_subscription_keeps_the_promise_of_a_plan_that_was_dropped_since(http, billing):
+    start(http, plan="gold")
+    billing.cancel("2025-07-01")
+    store_terms(billing.engine, BUILT_IN, "2", date(2026, 7, 1))
+    shown = http.get("/subscriptions/S-1?on=2026-08-01").json()
+    assert (shown["plan"], shown["plan_unknown"], shown["promised_percent"]) == ("gold", False, "99.9")
+
+
+def test_a_dry_run_shows_the_credits_of_a_backdated_plan(topics, billing, serve_billing):
+    billing.start()
+    publish_short_outage(topics, TERMS)
+    shown = run("subscription change S-1 2025-11-01 --plan gold --dry-run").output
+    assert re.search(r"S-1/uptime/2025-11 +new +CHF +0\.00 +3\.29", shown)
+    assert "No credit changes" in run("subscription change S-1 2025-11-02 --plan gold --dry-run").output
+    assert "they have 'gold'" in str(run("subscription change S-1 2025-11-01 --plan tin --dry-run").exception)
+    assert billing.read(read_subscription, "S-1").changes == ()
 
 
 def start_on(billing, *plans):

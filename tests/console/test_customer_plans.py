@@ -13,10 +13,11 @@ from services.billing.subscriptions import record_event
 from shared.api_client import BILLING
 from shared.events.sla import QuarterFigures
 from tests.billing.helper import RULES, Billing, billing_database, month_closed, started
+from tests.billing.short_outage import publish_short_outage
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console, sign_in
 from tests.databases import SetClock
-from tests.plans import QUARTERLY, with_plans
+from tests.plans import NO_UPTIME, QUARTERLY, with_plans
 from tests.stored_terms import store_terms
 
 NEW, CHANGE = "/customers/subscriptions/new", "/customers/subscriptions/S-1/change"
@@ -29,7 +30,7 @@ def billing(tmp_path, clean_environment):
     clock = SetClock("2026-01-15T12:00:00.000Z")
     clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
     others = FastAPI()
-    others.get("/{path:path}")(lambda: [])
+    others.get("/{path:path}")(lambda path: {} if path == "measuring" else [])
     with (
         billing_database("sqlite", tmp_path) as engine,
         serve_api(build_api(engine, RULES, TOKEN, clock, list, list), "billing"),
@@ -83,6 +84,26 @@ def test_a_plan_is_chosen_changed_and_given_up(billing, console):
     assert ("&lt;b&gt;Gold &amp; Co" in page, NAME in page) == (True, False)
     assert "Plan: silver" in page
     assert "Base terms" in page
+
+
+def test_the_credits_of_a_backdated_plan_are_previewed_without_changing_it(billing, topics, console):
+    store_terms(billing.engine, with_plans("gold"))
+    billing.start()
+    publish_short_outage(topics, with_plans("gold"))
+    page = send(console, CHANGE, effective_on="2025-11-01", plan="gold", preview="credits").text
+    assert all(text in page for text in ('id="credit-preview"', "3.29", '<option value="gold" selected>'))
+    assert "have this plan" in send(console, CHANGE, effective_on="2025-11-01", plan="tin", preview="1").text
+    assert plan_on("2025-11-01") is None
+
+
+@pytest.mark.parametrize("plan", ["none", None])
+def test_nothing_is_promised_or_missed_without_a_promise_of_uptime(billing, console, plan):
+    terms = with_plans(none=NO_UPTIME)
+    store_terms(billing.engine, terms if plan else terms.for_plan("none"))
+    record_event(billing.engine, replace(started(), plan=plan), billing.clock)
+    store_closed_months(billing.engine, [month_closed("2025-11")], "sla.credits/0", -1)
+    page = console.get("/customers/A-1").text
+    assert ("Not monitored" in page, "SLA:" in page) == (False, False)
 
 
 def test_an_unknown_plan_is_flagged_and_survives_another_change(billing, console):

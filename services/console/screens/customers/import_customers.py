@@ -17,11 +17,10 @@ from fastapi.responses import Response
 
 from services.console.people import Role
 from services.console.progress_response import Progress, respond_with_progress
+from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.import_report import describe_report
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff_request import RequestContext, StaffRequest
-from services.sla.audit.credit_holds import mark_held
-from services.sla.audit.credit_preview import preview_credits
 from shared.api_client import RequestRefused, ServiceAway
 from shared.customer_import.columns import COLUMNS, PLAN_COLUMN
 from shared.customer_import.report import Report
@@ -29,9 +28,7 @@ from shared.customer_import.run_import import PreviewOutdated, Services, apply_i
 from shared.customer_import.sheet import read_sheet
 from shared.customer_import.sla_preview import add_sla_preview
 from shared.errors import OperatorError
-from shared.kafka import wait_for_broker
 from shared.plan_names import fetch_plans
-from shared.settings import KafkaSettings
 from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
 
 log = structlog.get_logger()
@@ -110,14 +107,10 @@ def _describe_with_credits(request: RequestContext, report: Report) -> dict[str,
     """Recorded outages earn credits for subscriptions that began in the past."""
     if not report.events:
         return describe_report(request, report)
-    kafka: KafkaSettings = request.request.app.state.kafka
-    try:
-        wait_for_broker(kafka.model_copy(update={"wait_s": 0.0}))
-        credits = mark_held(request.billing, preview_credits(kafka, report.events))
-    except OperatorError as error:
-        return describe_report(request, report) | {"credits_unknown": str(error)}
-    report = add_sla_preview(report, request.support, credits.credited, credits.quota_warnings)
-    return describe_report(request, report) | {"credits": credits}
+    following = describe_credits(request, report.events)
+    if credits := following.get("credits"):
+        report = add_sla_preview(report, request.support, credits.credited, credits.quota_warnings)
+    return describe_report(request, report) | following
 
 
 def _render(request: RequestContext, **values: Any) -> Response:

@@ -10,12 +10,14 @@ from typing import Any
 from fastapi.responses import Response
 
 from services.console.people import Role
+from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.new_ids import check_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import RequestRefused, quote_path
 from shared.calendar import local_date
+from shared.codec import decode_event, encode
 from shared.locale import LANGUAGES
 from shared.money import parse_amount
 from shared.plan_names import fetch_plans
@@ -102,7 +104,9 @@ def show_change(request: StaffRequest, subscription: str) -> Response:
     return _render_change(request, subscription, TargetPicker(request, details["targets"]))
 
 
-def _render_change(request: RequestContext, subscription: str, picker: TargetPicker) -> Response:
+def _render_change(
+    request: RequestContext, subscription: str, picker: TargetPicker, **preview: Any
+) -> Response:
     return _render(
         request,
         "change.html",
@@ -110,20 +114,22 @@ def _render_change(request: RequestContext, subscription: str, picker: TargetPic
         deployments=_name_deployments(request),
         picker=picker,
         name_plans=partial(_name_plans, request),
+        **preview,
     )
 
 
 @SCREEN.post("/subscriptions/{subscription}/change", Role.BILLING)
 def change(request: StaffRequest, subscription: str) -> Response:
     """Changes from a date on what was typed differently from what the form showed, which is so today. Where
-    only the date was typed, what is so today is so from that date on."""
+    only the date was typed, what is so today is so from that date on. The button `preview` changes nothing,
+    and shows the credits that would follow."""
     form, before = request.form, _with_plan(request.billing.get(_path(subscription)))
     effective_on = _day_after_start(request, "effective_on", before)
     picker, price = TargetPicker(request, before["targets"]), _price(request, before["currency"])
     typed = {"price": price, "deployment": form.choice("deployment", _DEPLOYMENTS), "targets": picker.read()}
     if "plan" in form.values:
         typed["plan"] = form.values["plan"]
-    if price is not None:
+    if price is not None and "preview" not in form.values:
         _question_price(request, before, price)
     if not form.errors:
         on_that_day = _with_plan(request.billing.get(_path(subscription), on=effective_on))
@@ -131,9 +137,26 @@ def change(request: StaffRequest, subscription: str) -> Response:
         body = {name: value for name, value in differs.items() if value != before[name]} or differs
         if not body:
             form.refuse("", "nothing_changed")
+        elif "preview" in form.values:
+            preview = _preview(request, subscription, {**body, "effective_on": effective_on})
+            return _render_change(request, subscription, picker, **preview)
         elif _record(request, before, "changes", {**body, "effective_on": effective_on}):
             return request.redirect(address_of(before["account"]), request.locale.text("changed"))
     return _render_change(request, subscription, picker)
+
+
+def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -> dict[str, Any]:
+    """What the form shows of the credits that would follow from a change; nothing where it is refused."""
+    with request.form.sending():
+        try:
+            event = request.billing.post(f"{_path(subscription)}/changes/check", body)
+        except RequestRefused as refusal:
+            if "plan" not in refusal.fields:
+                raise
+            request.form.refuse("plan", "plan_missing")
+        else:
+            return describe_credits(request, [decode_event(encode(event))])
+    return {}
 
 
 @SCREEN.get("/subscriptions/{subscription}/cancel")

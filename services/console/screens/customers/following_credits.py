@@ -1,0 +1,24 @@
+"""The credits that would follow from changes to subscriptions."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from services.console.staff_request import RequestContext
+from services.sla.audit.credit_holds import mark_held
+from services.sla.audit.credit_preview import preview_credits
+from shared.errors import OperatorError
+from shared.events import Event
+from shared.kafka import wait_for_broker
+from shared.settings import KafkaSettings
+
+
+def describe_credits(request: RequestContext, events: Sequence[Event]) -> dict[str, Any]:
+    """For a template: the `credits`, or as `credits_unknown` why the journal cannot be read."""
+    kafka: KafkaSettings = request.request.app.state.kafka
+    try:
+        wait_for_broker(kafka.model_copy(update={"wait_s": 0.0}))
+        return {"credits": mark_held(request.billing, preview_credits(kafka, events))}
+    except OperatorError as error:
+        return {"credits_unknown": str(error)}
