@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import date
+from datetime import date, timedelta
 
 from sqlalchemy import Connection
 
@@ -33,6 +33,14 @@ def find_awaited_months(
             booked = find_booked_months(connection, set(some.values()), list(some), with_quarter=with_quarter)
             awaited |= dict(some.items() - booked)
     return awaited
+
+
+def waits_for_its_end(subscription: Subscription, today: date, versions: TermsVersions) -> bool:
+    """Whether its end is still to come, and its last month is never closed, so that only the date tells."""
+    if subscription.ends_on is None or subscription.ends_on <= today:
+        return False
+    last = month_of(subscription.ends_on - timedelta(days=1))
+    return _last_month_before(subscription, next_month(last), versions) != last
 
 
 def _last_month_before(subscription: Subscription, before: date, versions: TermsVersions) -> date | None:

@@ -66,7 +66,7 @@ def issue_credit_notes(
             return []
         if among is None:
             among = [one.subscription for one in list_unsettled(connection) if is_to_refund(one)]
-        ready = list(_list_ready(connection, rules, among))
+        ready = list(_list_ready(connection, rules, among, local_date(clock(), rules.zone)))
     numbers = []
     for subscription in ready:
         beat()
@@ -81,7 +81,9 @@ def is_to_refund(unsettled: Unsettled) -> bool:
     return bool(_left_at_end(unsettled.credits))
 
 
-def _list_ready(connection: Connection, rules: InvoicingRules, ids: Sequence[str]) -> Iterator[str]:
+def _list_ready(
+    connection: Connection, rules: InvoicingRules, ids: Sequence[str], today: date
+) -> Iterator[str]:
     """Leaves out those that wait for an address or for their last month, which may take weeks, so that they
     take no lock in each round."""
     for page in read_subscription_pages(connection, ids):
@@ -90,7 +92,7 @@ def _list_ready(connection: Connection, rules: InvoicingRules, ids: Sequence[str
             if isinstance(problem := parties[one.payer], InvoiceBlocked):
                 log.warning("billing.credit-note.blocked", subscription=one.id, reason=str(problem))
         complete = [one for one in page.values() if isinstance(parties[one.payer], Parties)]
-        yield from (one.id for one in list_fully_closed(connection, complete))
+        yield from (one.id for one in list_fully_closed(connection, complete, today))
 
 
 def _left_at_end(credits: Iterable[UnsettledCredit]) -> list[UnsettledCredit]:
@@ -108,10 +110,10 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
             log.warning("billing.credit-note.blocked", subscription=id, reason=str(parties))
             return None
         credits = _left_at_end(read_unsettled(connection, subscription))
-        if not credits or not is_last_month_closed(connection, subscription):
-            return None
         now = clock()
         today = local_date(now, rules.zone)
+        if not credits or not is_last_month_closed(connection, subscription, today):
+            return None
         number = next_invoice_number(connection, today, parties.seller.invoice_prefix)
         lines = tuple(_credit_lines(connection, subscription, credits, parties, rules.zone))
         draft = InvoiceDraft(id, today, today, currency, lines, Amount(0), Amount(0))

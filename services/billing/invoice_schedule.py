@@ -19,7 +19,8 @@ from itertools import takewhile
 from msgspec import Struct, structs
 from sqlalchemy import Connection, func, or_, select, union
 
-from services.billing.awaited_months import find_awaited_months
+from services.billing.accepted_terms import accepted_terms
+from services.billing.awaited_months import find_awaited_months, waits_for_its_end
 from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.customers import find_parties
 from services.billing.final_invoices import (
@@ -319,13 +320,16 @@ def _uninvoiced_terms(
             yield term
 
 
-def is_last_month_closed(connection: Connection, subscription: Subscription) -> bool:
-    """Whether every month of a subscription that has an end is closed and its credits are booked."""
-    return bool(list_fully_closed(connection, [subscription]))
+def is_last_month_closed(connection: Connection, subscription: Subscription, today: date = date.max) -> bool:
+    """Whether every month of a subscription that has an end is closed and its credits are booked. Where its
+    last month is never closed, it must have ended by `today`."""
+    return bool(list_fully_closed(connection, [subscription], today))
 
 
-def list_fully_closed(connection: Connection, some: Collection[Subscription]) -> list[Subscription]:
+def list_fully_closed(
+    connection: Connection, some: Collection[Subscription], today: date = date.max
+) -> list[Subscription]:
     """Those of a page of subscriptions for which `is_last_month_closed`."""
     ended = [(one, (one.ends_on, one.ends_on)) for one in some if one.ends_on]
-    awaited = find_awaited_months(connection, ended)
-    return [one for one, _ in ended if one.id not in awaited]
+    awaited, versions = find_awaited_months(connection, ended), accepted_terms(connection)
+    return [one for one, _ in ended if one.id not in awaited and not waits_for_its_end(one, today, versions)]

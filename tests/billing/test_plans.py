@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from services.billing.api import build_api
 from services.billing.closed_months import describe_months, list_months, store_closed_months
+from services.billing.credit_notes import issue_credit_notes
 from services.billing.invoice_schedule import is_last_month_closed, list_pending_invoices
 from services.billing.published_subscriptions import store_published
 from services.billing.subscriptions import read_subscription, record_event
@@ -18,7 +19,8 @@ from shared.events import SubscriptionChanged
 from shared.events.sla import QuarterFigures
 from shared.kafka import Record
 from shared.terms import BUILT_IN, Maintenance, Plan
-from tests.billing.helper import ON_BOTH, RULES, Billing, month_closed, started
+from tests.billing.helper import ON_BOTH, RULES, Billing, credit, month_closed, started
+from tests.billing.seller import move_to, rules_with_seller
 from tests.billing.short_outage import publish_short_outage
 from tests.billing.test_api import STARTED, start
 from tests.commands.helper import TOKEN, run, serve_api
@@ -215,6 +217,21 @@ def test_without_a_promise_of_uptime_an_ended_subscription_has_no_month_to_close
     start_on(billing)
     billing.cancel("2025-12-15")
     assert billing.read(is_last_month_closed, billing.read(read_subscription, "S-1"))
+
+
+def test_credit_is_not_refunded_before_the_end_where_no_month_is_left_to_close(billing, tmp_path):
+    rules = rules_with_seller(tmp_path)
+    move_to(billing, "CH")
+    billing.start(starts_on="2026-01-01")
+    billing.issue("2026-01-15", rules)
+    record_event(
+        billing.engine, SubscriptionChanged("A-1", "S-1", date(2026, 2, 1), plan="none"), billing.clock
+    )
+    billing.cancel("2027-01-01")
+    billing.book(credit("20.00", period="2026-01"))
+    close(billing, "2026-01")
+    assert issue_credit_notes(billing.engine, rules, SetClock("2026-12-31T22:59:00.000Z")) == []
+    assert len(issue_credit_notes(billing.engine, rules, SetClock("2026-12-31T23:00:00.000Z"))) == 1
 
 
 @ON_BOTH

@@ -11,6 +11,7 @@ from services.billing.invoice_schedule import is_last_month_closed, scan_pending
 from services.billing.parties import InvoicingRules, Seller
 from services.billing.settlements import list_unsettled
 from services.billing.subscriptions import read_subscription
+from shared.calendar import local_date
 from shared.time import Instant
 
 
@@ -42,7 +43,8 @@ def preview_seller(
         for one in list_unsettled(connection)
         if any(credit.reason == "subscription-ended" for credit in one.credits)
     )
-    refunded = [one.payer for one in ended if is_last_month_closed(connection, one)]
+    today = local_date(now, rules.zone)
+    refunded = [one.payer for one in ended if is_last_month_closed(connection, one, today)]
     payers, emails = list({*invoiced, *refunded}), dict[tuple[str, str], str]()
     for start in range(0, len(payers), MAX_IN_QUERY):
         found = find_parties(connection, rules, payers[start : start + MAX_IN_QUERY])
