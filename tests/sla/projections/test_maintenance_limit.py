@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from shared.terms import Maintenance, MaintenanceLimit, OutageTerms, StartedDay
 from shared.time import HOUR
-from tests.sla.other_terms import promise, run_november, run_quarter, subscribed, uptime
+from tests.sla.other_terms import promise, publish, run_november, run_quarter, subscribed, uptime
 from tests.sla.story import announced, corrected, months, started, state, totals
 
 
@@ -43,6 +43,14 @@ def test_the_limit_is_of_a_calendar_period(per, down):
     outages = [(f"2026-{month}-10 00:00", f"2026-{month}-10 03:00") for month in (10, 11, 12)]
     story = run_quarter(limited(4, per), *outages, before=planned(*outages))
     assert [down for _, down in hours(story.emitted)] == down
+
+
+def test_what_earlier_terms_excluded_without_a_limit_has_used_the_later_one():
+    outages = ("2026-10-10 00:00", "2026-10-10 03:00"), ("2026-12-10 00:00", "2026-12-10 03:00")
+    later = publish(limited(4, "year"), "later", "2026-12-01")
+    unlimited = promise(uptime(maintenance=Maintenance(True, 0)))
+    story = run_quarter(unlimited, *outages, before=[later, *planned(*outages)])
+    assert hours(story.emitted) == [(3, 0), (0, 0), (1, 2)]
 
 
 def test_a_new_month_has_a_new_limit_and_nothing_is_carried_over():
