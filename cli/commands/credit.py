@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from operator import itemgetter
 from typing import Any
 
 import click
@@ -33,11 +34,13 @@ def list_credits(subscription: str | None, as_json: bool, status: str | None = N
     else:
         every = BILLING.get_all(f"/subscriptions/{quote_path(subscription)}/credits")
         rows = [row for row in every if status in (None, row["status"])]
+    amounts = {"unclaimed": "claimable", "written_off": "written_off"}
     in_use = [
-        name for name in ("claimable", "written_off") if any(row.get(name, "0.00") != "0.00" for row in rows)
+        name for name, field in amounts.items() if any(row.get(field, "0.00") != "0.00" for row in rows)
     ]
-    columns = ("credit", "granted", "used", "settled", *in_use, "open", "currency", "held")
-    print_rows(rows, columns, as_json, held=_why_not_deducted)
+    why = "note" if "unclaimed" in in_use else "held"
+    columns = ("credit", "granted", "used", "settled", *in_use, "open", "currency", why)
+    print_rows(rows, columns, as_json, unclaimed=itemgetter("claimable"), **{why: _why_not_deducted})
 
 
 @app.command("ledger")
@@ -91,6 +94,8 @@ def claim_credit(
     for row in (credits[one["credit"]] for one in accepted):
         hold = "; on hold until `garant credit release`" if row["held"] else ""
         click.echo(f"claimed: {row['credit']} (open: {row['open']}{hold})")
+        if row["forfeits"]:
+            click.echo("What no invoice deducts is written off once the subscription has ended.")
     if not accepted:
         click.echo(f"noted: there is no credit {credit}. If one is granted, this claim counts by its date")
 

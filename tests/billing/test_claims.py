@@ -215,13 +215,15 @@ def test_a_connector_gets_a_quarter_once_it_is_claimed(billing, spreadsheet):  #
 
 def test_the_program_in_the_guide_deducts_what_the_command_has_claimed(billing, program):  # noqa: F811
     billing.start()
-    billing.book(credit("10.00", period="2025-Q4", claim=TODAY))
+    billing.book(credit("10.00", period="2025-Q4", claim=TODAY, at_end="forfeited"))
     billing.book(credit("5.00", period="2025-09", claim=OVER))
     program.issue_invoice(date(2026, 1, 1))
     assert program.lines == {}
     assert [one["claim_until"] for one in garant_json("credit", "claimable")] == ["2026-01-15"]
     assert "expired after 2025-12-30" in garant("credit", "list", "S-1")
-    assert "open: 10.00" in garant("credit", "claim", "S-1/uptime/2025-11", "--key", "1")
+    assert "(open: 10.00)\nWhat no invoice deducts" in garant(
+        "credit", "claim", "S-1/uptime/2025-11", "--key", "1"
+    )
     assert "noted" in garant(
         "credit", "claim", "S-1/uptime/2026-Q1", "--key", "2", "--asked-on", "2026-01-14"
     )
