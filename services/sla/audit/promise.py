@@ -50,8 +50,9 @@ def word_promise(cause: str, terms: Terms, language: Language) -> tuple[str, str
     if (section := sections.get("outage_credit" if cause == "outage" else "uptime_credit")) is None:
         return "", ""
     payment = sections["credits"].blocks if "credits" in sections else ()
+    conditions = ("claim", "at_end") if terms.credits.at_end == "forfeited" else ("claim",)
     return _as_sentences(section.blocks[0]), " ".join(
-        _as_sentences(one) for one in payment if one.key == "claim"
+        _as_sentences(one) for one in payment if one.key in conditions
     )
 
 

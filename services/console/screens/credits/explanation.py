@@ -20,6 +20,7 @@ from services.sla.audit.promise import word_promise
 from shared.codec import decode_credit
 from shared.credit_periods import is_quarter
 from shared.events import Credit
+from shared.money import format_amount
 from shared.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
 from shared.terms_wording.locale import terms_locale
 
@@ -83,9 +84,16 @@ def _describe_rule(request: RequestContext, credit: Credit) -> tuple[str, str]:
         return locale.text("sum_none"), ""
     percent = locale.percent(calculation["percent_of_fee"])
     uptime = locale.percent(calculation["uptime_without_longer_cuts_percent"])
-    fee = format_fraction(Fraction(calculation["fee"]))
+    fee = _format_fee(request, Fraction(calculation["fee"]), credit.currency)
     what = "sum_tier_quarter" if is_quarter(credit.period) else "sum_tier"
-    return locale.text(what, percent=percent, uptime=uptime), f"{credit.currency} {fee} × {percent}"
+    return locale.text(what, percent=percent, uptime=uptime), f"{fee} × {percent}"
+
+
+def _format_fee(request: RequestContext, fee: Fraction, currency: str) -> str:
+    """A sum of daily fees has four decimals unless it is a whole number of cents."""
+    if (hundredths := fee * 100).denominator == 1:
+        return request.locale.money(format_amount(int(hundredths)), currency)
+    return f"{currency} {format_fraction(fee)}"
 
 
 def _quote_promise(request: RequestContext, found: Explanation) -> str:
