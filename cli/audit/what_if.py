@@ -73,7 +73,7 @@ def what_if(
         writer.writeheader()
         writer.writerows({**row, "account": as_text_cell(str(row["account"]))} for row in rows)
     else:
-        _print_comparison(comparisons, overruling)
+        _print_comparison(comparisons, overruling, plan)
 
 
 _COLUMNS = (
@@ -89,10 +89,11 @@ def _row(each: Comparison) -> dict[str, str | int]:
     return dict(zip(_COLUMNS, (*values, before.missed, after.missed), strict=True))
 
 
-def _print_comparison(comparisons: list[Comparison], terms: TermsVersion) -> None:
+def _print_comparison(comparisons: list[Comparison], terms: TermsVersion, plan: str | None) -> None:
     """Prints what would have changed, for each currency: in all, by month and by customer."""
     since = "from the beginning" if terms.effective_on == date.min else f"from {terms.effective_on} on"
-    click.echo(f"The same history with terms {terms.version} in force {since}:")
+    everybody = "" if plan is None else f", and every subscription on the plan {plan}"
+    click.echo(f"The same history with terms {terms.version} in force {since}{everybody}:")
     if not comparisons:
         click.echo("\nThere are neither credits nor missed deadlines, and there would have been none.")
         return
@@ -107,6 +108,11 @@ def _print_comparison(comparisons: list[Comparison], terms: TermsVersion) -> Non
         "\nbegan, a quarter in its last month, and a missed deadline in the month in which the ticket was"
         "\nreceived."
     )
+    every = terms.terms.of_all_plans()
+    if any(one.uptime is not None and one.uptime.period == "quarter" for one in every):
+        click.echo("A quarter that is still open has no credit yet, even where its closed months had one.")
+    if any(one.credits.claim is not None or one.credits.at_end == "forfeited" for one in every):
+        click.echo("Every credit counts in full: as claimed, and not forfeited.")
 
 
 def _by_currency(each: Comparison) -> str:

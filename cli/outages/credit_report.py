@@ -75,6 +75,8 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 "uptime_percent": each.uptime_percent,
                 "due_to_unmeasured_time": each.is_due_to_gaps,
                 "subscription_ended": each.has_ended,
+                **({"claim": {"until": each.claim_until}} if each.needs_claim else {}),
+                **({"at_end": "forfeited"} if each.forfeits else {}),
                 "held": each.held if preview.knows_holds else None,
             }
             for each in preview.changes
@@ -110,7 +112,12 @@ def _table(changes: Sequence[CreditChange]) -> list[str]:
 def _row(change: CreditChange) -> tuple[str, ...]:
     notes = [f"uptime {change.uptime_percent} %"] if change.uptime_percent else []
     notes += ["on hold"] if change.held else []
+    if change.is_expired:
+        notes.append(f"expired after {change.claim_until}")
+    elif change.needs_claim:
+        notes.append(f"to be claimed by {change.claim_until}" if change.claim_until else "to be claimed")
     notes += ["subscription ended"] if change.has_ended else []
+    notes += ["forfeited"] if change.is_written_off else []
     if change.highest > max(change.before, change.after):
         notes.append(f"{format_amount(change.highest)} for a moment")
     amounts = format_amount(change.before), format_amount(change.after)
@@ -133,8 +140,11 @@ def _summary(preview: CreditPreview) -> list[str]:
         line = f"Total: {total.currency} {_signed(total.difference)}"
         if total.held:
             line += f", of which {format_amount(total.held)} on hold until `garant credit release`"
+        if total.on_claim:
+            line += f", of which {format_amount(total.on_claim)} only with `garant credit claim`"
         if total.expected:
-            line += f"; {_signed(total.expected)} expected when the open month closes"
+            period = "month or quarter" if preview.expects_quarter else "month"
+            line += f"; {_signed(total.expected)} expected when the open {period} closes"
         lines.append(f"{line}.")
     if refunded := preview.refunded:
         lines.append(

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
+from cli.outages.credit_report import credits_as_json, print_credits
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.explanation import OVER_LIMIT
 from shared import terms as t
@@ -19,7 +20,7 @@ from shared.time import HOUR, MINUTE, format_instant
 from tests.audit.example_journal import explanation
 from tests.audit.test_what_if import amounts, month_with_outage, what_if
 from tests.sla.other_terms import promise, run_november, run_quarter, subscribed, tiers, uptime
-from tests.sla.story import announced, changed, corrected, instant, totals
+from tests.sla.story import announced, cancelled, changed, corrected, instant, totals
 
 OUTAGE = "2026-11-10 06:00", "2026-11-10 12:00"
 MONTH, QUARTER = "S-1/uptime/2026-11", "S-1/uptime/2026-Q4"
@@ -109,6 +110,43 @@ def test_a_preview_expects_the_credit_of_the_open_quarter():
         "2026-12",
         92_000,
     )
+
+
+@pytest.mark.parametrize(
+    ("within_days", "note"),
+    [(0, "expired after 2026-11-30"), (30, "to be claimed by 2026-12-30"), (None, "to be claimed\n")],
+)
+def test_a_preview_says_which_credits_need_a_claim(within_days, note, capsys):
+    story = run_november(promise(credits=t.CreditTerms(claim=t.Claim(within_days))))
+    preview = preview_partition(story.projection, [corrected(*OUTAGE, "down")], story.now)
+    print_credits(preview)
+    text = capsys.readouterr().out
+    assert note in text
+    assert "+25.00, of which 25.00 only with `garant credit claim`" in text
+    assert not preview.credited
+
+
+def test_a_preview_promises_no_credit_note_for_what_is_forfeited(capsys):
+    story = run_november(promise(credits=t.CreditTerms(at_end="forfeited")))
+    story.record(cancelled("2026-12-01"))
+    preview = preview_partition(story.projection, [corrected(*OUTAGE, "down")], story.now)
+    print_credits(preview)
+    text = capsys.readouterr().out
+    assert "subscription ended, forfeited" in text
+    assert "credit note" not in text
+    assert credits_as_json(preview)["credits"][0]["at_end"] == "forfeited"
+
+
+def test_the_promise_names_a_forfeiture():
+    found, _ = explain(run_november(promise(credits=t.CreditTerms(at_end="forfeited")), OUTAGE))
+    assert "when your subscription ends is forfeited" in found.promise.plain
+
+
+def test_what_if_names_the_plan_and_what_its_sums_leave_out(tmp_path):
+    terms = promise(plans={"gold": t.Plan(BY_QUARTER, credits=t.CreditTerms(claim=t.Claim(30)))})
+    text = what_if(tmp_path, run_november(promise(), OUTAGE), terms, "--plan", "gold").output
+    for words in ("25.00 less", "on the plan gold", "quarter that is still open", "as claimed"):
+        assert words in text
 
 
 def test_what_if_counts_a_quarter_in_its_last_month(tmp_path):

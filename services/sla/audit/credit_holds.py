@@ -34,7 +34,9 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
     """Returns the preview with the credits marked that billing would hold today. Where billing cannot be
     asked, `knows_holds` stays False."""
     revisions = [
-        [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions
+        [each.account, each.credit, each.currency, format_amount(each.amount)]
+        for each in preview.revisions
+        if "claim" not in each.calculation  # such a credit counts towards the limits on the day of its claim
     ]
     try:
         held = set(billing.post(_ROUTE, {"revisions": revisions})["held"]) if revisions else set()

@@ -25,7 +25,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from services.sla.projections.timeline import NEVER, Timeline, add_correction
 from services.sla.projections.uptime import left_out_ms, next_close
 from shared import calendar
-from shared.credit_periods import period_dates
+from shared.credit_periods import is_quarter, period_dates
 from shared.events import CreditGranted, DowntimeCorrected, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.settings import KafkaSettings
 from shared.time import DAY, MINUTE, Instant
@@ -46,8 +46,9 @@ class CreditChange(Struct, frozen=True):
 
     `month` is like "2026-11"; of a quarter, its last. `is_due_to_gaps`: the period would have met its
     commitment if its unmeasured time were known to be up. `held`: billing would hold it because of a daily
-    limit. `has_ended`: its subscription has, so no invoice will deduct it. `is_automatic`: it needs no claim,
-    and is not forfeited at the end.
+    limit. `has_ended`: its subscription has, so no invoice will deduct it. `needs_claim`: the customer has to
+    ask for it, by the local date `claim_until` if there is one; `is_expired`: it is new, and that date is
+    over. `forfeits`: what is left of it at the subscription's end is written off.
     """
 
     account: str
@@ -65,7 +66,19 @@ class CreditChange(Struct, frozen=True):
     is_due_to_gaps: bool = False
     held: bool = False
     has_ended: bool = False
-    is_automatic: bool = True
+    needs_claim: bool = False
+    claim_until: str | None = None
+    is_expired: bool = False
+    forfeits: bool = False
+
+    @property
+    def is_automatic(self) -> bool:
+        """Whether the customer gets all of it without asking, also after the subscription's end."""
+        return not (self.needs_claim or self.forfeits)
+
+    @property
+    def is_written_off(self) -> bool:
+        return self.forfeits and self.has_ended
 
     @property
     def difference(self) -> int:
@@ -73,13 +86,14 @@ class CreditChange(Struct, frozen=True):
 
 
 class CurrencyTotal(Struct):
-    """What the changes in one currency add up to (hundredths). `held` is a part of `difference`; what is
-    `expected` of open months is not."""
+    """What the changes in one currency add up to (hundredths). `held` and `on_claim` are parts of
+    `difference`; what is `expected` of open months and quarters is not."""
 
     currency: str
     difference: int = 0
     held: int = 0
     expected: int = 0
+    on_claim: int = 0
 
 
 class CreditPreview(Struct, frozen=True):
@@ -97,8 +111,8 @@ class CreditPreview(Struct, frozen=True):
 
     @property
     def credited(self) -> set[str]:
-        """The subscriptions that would get more credit."""
-        return {change.subscription for change in self.changes if change.difference > 0}
+        """The subscriptions that would get more credit, which needs no claim and is not forfeited."""
+        return {one.subscription for one in self.changes if one.difference > 0 and one.is_automatic}
 
     @property
     def totals(self) -> list[CurrencyTotal]:
@@ -111,7 +125,13 @@ class CreditPreview(Struct, frozen=True):
             else:
                 total.difference += change.difference
                 total.held += max(change.difference, 0) if change.held else 0
+                total.on_claim += max(change.difference, 0) if change.needs_claim else 0
         return [totals[currency] for currency in sorted(totals)]
+
+    @property
+    def expects_quarter(self) -> bool:
+        """Whether a change is expected of an open quarter."""
+        return any(change.kind == "expected" and is_quarter(change.period) for change in self.changes)
 
     @property
     def due_to_gaps(self) -> list[CreditChange]:
@@ -178,10 +198,18 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
             changes.append(replace(change, before=before, after=after, highest=max(before, after)))
     today = calendar.local_date(now, history.terms.zone)
     ended = {name for name, one in history.subscriptions.items() if (one.ends_on or date.max) <= today}
-    changes = [replace(change, has_ended=change.subscription in ended) for change in changes]
+    changes = [
+        replace(change, has_ended=change.subscription in ended, is_expired=_is_expired(change, today))
+        for change in changes
+    ]
     rejected = [each.reason for each in emitted if isinstance(each, EventRejected)]
     warnings = _emailed_warnings(history, emitted, now)
     return CreditPreview(sorted(changes, key=_by_customer), revisions, rejected, quota_warnings=warnings)
+
+
+def _is_expired(change: CreditChange, today: date) -> bool:
+    """Only billing knows whether a credit that exists already was claimed."""
+    return not change.before and date.fromisoformat(change.claim_until or "9999-12-31") < today
 
 
 def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: int) -> list[QuotaWarned]:
@@ -224,7 +252,10 @@ def _change(
     change = CreditChange(
         *ids, credit.cause, credit.period, month, credit.currency, *amounts, kind, percent, is_due_to_gaps
     )
-    return replace(change, is_automatic=credit.calculation.keys().isdisjoint(("claim", "at_end")))
+    claim, forfeits = credit.calculation.get("claim"), credit.calculation.get("at_end") == "forfeited"
+    return replace(
+        change, needs_claim=claim is not None, claim_until=claim and claim["until"], forfeits=forfeits
+    )
 
 
 def _expected_credits(history: History, events: Sequence[Event], now: int) -> dict[str, CreditChange]:
