@@ -169,7 +169,7 @@ class SubscriptionView:
             terms = month_terms(self.history, self.subscription, first)
             period = period_of(self.history, self.subscription, first)
             if self._is_judged_with(period, first) and self._figures(period, terms)["met"] is False:
-                last_day = days_in_service(self.history, self.subscription, period)[-1]
+                last_day = period.after - timedelta(days=1)
                 credits[f"{self.subscription}/uptime/{period.name}"] = Credit(
                     rounded(self._uptime_credit(period, terms)), terms, last_day
                 )

@@ -106,7 +106,7 @@ Plans, quarters, minimum, step and limit
 38. The limit of maintenance is that of the month in which an instant lies. Used is all downtime that was
     excluded since the limit's calendar period began, by whatever terms.
 39. The rule `per-day` leaves out outages with a credit of their own, and each date earns at its own rate.
-40. The days for a claim count from the period's last date in service, or from the date of the instant at
+40. The days for a claim count from the period's last calendar date, or from the date of the instant at
     which the outage ended. Plan and conditions go with a revision that has a total, and cause none.
 41. A late response is late by the time on the clock of the severity that gave the due.
 """

@@ -190,9 +190,9 @@ def test_a_plan_has_its_own_sections_but_the_bridge_of_the_base():
     assert words(terms, plan="unknown") == words(terms) == words(BUILT_IN)
 
 
-def test_the_time_for_a_claim_runs_from_the_last_day_in_service():
+def test_the_time_for_a_claim_runs_from_the_last_day_of_the_period():
     terms = replace(BUILT_IN, credits=CreditTerms(claim=Claim(30)))
-    assert "(or of your subscription, if that ends earlier)" in words(terms)
+    assert "days after the last day of the month" in words(terms)
 
 
 def test_details_of_a_promise_that_is_dropped_are_not_told_as_changes():

@@ -31,7 +31,7 @@ from services.sla.projections.credit_amounts import (
     started_days,
     total_ms,
 )
-from services.sla.projections.periods import ends_quarter, has_window, period_bounds, period_days
+from services.sla.projections.periods import ends_quarter, has_window, period_bounds, period_days, period_of
 from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, daily_rate, twelfth_rate
 from shared import calendar
 from shared.events import QuarterFigures
@@ -154,7 +154,8 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
     version, calculation = view.terms_of(month), shortfall.calculation
     assert version.terms.uptime is not None  # noqa: S101 - or there would be no shortfall
     rule, counted_ms = version.terms.uptime.credit, calculation["counted_ms"]
-    first_day, end_on = period_days(view, month)
+    first, end_on = period_of(view, month)
+    first_day = view.first_day(first)
     if isinstance(rule, Exact):
         exact, rates = by_exact_rule(view, shortfall.counted, rule)
     elif isinstance(rule, Tiers):

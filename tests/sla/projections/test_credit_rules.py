@@ -8,7 +8,7 @@ import pytest
 
 from shared.terms import Claim, CreditTerms, Exact, OutageTerms, PerDay, Plan, StartedDay, Tier, Tiers
 from tests.sla.other_terms import promise, run_november, subscribed, tiers, uptime
-from tests.sla.story import changed, granted, months, totals
+from tests.sla.story import cancelled, changed, granted, months, totals
 
 SIX_HOURS = "2026-11-10 06:00", "2026-11-10 12:00"
 NOVEMBER = "S-1/uptime/2026-11"
@@ -95,6 +95,12 @@ def test_a_credit_says_until_when_it_can_be_claimed():
         "claim": {"until": "2026-12-30"},
         "at_end": "forfeited",
     }
+
+
+def test_the_time_to_claim_a_month_runs_from_its_end_also_if_the_subscription_ends_earlier():
+    terms = promise(credits=CreditTerms(claim=Claim(10)))
+    story = run_november(terms, SIX_HOURS, before=[cancelled("2026-11-12")])
+    assert conditions(story) == {"claim": {"until": "2026-12-10"}}
 
 
 def test_the_time_to_claim_an_outage_runs_from_its_real_end():
