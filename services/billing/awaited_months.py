@@ -36,11 +36,11 @@ def find_awaited_months(
 
 
 def waits_for_its_end(subscription: Subscription, today: date, versions: TermsVersions) -> bool:
-    """Whether its end is still to come, and its last month is never closed, so that only the date tells."""
+    """Whether its end is still to come, and its last month, without a promise of uptime, is never closed."""
     if subscription.ends_on is None or subscription.ends_on <= today:
         return False
     last = month_of(subscription.ends_on - timedelta(days=1))
-    return _last_month_before(subscription, next_month(last), versions) != last
+    return uptime_promise(subscription, last, versions) is None
 
 
 def _last_month_before(subscription: Subscription, before: date, versions: TermsVersions) -> date | None:

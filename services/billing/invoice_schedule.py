@@ -322,7 +322,7 @@ def _uninvoiced_terms(
 
 def is_last_month_closed(connection: Connection, subscription: Subscription, today: date = date.max) -> bool:
     """Whether every month of a subscription that has an end is closed and its credits are booked. Where its
-    last month is never closed, it must have ended by `today`."""
+    last month has no promise of uptime, it must have ended by `today`."""
     return bool(list_fully_closed(connection, [subscription], today))
 
 
