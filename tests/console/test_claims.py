@@ -11,6 +11,11 @@ from tests.console.conftest import find_accessibility_problems
 from tests.console.test_invoices import open_page, others_away
 from tests.databases import SetClock
 
+TIER = {
+    **{"rule": "tiers", "exact": "300", "fee": "3000", "percent_of_fee": "10"},
+    "uptime_without_longer_cuts_percent": "99.000",
+}
+
 
 def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console, tmp_path):
     with billing_database("sqlite", tmp_path) as engine, others_away() as away:
@@ -57,4 +62,21 @@ def test_claims_are_recorded_and_a_write_off_is_paid_out(browser, start_console,
             page.get_by_label("Reference (such as").fill("goodwill")
             page.get_by_role("button", name="Record settlement").click()
             expect(page.get_by_text("Write-off of CHF 30.00 reversed")).to_be_visible()
+
+            billing.book(credit("-30.00", total="0.00", revision=2, rule="none"))
+            billing.book(credit("300.00", period="2025-03", **TIER))
+            billing.book(credit("9.00", period="2025-04", rule="none"))
+            billing.book(credit("-9.00", total="0.00", revision=2, period="2025-04", rule="none"))
+            page.goto("/credits")
+            expect(page.get_by_text("Withdrawn")).to_have_count(1)
+            for period, words in (
+                ("2025-11", "less than what you have already received"),
+                ("2025-04", "this credit is no longer due"),
+                ("2025-03", "CHF 3,000.00 × 10%"),
+            ):
+                page.goto(f"/credits/S-1/uptime/{period}")
+                page.get_by_role("button", name="Create link").click()
+                link = page.get_by_role("link", name="/credits/shared/").inner_text()
+                page.goto(link[link.index("/credits/shared/") :])
+                expect(page.get_by_text(words)).to_be_visible()
             page.close()
