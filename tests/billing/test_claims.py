@@ -4,6 +4,7 @@ Today is 15 January 2026."""
 from __future__ import annotations
 
 from datetime import date
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,7 +12,11 @@ from services.billing import metrics
 from services.billing.app import issue_and_update_gauges
 from services.billing.change_cache import ChangeCache
 from services.billing.claims.record import list_claims
+from services.billing.credit_limits import CreditLimits
 from services.billing.find_credits import find_credits, list_statuses
+from services.billing.limit_preview_api import limit_preview_routes
+from services.sla.audit.credit_holds import mark_held
+from services.sla.audit.credit_preview import CreditChange, CreditPreview
 from shared.errors import InvalidRequest, NotFound
 from shared.time import DAY
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines
@@ -211,6 +216,29 @@ def test_a_connector_gets_a_quarter_once_it_is_claimed(billing, spreadsheet):  #
     ((text, day),) = ((row["text"], row["service_date"]) for row in spreadsheet.rows())
     assert (text.split()[-3:], day) == (["4.", "Quartal", "2025"], "2025-10-01")
     assert billing.open_amounts() == {"S-1/uptime/2025-Q4": "0.00"}
+
+
+def test_a_preview_holds_what_the_ledger_holds(billing, http):
+    billing.limits = CreditLimits(1000, None, RULES.zone)
+    http.app.include_router(limit_preview_routes(billing.engine, billing.limits, billing.clock))
+    revisions = [
+        credit("20.00", period="2025-09", claim=TODAY),
+        credit("8.00", period="2025-10", claim=TODAY),
+        credit("8.00"),
+    ]
+    changes = [
+        CreditChange(
+            *("A-1", "S-1", one.credit, "uptime", one.period, one.period, "CHF", 0, one.total, one.total),
+            kind="new",
+            needs_claim="claim" in one.calculation,
+        )
+        for one in revisions
+    ]
+    client = SimpleNamespace(post=lambda path, body: http.post(path, json=body).json())
+    preview = mark_held(client, CreditPreview(changes, revisions))
+    for one in revisions:
+        billing.book(one)
+    assert [one.credit for one in preview.changes if one.held] == list(billing.held_amounts()) == [CREDIT]
 
 
 def test_the_program_in_the_guide_deducts_what_the_command_has_claimed(billing, program):  # noqa: F811

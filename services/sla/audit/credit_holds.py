@@ -34,13 +34,12 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
     """Returns the preview with the credits marked that billing would hold today. Where billing cannot be
     asked, `knows_holds` stays False."""
     revisions = [
-        [each.account, each.credit, each.currency, format_amount(each.amount)]
-        for each in preview.revisions
-        if "claim" not in each.calculation  # such a credit counts towards the limits on the day of its claim
+        [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions
     ]
     try:
         held = set(billing.post(_ROUTE, {"revisions": revisions})["held"]) if revisions else set()
     except OperatorError:
         return preview
-    changes = [replace(change, held=change.credit in held) for change in preview.changes]
+    # A credit that needs a claim uses up the limits when it is booked, but is held only from its claim on.
+    changes = [replace(one, held=one.credit in held and not one.needs_claim) for one in preview.changes]
     return replace(preview, changes=changes, knows_holds=True)
