@@ -3,6 +3,7 @@ Today is 15 January 2026."""
 
 from __future__ import annotations
 
+import json
 import random
 from contextlib import suppress
 from datetime import date
@@ -28,8 +29,8 @@ from shared.time import DAY
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines
 from tests.billing.restores import Restorable
 from tests.billing.seller import close_month, move_to, rules_with_seller
-from tests.billing.test_connectors import spreadsheet, transfer  # noqa: F401
-from tests.billing.test_credits_only import CREDITS_ONLY, LOW, events
+from tests.billing.test_connectors import ACCEPTED, UNAVAILABLE, spreadsheet, transfer, webhook  # noqa: F401
+from tests.billing.test_credits_only import CREDITS_ONLY, LOW, approved, events
 
 LOST = {"rule": "none", "at_end": "forfeited"}
 OTHER = "S-1/uptime/2025-10"
@@ -161,6 +162,34 @@ def test_another_system_keeps_its_line_for_some_days_and_gets_no_credit_note(
     assert len(spreadsheet.rows()) == is_deducted
     assert write_off(billing, CREDITS_ONLY)[2:] == (["-30.00"] if is_deducted else [])
     assert billing.open_amounts() == {CREDIT: "0.00", OTHER: "0.00"}
+
+
+@pytest.mark.parametrize("answer", [ACCEPTED, UNAVAILABLE], ids=["accepted", "lost"])
+async def test_a_webhook_is_told_to_remove_its_line_and_never_to_pay_out(billing, webhook, answer):  # noqa: F811
+    billing.start(language="en")
+    billing.book(credit("30.00", period="2025-Q3", **LOST))
+    await webhook.transfer(answer)
+    billing.cancel("2026-01-15")
+    billing.book(credit("5.00", **LOST))
+    assert await webhook.transfer(ACCEPTED) is None
+    billing.clock.now += 7 * DAY
+    assert write_off(billing, CREDITS_ONLY) == ["30.00", "5.00"]
+    for _ in range(2):
+        assert await webhook.transfer(ACCEPTED) is None
+    assert webhook.amounts() == ["30.00"] * (1 if answer == ACCEPTED else 2) + ["0.00"]
+    for call in (json.loads(one.body) for one in webhook.received):
+        assert (call["type"], call["data"]["service_date"]) == ("credit.deduct", "2025-07-01")
+        assert call["data"]["text"].startswith("Credit: uptime in Q3\xa02025")
+
+
+def test_a_revision_that_only_lifts_the_conditions_makes_the_credit_owed(billing):
+    end_with(billing, "30.00")
+    billing.book(credit("5.00", period="2025-10", claim={"until": "2025-11-30"}, **LOST))
+    write_off(billing)
+    billing.book(credit("0.00", total="30.00", revision=2))
+    billing.book(credit("0.00", total="5.00", revision=2, period="2025-10"))
+    assert approved(billing) == [(1, "30.00", "30.00"), (2, "5.00", "5.00")]
+    assert [one[:2] for one in billing.unsettled()] == [(CREDIT, "30.00"), (OTHER, "5.00")]
 
 
 def test_a_document_that_is_reported_after_the_write_off_is_booked_once(billing):
