@@ -41,6 +41,11 @@ class Credit:
     terms: Terms
     last_day: date  # of its period or outage
 
+    def rules(self) -> tuple[Any, str]:
+        """Whether, and within how many days, it has to be claimed, and what becomes of it at the end."""
+        rules = self.terms.body.get("credits", {})
+        return rules.get("claim"), rules.get("at_end", "owed")
+
     def conditions(self) -> dict[str, Any]:
         """What billing reads in the calculation: `plan`, `claim` and `at_end`, each where it applies."""
         rules, conditions = self.terms.body.get("credits", {}), dict[str, Any]()

@@ -107,7 +107,8 @@ Plans, quarters, minimum, step and limit
     excluded since the limit's calendar period began, by whatever terms.
 39. The rule `per-day` leaves out outages with a credit of their own, and each date earns at its own rate.
 40. The days for a claim count from the period's last calendar date, or from the date of the instant at
-    which the outage ended. Plan and conditions go with a revision that has a total, and cause none.
+    which the outage ended. Plan and conditions go with a revision that has a total. Other rules for its
+    claim or its end cause one, with the amount 0.
 41. A late response is late by the time on the clock of the severity that gave the due.
 """
 
@@ -161,7 +162,7 @@ class Oracle:
         self.history = History()
         self.end = end  # an instant after everything in the history
         self.closed: dict[str, dict[date, list[Any]]] = {}  # subscription -> month -> [revision, figures]
-        self.granted: dict[str, dict[str, list[Any]]] = {}  # subscription -> credit -> [revision, total]
+        self.granted: dict[str, dict[str, list[Any]]] = {}  # by subscription, credit: [revision, total, rules]
         self.planned: dict[str, list[PlannedEvent]] = {}  # ticket -> all its events
         self.emitted_count: dict[str, int] = {}  # ticket -> how many of them were emitted
         self.years: dict[str, dict[date, Year]] = {}  # subscription -> first day -> year
@@ -291,11 +292,12 @@ class Oracle:
         expected_credits = view.expected_credits()
         emitted = []
         for credit in sorted(expected_credits.keys() | granted.keys()):
-            revision, before = granted.get(credit, [0, 0])
+            revision, before, rules_before = granted.get(credit, [0, 0, None])
             total = expected_credits[credit].total if credit in expected_credits else 0
-            if total == before:
+            rules = expected_credits[credit].rules() if total else None
+            if (total, rules) == (before, rules_before):
                 continue
-            granted[credit] = [revision + 1, total]
+            granted[credit] = [revision + 1, total, rules]
             _, cause, period = credit.removeprefix(view.subscription).split("/", 2)
             conditions = expected_credits[credit].conditions() if total else {}
             emitted.append(

@@ -15,7 +15,7 @@ from services.sla.projections.subscriptions import daily_rate, term_days
 from services.sla.projections.terms import TermsVersion
 from shared import calendar
 from shared.money import Amount, format_amount, round_half_up
-from shared.terms import Exact
+from shared.terms import BUILT_IN, CreditTerms, Exact
 from shared.time import DAY
 
 DownSpan = tuple[int, int]
@@ -28,6 +28,7 @@ class CreditAmount(Struct, frozen=True):
     total: Amount
     terms: str
     calculation: dict[str, Any]
+    rules: CreditTerms = BUILT_IN.credits
 
 
 def total_ms(spans: Iterable[DownSpan]) -> int:
@@ -123,6 +124,8 @@ def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
     return {"date": day, "price": format_amount(price), "term_days": term_days(view.subscription, day)}
 
 
-def credit_amount(exact: Fraction, terms: str, calculation: dict[str, Any]) -> CreditAmount:
+def credit_amount(
+    exact: Fraction, terms: str, calculation: dict[str, Any], rules: CreditTerms = BUILT_IN.credits
+) -> CreditAmount:
     """Rounds `exact` (hundredths) half up, once. The calculation keeps the fraction, in whole units."""
-    return CreditAmount(round_half_up(exact), terms, {**calculation, "exact": str(exact / 100)})
+    return CreditAmount(round_half_up(exact), terms, {**calculation, "exact": str(exact / 100)}, rules)

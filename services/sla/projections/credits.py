@@ -125,13 +125,17 @@ def _revise_credit(
     period: str,
     amount: CreditAmount,
 ) -> list[Credit]:
-    """Returns the event that brings a credit to `amount`; nothing where its total is that already."""
+    """Returns the event that brings a credit to `amount`; nothing where its total is that already,
+    unless it is now to be claimed or forfeited by other rules: billing learns of those from a revision."""
     before = granted.get(key)
     difference = amount.total - (before.total if before else 0)
-    if difference == 0:
+    conditions = amount.rules.claim, amount.rules.at_end == "forfeited"
+    if difference == 0 and not (
+        before and before.total and conditions != (before.claim, before.is_forfeited)
+    ):
         return []
     revision = before.revision + 1 if before else 1
-    insert_sorted(granted, key, GrantedCredit(revision, amount.total), by_key)
+    insert_sorted(granted, key, GrantedCredit(revision, amount.total, *conditions), by_key)
     event = CreditGranted if revision == 1 else CreditAdjusted
     return [
         event(

@@ -139,6 +139,7 @@ def outage_credit(
             # Of an outage that was cut off at a month's end, this is the first date of the next month.
             **credit_conditions(version, calendar.local_date(ended_at or down_spans[-1][1], view.zone)),
         },
+        version.terms.credits,
     )
 
 

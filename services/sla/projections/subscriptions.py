@@ -13,6 +13,7 @@ from msgspec import UNSET, Struct
 from shared import calendar
 from shared.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
 from shared.money import Amount
+from shared.terms import Claim
 
 T = TypeVar("T")
 
@@ -58,11 +59,13 @@ class ClosedMonth(Struct, gc=False):
     figures: MonthFigures
 
 
-class GrantedCredit(Struct, gc=False):
-    """The last revision of a credit, and its total."""
+class GrantedCredit(Struct, omit_defaults=True, gc=False):
+    """The last revision of a credit, its total, and the terms on which the customer gets it."""
 
     revision: int
     total: Amount
+    claim: Claim | None = None
+    is_forfeited: bool = False
 
 
 class QuotaYear(Struct, gc=False):

@@ -168,7 +168,9 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
         exact = daily_rate(view.subscription, first_day) * count
         rates = {"days": [rate_line(view, first_day)] * count}
     conditions = credit_conditions(version, end_on - timedelta(days=1))
-    return credit_amount(exact, version.version, {**calculation, **rates, **conditions})
+    return credit_amount(
+        exact, version.version, {**calculation, **rates, **conditions}, version.terms.credits
+    )
 
 
 def _by_tier(

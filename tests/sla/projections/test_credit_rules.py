@@ -8,7 +8,7 @@ import pytest
 
 from shared.terms import Claim, CreditTerms, Exact, OutageTerms, PerDay, Plan, StartedDay, Tier, Tiers
 from tests.sla.other_terms import promise, run_november, subscribed, tiers, uptime
-from tests.sla.story import cancelled, changed, granted, months, totals
+from tests.sla.story import cancelled, changed, credits, granted, months, totals
 
 SIX_HOURS = "2026-11-10 06:00", "2026-11-10 12:00"
 NOVEMBER = "S-1/uptime/2026-11"
@@ -95,6 +95,15 @@ def test_a_credit_says_until_when_it_can_be_claimed():
         "claim": {"until": "2026-12-30"},
         "at_end": "forfeited",
     }
+
+
+def test_a_backdated_plan_that_changes_only_the_conditions_revises_the_credit():
+    plans = {"automatic": Plan(credits=CreditTerms()), "same": Plan()}
+    story = run_november(promise(credits=CreditTerms(claim=Claim(30)), plans=plans), SIX_HOURS)
+    assert story.record(changed("2026-11-01", plan="same")) == []
+    revised = story.record(changed("2026-11-01", plan="automatic"))
+    assert credits(revised) == [("uptime/2026-11", "0.00", "25.00")]
+    assert "claim" not in revised[0].calculation
 
 
 def test_the_time_to_claim_a_month_runs_from_its_end_also_if_the_subscription_ends_earlier():
