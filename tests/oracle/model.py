@@ -162,7 +162,7 @@ class Oracle:
         self.history = History()
         self.end = end  # an instant after everything in the history
         self.closed: dict[str, dict[date, list[Any]]] = {}  # subscription -> month -> [revision, figures]
-        self.granted: dict[str, dict[str, list[Any]]] = {}  # by subscription, credit: [revision, total, rules]
+        self.granted: dict[str, dict[str, list[Any]]] = {}  # subscription -> credit -> its last revision
         self.planned: dict[str, list[PlannedEvent]] = {}  # ticket -> all its events
         self.emitted_count: dict[str, int] = {}  # ticket -> how many of them were emitted
         self.years: dict[str, dict[date, Year]] = {}  # subscription -> first day -> year
