@@ -285,6 +285,7 @@ def test_downtime_in_excluded_maintenance_is_shown_and_counts_for_no_outage() ->
 
 def test_events_that_the_sla_service_rejects_change_nothing() -> None:
     page = shop(state("2026-11-20 00:00", "up"), observed("2026-11-20 10:00"))
+    page.record(published(terms_with(), "t", "2026-01-01"), at="2026-11-20 10:10")
     before = page.at("2026-11-20 10:10")
     page.record(
         corrected("2026-11-20 09:00", "2026-11-20 08:00", "down"),
@@ -292,7 +293,7 @@ def test_events_that_the_sla_service_rejects_change_nothing() -> None:
         maintenance_cancelled("2026-11-21 12:00", "M-7"),
     )
     too_late = published(terms_with(), "late", "2026-11-01")
-    page.record(published(terms_with(), "t", "2026-01-01"), too_late, at="2026-11-20 10:10")
+    page.record(too_late, at="2026-11-20 10:10")
     assert [one.version for one in page.projection.state.terms.versions] == ["t"]
     assert page.at("2026-11-20 10:10") == before
 

@@ -339,7 +339,7 @@ NOT_PERSONAL = {
     "positions": "partition",
     "zammad_tickets": "ticket",
     "quotas": "subscription account warned",
-    "subscriptions": "subscription account language",
+    "subscriptions": "subscription account language plan",
     "notifications": "notification kind account ticket event state reason",
     "terms": "version document",
     "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",

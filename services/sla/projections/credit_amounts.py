@@ -89,8 +89,11 @@ def by_exact_rule(
 def by_hours(view: SubscriptionView, days: Iterable[date], hours: Decimal) -> tuple[Fraction, dict[str, Any]]:
     """Credits so many 24ths of the daily rate of each date. Returns the last fields of the calculation."""
     days = list(days)
-    exact = sum((daily_rate(view.subscription, day) for day in days), Fraction(0)) * Fraction(hours) / 24
-    return exact, {"hours_of_fee": str(hours), "days": [rate_line(view, day) for day in days]}
+    an_hour = sum((daily_rate(view.subscription, day) for day in days), Fraction(0)) * Fraction(1, 24)
+    return an_hour * Fraction(hours), {
+        "hours_of_fee": str(hours),
+        "days": [rate_line(view, day) for day in days],
+    }
 
 
 def downtime_by_date(spans: Iterable[DownSpan], zone: str) -> dict[date, int]:

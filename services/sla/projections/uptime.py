@@ -188,12 +188,13 @@ def _by_tier(
     if lowest and lowest.hours_of_fee is not None:
         exact, rates = by_hours(view, [first_day], lowest.hours_of_fee)
         return exact, calculation | rates
-    percent = lowest.percent_of_fee if lowest and lowest.percent_of_fee is not None else 0
+    written = lowest.percent_of_fee if lowest and lowest.percent_of_fee is not None else 0
     by_twelfth = view.terms_of(month).terms.credits.fee == "twelfth" and view.subscription.term_months == 12
     rate = twelfth_rate if by_twelfth else daily_rate
     fee = sum((rate(view.subscription, day) for day in calendar.dates(first_day, end_on)), Fraction(0))
-    calculation |= {"percent_of_fee": str(percent), "fee": str(fee / 100)}
-    return fee * Fraction(percent) / 100, calculation | ({"fee_basis": "twelfth"} if by_twelfth else {})
+    calculation |= {"percent_of_fee": str(written), "fee": str(fee / 100)}
+    percent = Fraction(written)
+    return fee * percent / 100, calculation | ({"fee_basis": "twelfth"} if by_twelfth else {})
 
 
 def next_close(view: SubscriptionView) -> tuple[int, date] | None:
