@@ -340,6 +340,7 @@ NOT_PERSONAL = {
     "zammad_tickets": "ticket",
     "quotas": "subscription account warned",
     "subscriptions": "subscription account language plan",
+    "plan_changes": "subscription account plan",
     "notifications": "notification kind account ticket event state reason",
     "terms": "version document",
     "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",
