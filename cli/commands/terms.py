@@ -95,7 +95,7 @@ def print_template(
 @click.option("--effective-on", metavar="DATE", help="Print them as a new version with this first day.")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON instead of YAML with comments.")
 def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> None:
-    """Print the terms in force, or a VERSION, as a file to edit and publish again."""
+    """Print the terms in force, or a VERSION, as a file to edit."""
     import msgspec
 
     from shared.events import terms_event
