@@ -122,7 +122,7 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
 @click.argument("region")
 @_YEARS_OPTION
 def print_holidays(region: str, years: str | None) -> None:
-    """Print the public holidays of a REGION, to paste under `holidays:` in a file of terms.
+    """Print the public holidays of a REGION, to paste into terms.
 
     REGION is like CH-ZH, Zürich, DE-BY or France. A half day has the hours from 08:00 until it begins.
     """
