@@ -27,6 +27,8 @@ from shared.topics import TERMS_EVENTS
 log = structlog.get_logger()
 
 _RETRY_S = 5.0
+_WAIT_MS = 8_000
+"""Terms are rare, and the broker answers as soon as it has any. To ask more often only costs time at rest."""
 
 
 def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
@@ -90,14 +92,14 @@ class TermsFollower:
     async def _follow(self) -> None:
         kafka, service = self._connection.kafka, self._connection.service
         topic = kafka.topic(TERMS_EVENTS)
-        async with follow_partitions(kafka, f"garant-{service}-terms") as reader:
+        async with follow_partitions(kafka, f"garant-{service}-terms", fetch_max_wait_ms=_WAIT_MS) as reader:
             if not await list_partitions(reader.consumer, [topic]):
                 raise permission_missing(kafka, f"read {topic}, or there is no such topic")
             stored = await asyncio.to_thread(_read_stored, self._engine, self._table)
             reader.assign({TopicPartition(topic, 0): stored[-1].offset + 1 if stored else 0})
             await asyncio.to_thread(self._read_zone)  # another instance may have stored the first terms
             while True:
-                if batch := await reader.fetch():
+                if batch := await reader.fetch(1_000 if self._problem else _WAIT_MS):
                     new = {TermsRecord(one.offset, one.timestamp, one.value or b"") for one in batch}
                     await asyncio.to_thread(_store, self._engine, self._table, new, set())
                     await asyncio.to_thread(self._read_zone)
