@@ -216,6 +216,8 @@ async def follow_partitions(
     """Opens a reader for this process alone. It reads the partitions in `starts`, each from that offset on;
     without them, those that it is assigned later. Raises what the client raises."""
     options = {**READER_OPTIONS, "client_id": client_id, "fetch_max_wait_ms": fetch_max_wait_ms}
+    if fetch_max_wait_ms > FOLLOWER_WAIT_MS:  # else the client wakes five times a second while it waits
+        options["consumer_timeout_ms"] = fetch_max_wait_ms
     async with open_consumer(settings, **options) as consumer:
         reader = TopicReader(consumer)
         if starts:
