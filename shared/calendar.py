@@ -94,6 +94,11 @@ def quarter_of(day: date) -> date:
     return date(day.year, day.month - (day.month - 1) % 3, 1)
 
 
+def quarter_name(month: date) -> str:
+    """How the quarter that contains `month` is written: "2026-Q4"."""
+    return f"{month.year:04d}-Q{(month.month + 2) // 3}"
+
+
 @lru_cache(maxsize=65_536)
 def next_month(month: date) -> date:
     """The first date of the month after `month`."""

@@ -13,7 +13,7 @@ from services.billing.accepted_terms import accepted_terms
 from services.billing.plans import uptime_promise
 from services.billing.subscriptions import read_subscriptions
 from services.billing.tables import closed_months, positions, values_of
-from shared.calendar import month_of
+from shared.calendar import month_of, quarter_name
 from shared.codec import Undecodable, decode_emitted_event
 from shared.database import upsert_all, write_transaction
 from shared.events import MonthClosed
@@ -101,7 +101,7 @@ def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[
             figures = json.decode(row.quarter, type=QuarterFigures)
             left_out = figures.unmeasured_ms + (0 if counts_as_up else figures.excluded_ms)
             month["quarter"] = structs.asdict(figures) | {
-                "quarter": f"{row.month.year}-Q{(row.month.month + 2) // 3}",
+                "quarter": quarter_name(row.month),
                 "measured_ms": figures.window_ms - left_out,
             }
         described.append(month)

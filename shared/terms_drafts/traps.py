@@ -53,7 +53,7 @@ def find_date_traps(terms: Terms, effective_on: date, since: date | None) -> lis
     if since is not None and effective_on > since and _credit_rules(terms) != _credit_rules(BUILT_IN):
         values = {"effective_on": effective_on, "target_percent": BUILT_IN_UPTIME.target_percent}
         found.append(Finding("built_in_terms_apply_before", path, values))
-    quarter = date(effective_on.year, effective_on.month - (effective_on.month - 1) % 3, 1)
+    quarter = calendar.quarter_of(effective_on)
     is_quarterly = any(one.uptime and one.uptime.period == "quarter" for one in terms.of_all_plans())
     if is_quarterly and effective_on != quarter and (since is None or effective_on > since):
         values = {"first_quarter_on": calendar.add_months(quarter, 3)}

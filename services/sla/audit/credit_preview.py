@@ -19,7 +19,7 @@ from services.sla.audit.present_history import PresentHistories, apply_event, op
 from services.sla.projections import credits
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
-from services.sla.projections.periods import period_of, quarter_name
+from services.sla.projections.periods import period_of
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.timeline import NEVER, Timeline, add_correction
@@ -275,7 +275,7 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
             timelines[target] = _staying_up(history.targets.get(target) or Timeline(), now)
         view = SubscriptionView(_copy_credits(subscription), timelines, history.terms, cache)
         while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
-            periods = credits.month_name(closing[1]), quarter_name(closing[1])
+            periods = credits.month_name(closing[1]), calendar.quarter_name(closing[1])
             for each in credits.on_due(view, closing[0]):
                 if isinstance(each, CreditGranted) and each.period in periods:
                     expected[each.credit] = _change(view, each, 0, each.total, "expected")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from msgspec.structs import asdict
 
 from services.sla.projections.availability import SubscriptionView
-from services.sla.projections.periods import month_name, quarter_name
+from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import MonthFigures
-from shared.calendar import add_months, local_date
+from shared.calendar import add_months, local_date, quarter_name
 from shared.credit_periods import is_quarter, period_dates
 from shared.events import Credit
 from shared.time import parse_instant

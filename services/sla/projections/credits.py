@@ -16,7 +16,6 @@ from services.sla.projections.credit_amounts import CreditAmount
 from services.sla.projections.findings import Findings, findings_since
 from services.sla.projections.outages import outage_credit, outage_period, terms_of_outage
 from services.sla.projections.periods import month_name as month_name
-from services.sla.projections.periods import quarter_name
 from services.sla.projections.sorted_dict import by_key, insert_sorted, items_since
 from services.sla.projections.subscriptions import (
     ClosedMonth,
@@ -92,7 +91,9 @@ def _update_quarter_credits(
     credits: list[Credit] = []
     for quarter in sorted({*earned, *(known for known, _ in items_since(granted, first, by_key))}):
         amount = earned.get(quarter) or _no_credit(view.terms_of(quarter).version)
-        credits += _revise_credit(subscription, "uptime", granted, quarter, quarter_name(quarter), amount)
+        credits += _revise_credit(
+            subscription, "uptime", granted, quarter, calendar.quarter_name(quarter), amount
+        )
     return credits
 
 

@@ -51,8 +51,3 @@ def months_of_quarter(month: date) -> list[date]:
 def month_name(month: date) -> str:
     """How a month is written: "2026-11"."""
     return f"{month.year:04d}-{month.month:02d}"
-
-
-def quarter_name(month: date) -> str:
-    """How the quarter that contains `month` is written: "2026-Q4"."""
-    return f"{month.year:04d}-Q{(month.month + 2) // 3}"
