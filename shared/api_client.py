@@ -14,8 +14,7 @@ from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode, urljoin, urlsplit
 
 from shared.errors import OperatorError
-from shared.private_files import home_folder
-from shared.tokens import Token, check_token, read_token
+from shared.tokens import Token, environment_token
 
 _TIMEOUT_S = 60
 _PAGE = 1_000
@@ -93,6 +92,8 @@ class ServiceClient(NamedTuple):
     needs_token: bool = True
     author: str = ""
     timeout_s: float = _TIMEOUT_S
+    token: Token | None = None
+    """The token to send, if not the service's own."""
 
     @property
     def url(self) -> str:
@@ -162,10 +163,7 @@ class ServiceClient(NamedTuple):
         return response
 
     def _token(self) -> str:
-        token = Token(self.name, f"GARANT_{self.name.upper()}_TOKEN")
-        if value := os.environ.get(token.setting):
-            return check_token(value, token.setting)
-        return read_token(token, home_folder())
+        return environment_token(self.token or Token(self.name, f"GARANT_{self.name.upper()}_TOKEN"))
 
 
 SLA = ServiceClient("sla", "GARANT_SLA_PORT", 28082, needs_token=False)

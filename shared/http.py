@@ -6,7 +6,7 @@ import secrets
 from collections.abc import Callable, Mapping
 from typing import Annotated, Any, cast
 
-from fastapi import Depends, FastAPI, Header, HTTPException, Request, Response
+from fastapi import APIRouter, Depends, FastAPI, Header, HTTPException, Request, Response
 from fastapi.exceptions import RequestValidationError
 from fastapi.responses import JSONResponse, PlainTextResponse
 from fastapi.security import HTTPAuthorizationCredentials, HTTPBearer
@@ -19,7 +19,7 @@ from shared.api_document import describe_errors
 from shared.author import set_author
 from shared.errors import Conflict, InvalidRequest, NotFound, Unavailable
 from shared.http_limits import limit_bodies
-from shared.tokens import Token
+from shared.tokens import PORTAL_TOKEN, Token, TokenMissing, environment_token
 
 Check = Callable[[], list[str]]
 """Returns what is wrong; an empty list means that all is well."""
@@ -32,6 +32,9 @@ Text = Annotated[str, StringConstraints(max_length=1_000, pattern=r"^[^\x00]*$")
 """Without the character 0, which PostgreSQL cannot store."""
 AnyId = Annotated[Text, StringConstraints(min_length=1)]
 """An id in a path, a query or a body."""
+
+
+PORTAL_PREFIX = "/portal"
 
 
 def new_api(title: str) -> FastAPI:
@@ -72,6 +75,26 @@ def guarded(token: Token, value: str) -> list[Any]:
     return [Depends(allowed), Depends(_note_author)]
 
 
+def add_portal_routes(api: FastAPI, *routers: APIRouter) -> None:
+    """Adds routes below `/portal`, which the portal's token opens and no other. They must answer only what a
+    customer may see."""
+    bearer = HTTPBearer(auto_error=False, description=PORTAL_TOKEN.setting, scheme_name="Portal")
+
+    def allowed(shown: HTTPAuthorizationCredentials | None = Depends(bearer)) -> None:  # noqa: B008
+        _check_portal("" if shown is None else shown.credentials)
+
+    for routes in routers:
+        api.include_router(routes, prefix=PORTAL_PREFIX, dependencies=[Depends(allowed)])
+
+
+def _check_portal(shown: str) -> None:
+    try:  # each time: on one machine the portal creates the file, perhaps after this service has started
+        value = environment_token(PORTAL_TOKEN)
+    except TokenMissing:
+        value = ""
+    _check_bearer(PORTAL_TOKEN, value, shown)
+
+
 async def _note_author(author: Author = None) -> None:
     """Lets the rows that this request inserts have their author (see `shared/author.py`). It has to be a
     coroutine: what a dependency in a thread sets is lost."""
@@ -95,7 +118,11 @@ def guard_bodies(
     def check_sender(scope: Scope) -> None:
         if scope["path"] not in open_paths:
             kind, _, shown = Headers(scope=scope).get("authorization", "").partition(" ")
-            _check_bearer(token, value, shown.strip() if kind.lower() == "bearer" else "")
+            shown = shown.strip() if kind.lower() == "bearer" else ""
+            if scope["path"].startswith(f"{PORTAL_PREFIX}/"):
+                _check_portal(shown)
+            else:
+                _check_bearer(token, value, shown)
 
     api.add_middleware(limit_bodies, check_sender, {**open_paths, **(larger or {})})
 

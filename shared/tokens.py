@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from shared.errors import OperatorError
-from shared.private_files import create_atomically
+from shared.private_files import create_atomically, home_folder
 
 if TYPE_CHECKING:  # the command line reads tokens, too, and has no time to import pydantic
     from pydantic import SecretStr
@@ -30,6 +30,11 @@ class Token(NamedTuple):
         return home / f"{self.service}.token"
 
 
+PORTAL_TOKEN = Token("portal", "GARANT_PORTAL_TOKEN")
+"""What the customers' portal sends to other services. It opens only their routes below `/portal`, so the
+process that faces the public can change no terms, corrections or money."""
+
+
 def service_token(token: Token, given: SecretStr, home: Path) -> str:
     """The token that a service requires of its callers: the one in its setting (`given`), or in the file,
     which it creates at its first start. Raises TokenMissing for an empty token, which would let everybody in,
@@ -48,6 +53,13 @@ def caller_token(token: Token, given: SecretStr, home: Path) -> str:
     if value := given.get_secret_value():
         return check_token(value, token.setting)
     return read_token(token, home)
+
+
+def environment_token(token: Token) -> str:
+    """The token in its environment variable, or else in the file in GARANT_HOME. Raises TokenMissing."""
+    if value := os.environ.get(token.setting):
+        return check_token(value, token.setting)
+    return read_token(token, home_folder())
 
 
 def read_token(token: Token, home: Path) -> str:
