@@ -91,7 +91,10 @@ def test_what_billing_computes_needs_no_clock_and_no_database(path: str) -> None
 
 
 MAY_IMPORT = {
-    "services.status": (f"{module(PROJECTIONS)}.",),
+    "services.status": (
+        *(f"{module(PROJECTIONS)}.", "services.sla.figures."),
+        *("services.sla.sla_snapshots.", "services.sla.state_store."),
+    ),
     "services.console": (f"{module(PROJECTIONS)}.", "services.sla.audit."),
 }
 

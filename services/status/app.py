@@ -17,9 +17,12 @@ import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
 
+from services.sla.figures.replica import JournalReplica
 from services.status.api import build_api, only_when
 from services.status.consumer import EventConsumer
 from services.status.event_publisher import EventPublisher
+from services.status.figures.account_api import account_routes
+from services.status.figures.follow_journal import follow_journal
 from services.status.maintenance_api import maintenance_routes
 from services.status.page_cache import PageCache
 from services.status.page_config import PageConfig, load
@@ -51,6 +54,7 @@ from shared.database import (
     wall_clock,
 )
 from shared.health import Heartbeat, check_port
+from shared.http import add_portal_routes
 from shared.http_limits import limit_bodies
 from shared.private_files import make_private_folder
 from shared.service_runner import Task, run_service, serve_http
@@ -120,6 +124,7 @@ async def _run(
     events = EventPublisher(kafka, clock, turns.take)
     results = LatestResults(kafka, clock, projection.note_declaration)
     views = TargetViews(projection, results, settings.silent_after_ms)
+    replica = JournalReplica()
     more_routes = (
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
         only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
@@ -128,6 +133,7 @@ async def _run(
         ),
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
+        account_routes(replica, clock),
     )
     api = build_api(
         engine,
@@ -141,6 +147,7 @@ async def _run(
         consumer.check_caught_up,
         lacks_page,
     )
+    add_portal_routes(api, account_routes(replica, clock))
     dispatcher = Dispatcher(engine, clock)
     support = SupportClient(
         settings.support_url,
@@ -176,6 +183,7 @@ async def _run(
         "pages": serve_http(public, (settings.host, settings.port)),
         "consumer": consumer.run(writer.request_write),
         "results": results.run(),
+        "figures": follow_journal(replica, kafka, clock),
         "writer": writer.run(partial(heartbeat.beat, "writer")),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }

@@ -16,22 +16,20 @@ from msgspec.structs import replace
 
 from services.sla.audit.period_figures import month_of_credit, period_figures
 from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
+from services.sla.figures.present_timelines import REPORT_OVERDUE_MS as REPORT_OVERDUE_MS
+from services.sla.figures.present_timelines import staying_up
 from services.sla.projections import credits
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
 from services.sla.projections.periods import period_of
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
-from services.sla.projections.timeline import NEVER, Timeline, add_correction
+from services.sla.projections.timeline import Timeline
 from services.sla.projections.uptime import left_out_ms, next_close
 from shared import calendar
 from shared.credit_periods import is_quarter, period_dates
-from shared.events import CreditGranted, DowntimeCorrected, EmittedEvent, Event, EventRejected, QuotaWarned
+from shared.events import CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.settings import KafkaSettings
-from shared.time import DAY, MINUTE, Instant
-
-REPORT_OVERDUE_MS = 90 * MINUTE
-"""A target that is probed is reported when its state changes, and once an hour."""
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 """What becomes of a credit:
@@ -272,7 +270,7 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
         if not (concerns_all or name in names or own & targets):
             continue
         for target in own - timelines.keys():
-            timelines[target] = _staying_up(history.targets.get(target) or Timeline(), now)
+            timelines[target] = staying_up(history.targets.get(target) or Timeline(), now)
         view = SubscriptionView(_copy_credits(subscription), timelines, history.terms, cache)
         while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
             periods = credits.month_name(closing[1]), calendar.quarter_name(closing[1])
@@ -280,17 +278,6 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
                 if isinstance(each, CreditGranted) and each.period in periods:
                     expected[each.credit] = _change(view, each, 0, each.total, "expected")
     return expected
-
-
-def _staying_up(timeline: Timeline, now: int) -> Timeline:
-    """A copy in which the last reported state lasts until `now`, and the target is up from then on."""
-    is_probed = timeline.observed_until > now - REPORT_OVERDUE_MS
-    through = max(timeline.through, now) if is_probed else timeline.through
-    future = replace(timeline, through=through, corrections=list(timeline.corrections))
-    add_correction(
-        future, DowntimeCorrected("", Instant(now), Instant(now + 124 * DAY), "up", "", "", Instant(NEVER))
-    )
-    return future
 
 
 def _copy_credits(subscription: SubscriptionHistory) -> SubscriptionHistory:

@@ -118,14 +118,14 @@ def record_work(
     terms: TermsVersions,
 ) -> list[QuotaEvent]:
     """Returns what changes when a work entry becomes `after`; `before` is None for a new entry."""
-    starts_on, minutes = _count(subscription, after, terms)
+    starts_on, minutes = count_work(subscription, after, terms)
     subscription.worked_tickets.setdefault(starts_on, {})[name] = None
     if ticket.kind != "account":
         return []
     if before is None:
         return _add_minutes(subscription, starts_on, name, minutes, terms)
     added = {starts_on: minutes}
-    starts_on, minutes = _count(subscription, before, terms)
+    starts_on, minutes = count_work(subscription, before, terms)
     added[starts_on] = added.get(starts_on, 0) - minutes
     return [
         event
@@ -134,7 +134,7 @@ def record_work(
     ]
 
 
-def _count(subscription: SubscriptionHistory, entry: WorkEntry, terms: TermsVersions) -> tuple[date, int]:
+def count_work(subscription: SubscriptionHistory, entry: WorkEntry, terms: TermsVersions) -> tuple[date, int]:
     """The first day of the year in which the work was done, and its minutes: 0 after the service window, and
     in a year without a quota."""
     day = calendar.local_date(entry.at, terms.zone)
@@ -169,7 +169,7 @@ def _minutes_by_year(
     """The minutes that the ticket uses of each year in which work on it was done."""
     years: dict[date, int] = {}
     for entry in ticket.work.values():
-        starts_on, minutes = _count(subscription, entry, terms)
+        starts_on, minutes = count_work(subscription, entry, terms)
         years[starts_on] = years.get(starts_on, 0) + (minutes if ticket.kind == "account" else 0)
     return years
 

@@ -1,0 +1,1 @@
+"""Figures that no event has yet: those of open periods, of one customer, of a whole year."""

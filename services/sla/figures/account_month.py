@@ -1,0 +1,221 @@
+"""One customer's month, closed or open: uptime, outages, first responses and what used the quota."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import date
+
+from msgspec.structs import replace
+
+from services.sla.figures.present_timelines import PresentTimelines
+from services.sla.figures.replica import JournalReplica
+from services.sla.figures.responses import response_outcome
+from services.sla.projections.availability import (
+    SubscriptionView,
+    availability_between,
+    month_bounds,
+    target_periods,
+)
+from services.sla.projections.credit_amounts import DownSpan, clip, total_ms
+from services.sla.projections.findings import count_outages, findings_since
+from services.sla.projections.history import History
+from services.sla.projections.outages import counted_downtime, find_outages
+from services.sla.projections.periods import has_window, month_name
+from services.sla.projections.quota import count_work
+from services.sla.projections.subscriptions import MonthFigures, SubscriptionHistory
+from services.sla.projections.timeline import TimelineState, spans_between
+from services.sla.projections.uptime import closes_at, left_out_ms, month_figures
+from shared import calendar
+from shared.errors import NotFound
+from shared.events import QuarterFigures
+from shared.figures.account_month import (
+    AccountMonth,
+    CorrectedTime,
+    FirstResponse,
+    Outage,
+    Quota,
+    SubscriptionMonth,
+    Uptime,
+    Work,
+)
+from shared.terms import UptimeTerms
+
+
+def read_account_month(replica: JournalReplica, account: str, month: date | None, now: int) -> AccountMonth:
+    """The figures of the month that begins on `month`, or of the present one, as of `now` (ms). Raises
+    NotFound for an account without any subscription or ticket, and Unavailable."""
+    with replica.reading() as histories:
+        owned = [(histories[number], ids) for number, ids in replica.ids_of(account).items()]
+        if not owned:
+            raise NotFound(f"account {account} has no subscription and no ticket")
+        zone = owned[0][0].terms.zone
+        present = calendar.month_of(calendar.local_date(now, zone))
+        month = month or present
+        subscriptions = [
+            (history, history.subscriptions[name])
+            for history, ids in owned
+            for name in sorted(ids.subscriptions)
+        ]
+        months = {each for _, subscription in subscriptions for each in _months(subscription, present)}
+        responses = [each for history, ids in owned for each in _responses(history, ids.tickets, month)]
+        return AccountMonth(
+            account=account,
+            month=month_name(month),
+            zone=zone,
+            as_of=now,
+            months=[month_name(each) for each in sorted(months)],
+            subscriptions=[
+                _subscription_month(history, subscription, month, now)
+                for history, subscription in subscriptions
+                if month in _months(subscription, present)
+            ],
+            responses=sorted(responses, key=lambda each: (each.received_at, each.ticket)),
+        )
+
+
+def _months(subscription: SubscriptionHistory, present: date) -> Iterator[date]:
+    month, ends_on = calendar.month_of(subscription.starts_on), subscription.ends_on or date.max
+    while month <= present and max(month, subscription.starts_on) < ends_on:
+        yield month
+        month = calendar.next_month(month)
+
+
+def _subscription_month(
+    history: History, subscription: SubscriptionHistory, month: date, now: int
+) -> SubscriptionMonth:
+    closed = subscription.months.get(month)
+    # A closed month shows what its figures and credits were computed from, and nothing that is assumed.
+    timelines = history.targets if closed else PresentTimelines(history.targets, now)
+    view = SubscriptionView(subscription, timelines, history.terms)
+    start, end = month_bounds(view, month)
+    start, end = max(start, view.window_start), min(end, view.window_end)
+    spans = availability_between(view, findings_since(view, start, now)[1], now)
+    outages = find_outages(spans, now >= view.window_end)
+    version = view.terms_of(month)
+    promise = version.terms.uptime if has_window(view, month) else None
+    uptime = quarter = None
+    if promise is not None:
+        counted = count_outages(view, spans, [each.down_spans for each in outages]).spans
+        # As if it ended with this month, so that a quarter has its figures as far as it has come.
+        so_far = replace(
+            subscription, ends_on=min(calendar.next_month(month), subscription.ends_on or date.max)
+        )
+        until_end = [(begins, min(ends, end), state) for begins, ends, state in counted if begins < end]
+        computed = month_figures(
+            replace(view, subscription=so_far, cache={}), month, until_end, version.version
+        )
+        uptime = _uptime(month_name(month), closed.figures if closed else computed, promise, bool(closed))
+        judged = closed.figures.quarter if closed else None
+        if figures := judged or computed.quarter:
+            quarter = _uptime(calendar.quarter_name(month), figures, promise, judged is not None)
+    return SubscriptionMonth(
+        subscription=subscription.subscription,
+        plan=version.plan,
+        terms=version.version,
+        targets=list(dict.fromkeys(name for *_, names in target_periods(view, start, end) for name in names)),
+        revision=closed.revision if closed else 0,
+        closes_at=None if closed or promise is None else closes_at(view, month),
+        uptime=uptime,
+        quarter=quarter,
+        outages=[
+            _outage(view, each.down_spans, not each.ended, start, end)
+            for each in outages
+            if clip(each.down_spans, start, end)
+        ],
+        corrections=_corrections(view, start, min(end, now)),
+        quotas=list(_quotas(history, subscription, month)),
+    )
+
+
+def _uptime(
+    period: str, figures: MonthFigures | QuarterFigures, promise: UptimeTerms, is_closed: bool
+) -> Uptime:
+    return Uptime(
+        period=period,
+        window_ms=figures.window_ms,
+        excluded_ms=figures.excluded_ms,
+        unmeasured_ms=figures.unmeasured_ms,
+        measured_ms=figures.window_ms - figures.unmeasured_ms - left_out_ms(figures.excluded_ms, promise),
+        down_ms=figures.down_ms,
+        uptime_percent=figures.uptime_percent,
+        target_percent=str(promise.target_percent),
+        met=figures.met if is_closed else None,
+    )
+
+
+def _outage(view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, start: int, end: int) -> Outage:
+    """An outage as the month [start, end) shows it."""
+    begins, ends = down[0][0], down[-1][1]
+    targets = {
+        name: None
+        for since, until, names in target_periods(view, begins, ends)
+        for name in names
+        for *_, state in spans_between(view.timeline(name), since, until, view.bridge_ms)
+        if state is TimelineState.DOWN
+    }
+    # A correction that says "up" and only touches the outage has moved its beginning or its end.
+    touching = _corrections(view, begins - 1, ends + 1)
+    return Outage(
+        starts_at=begins,
+        ends_at=ends,
+        is_ongoing=is_ongoing,
+        down_ms=total_ms(down),
+        counted_ms=total_ms(clip(counted_downtime(view, down), start, end)),
+        targets=list(targets),
+        is_corrected=any(each.target in targets for each in touching),
+    )
+
+
+def _corrections(view: SubscriptionView, start: int, end: int) -> list[CorrectedTime]:
+    """What people stated about [start, end), of the targets that the subscription had then."""
+    found = [
+        CorrectedTime(
+            target=name,
+            starts_at=max(each.starts_at, since),
+            ends_at=min(each.ends_at, until),
+            state=each.state,
+        )
+        for since, until, names in (target_periods(view, start, end) if start < end else ())
+        for name in names
+        for each in view.timeline(name).corrections
+        if each.starts_at < until and each.ends_at > since
+    ]
+    return sorted(found, key=lambda each: (each.starts_at, each.target))
+
+
+def _quotas(history: History, subscription: SubscriptionHistory, month: date) -> Iterator[Quota]:
+    following = calendar.next_month(month)
+    for starts_on, year in sorted(subscription.quota_years.items()):
+        year_ends_on = calendar.term_of(starts_on, subscription.starts_on, 12)[1]
+        ends_on = min(year_ends_on, subscription.ends_on or date.max)
+        if ends_on <= month or starts_on >= following or not (year.quota_minutes or year.used_minutes):
+            continue
+        work = []
+        for ticket in (name for name, minutes in year.minutes_by_ticket.items() if minutes):
+            for name, entry in history.tickets[ticket].work.items():
+                counts_in, minutes = count_work(subscription, entry, history.terms)
+                done_on = calendar.local_date(entry.at, history.terms.zone)
+                if counts_in == starts_on and minutes and done_on < following:
+                    work.append(Work(ticket=ticket, entry=name, done_on=done_on, minutes=minutes))
+        yield Quota(
+            starts_on=starts_on,
+            ends_on=ends_on,
+            quota_minutes=year.quota_minutes,
+            used_minutes=sum(each.minutes for each in work),
+            work=sorted(work, key=lambda each: (each.done_on, each.ticket)),
+        )
+
+
+def _responses(history: History, tickets: list[str], month: date) -> Iterator[FirstResponse]:
+    for name in tickets:
+        ticket = history.tickets[name]
+        if calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone)) == month:
+            yield FirstResponse(
+                ticket=name,
+                subscription=ticket.subscription or None,
+                severity=ticket.severity,
+                received_at=ticket.received_at,
+                due_at=ticket.due_at if ticket.revision else None,
+                responded_at=ticket.response_at,
+                outcome=response_outcome(ticket),
+            )

@@ -1,0 +1,46 @@
+"""Timelines up to this instant. The journal hears of a target when its state changes and once an hour, so its
+own end up to an hour ago."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from msgspec.structs import replace
+
+from services.sla.projections.timeline import NEVER, Timeline, add_correction
+from shared.events import DowntimeCorrected
+from shared.time import DAY, MINUTE, Instant
+
+REPORT_OVERDUE_MS = 90 * MINUTE
+"""A target that is probed is reported when its state changes, and once an hour."""
+_LONGER_THAN_ANY_PERIOD_MS = 124 * DAY
+
+
+def lasting_until(timeline: Timeline, now: int) -> Timeline:
+    """A copy in which the last reported state lasts until `now` (ms), unless reports are overdue."""
+    is_probed = timeline.observed_until > now - REPORT_OVERDUE_MS
+    return replace(timeline, through=max(timeline.through, now) if is_probed else timeline.through)
+
+
+def staying_up(timeline: Timeline, now: int) -> Timeline:
+    """A copy in which the last reported state lasts until `now`, and the target is up from then on."""
+    future = replace(lasting_until(timeline, now), corrections=list(timeline.corrections))
+    until = Instant(now + _LONGER_THAN_ANY_PERIOD_MS)
+    add_correction(future, DowntimeCorrected("", Instant(now), until, "up", "", "", Instant(NEVER)))
+    return future
+
+
+class PresentTimelines(Mapping[str, Timeline]):
+    """The `timelines` as `lasting_until` gives them, for a `SubscriptionView`."""
+
+    def __init__(self, timelines: Mapping[str, Timeline], now: int) -> None:
+        self._timelines, self._now = timelines, now
+
+    def __getitem__(self, target: str) -> Timeline:
+        return lasting_until(self._timelines[target], self._now)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._timelines)
+
+    def __len__(self) -> int:
+        return len(self._timelines)

@@ -1,0 +1,95 @@
+"""A copy of the SLA projection that is only read: it applies the journal and publishes nothing.
+
+One thread applies entries while others ask, so all reading happens within `reading`.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+
+from msgspec import Struct
+
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared.codec import decode_entry_with_event
+from shared.errors import Unavailable
+from shared.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
+
+Listener = Callable[[History, DecodedEntry | None, Sequence[EmittedEvent]], None]
+"""Gets a partition's history after an entry, the entry, and the events that it caused. The entry is None
+where its event cannot be decoded."""
+
+
+class AccountIds(Struct):
+    """The subscriptions and tickets that an account has in one journal partition."""
+
+    subscriptions: list[str] = []
+    tickets: list[str] = []
+
+
+class JournalReplica:
+    """`problem` says why the replica cannot answer; None while it can. `generation` rises whenever it begins
+    anew: what was computed from it before is void then."""
+
+    def __init__(self) -> None:
+        self.problem: str | None = "the journal is still being read"
+        self.generation = 0
+        self._lock = threading.RLock()
+        self._projections: dict[int, SlaProjection] = {}
+        self._accounts: dict[str, dict[int, AccountIds]] = defaultdict(dict)
+        self._listeners: list[Listener] = []
+
+    def listen(self, listener: Listener) -> None:
+        """Calls `listener` for every entry from now on, old ones too. Nobody can read meanwhile, so it has to
+        be quick."""
+        self._listeners.append(listener)
+
+    def restart(self, histories: Iterable[History] = ()) -> None:
+        """Begins with these histories; other partitions begin before their first entry."""
+        with self._lock:
+            self.generation += 1
+            self._projections = {history.partition: SlaProjection(history) for history in histories}
+            self._accounts.clear()
+            for number, projection in self._projections.items():
+                for name, subscription in projection.history.subscriptions.items():
+                    self._ids(subscription.account, number).subscriptions.append(name)
+                for name, ticket in projection.history.tickets.items():
+                    self._ids(ticket.account, number).tickets.append(name)
+
+    def apply(self, partition: int, offset: int, data: bytes) -> None:
+        """Applies a record of the journal, unless it was applied before. Raises JournalCorrupted."""
+        entry = decode_entry_with_event(data)
+        with self._lock:
+            if partition not in self._projections:
+                self._projections[partition] = SlaProjection(History(partition=partition))
+            history = self._projections[partition].history
+            if offset <= history.position:
+                return
+            subscriptions, tickets = len(history.subscriptions), len(history.tickets)
+            emitted = [event for event, _ in self._projections[partition].apply(offset, data, entry)]
+            event = entry and entry.event
+            if isinstance(event, SubscriptionStarted) and len(history.subscriptions) > subscriptions:
+                self._ids(event.account, partition).subscriptions.append(event.subscription)
+            elif isinstance(event, TicketOpened) and len(history.tickets) > tickets:
+                self._ids(event.account, partition).tickets.append(event.ticket)
+            for listener in self._listeners:
+                listener(history, entry, emitted)
+
+    @contextmanager
+    def reading(self) -> Iterator[Mapping[int, History]]:
+        """The histories by their partition, which must not be changed. Entries and other readers wait until
+        the block ends. Raises Unavailable."""
+        if self.problem is not None:
+            raise Unavailable(f"Customers' figures are not available: {self.problem}. Try again in a minute.")
+        with self._lock:
+            yield {number: projection.history for number, projection in sorted(self._projections.items())}
+
+    def ids_of(self, account: str) -> Mapping[int, AccountIds]:
+        """What an account has, by journal partition. Call it within `reading`."""
+        return self._accounts.get(account, {})
+
+    def _ids(self, account: str, partition: int) -> AccountIds:
+        return self._accounts[account].setdefault(partition, AccountIds())

@@ -1,0 +1,29 @@
+"""The routes with one customer's figures."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Annotated
+
+from fastapi import APIRouter, Path
+
+from services.sla.figures.account_month import read_account_month
+from services.sla.figures.replica import JournalReplica
+from shared.database import Clock
+from shared.figures.account_month import AccountMonth
+from shared.http import AnyId
+
+MonthName = Annotated[str, Path(pattern=r"^(current|[12][0-9]{3}-(0[1-9]|1[0-2]))$", examples=["2027-01"])]
+
+
+def account_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
+    """They show nothing that the customer may not see, so the portal has them, too."""
+    routes = APIRouter(tags=["figures"])
+
+    @routes.get("/accounts/{account}/months/{month}")
+    def show_month(account: AnyId, month: MonthName) -> AccountMonth:
+        """A customer's uptime, outages, first responses and quota in a month, or in the `current` one."""
+        first_day = None if month == "current" else date.fromisoformat(f"{month}-01")
+        return read_account_month(replica, account, first_day, clock())
+
+    return routes

@@ -1,0 +1,108 @@
+"""Keeps the replica of the SLA projection up to date: from the SLA service's snapshots, then the journal.
+
+It has a thread of its own, because one entry can close thousands of months. Whatever goes wrong in it leaves
+the public page alone: the replica says why it cannot answer, and begins again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+
+import structlog
+from aiokafka.errors import KafkaError
+
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.history import STATE_VERSION, History
+from services.sla.sla_snapshots import decode_snapshot
+from services.sla.state_store import StateStore
+from services.status.topic_follower import Records, TopicFollower, TopicReplaced
+from shared.database import Clock
+from shared.errors import OperatorError
+from shared.settings import KafkaSettings
+from shared.topic_reader import follow_partitions, list_partitions
+from shared.topics import JOURNAL, SLA_STATE
+
+log = structlog.get_logger()
+
+_CLIENT = "garant-status-figures"
+_RETRY_S = 1.0
+_CHECK_EVERY_S = 5.0
+_SNAPSHOTS_TIMEOUT_S = 60.0
+_AFTER_FAILURE_S = 60.0
+_STOP_S = 2.0
+
+
+async def follow_journal(replica: JournalReplica, kafka: KafkaSettings, clock: Clock) -> None:
+    """Runs until it is cancelled."""
+    stop = threading.Event()
+
+    async def follow_until_stopped() -> None:
+        following = asyncio.create_task(_follow(replica, kafka, clock))
+        await asyncio.to_thread(stop.wait)
+        following.cancel()
+        await asyncio.wait({following})
+
+    thread = threading.Thread(target=lambda: asyncio.run(follow_until_stopped()), name="replica", daemon=True)
+    thread.start()
+    try:
+        await asyncio.Future()
+    finally:
+        stop.set()
+        await asyncio.to_thread(thread.join, _STOP_S)
+
+
+async def _follow(replica: JournalReplica, kafka: KafkaSettings, clock: Clock) -> None:
+    trusts_snapshots = True
+    while True:
+        try:
+            histories = await _read_snapshots(replica, kafka) if trusts_snapshots else []
+            await _apply_journal(replica, histories, kafka, clock)
+        except TopicReplaced as error:
+            replica.problem = "the journal was replaced, and is being read again"
+            log.warning("status.figures.journal-replaced", why=str(error))
+            trusts_snapshots = False
+        except Exception as error:
+            replica.problem = f"the journal cannot be applied ({type(error).__name__}); see the service's log"
+            log.error("status.figures.failed", error=str(error), exc_info=error)
+            await asyncio.sleep(_AFTER_FAILURE_S)
+
+
+async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list[History]:
+    """Nothing where they may not be read: the whole journal gives the same, only later."""
+    while True:
+        try:
+            async with follow_partitions(kafka, _CLIENT) as reader:
+                partitions = await list_partitions(reader.consumer, [kafka.topic(SLA_STATE)])
+            break
+        except (KafkaError, OperatorError, OSError, TimeoutError):
+            replica.problem = f"Kafka at {kafka.bootstrap} does not answer"
+            await asyncio.sleep(_RETRY_S)
+    replica.problem = "the journal is still being read"
+    try:
+        async with asyncio.timeout(_SNAPSHOTS_TIMEOUT_S):
+            stores = [StateStore(kafka, SLA_STATE, STATE_VERSION, each.partition) for each in partitions]
+            snapshots = [await store.restore(decode_snapshot) for store in stores]
+    except (KafkaError, OperatorError, OSError, TimeoutError) as error:
+        log.warning("status.figures.no-snapshots", why=str(error), next="reads the whole journal")
+        return []
+    return [snapshot.history for snapshot in snapshots if snapshot is not None]
+
+
+async def _apply_journal(
+    replica: JournalReplica, histories: list[History], kafka: KafkaSettings, clock: Clock
+) -> None:
+    replica.restart(histories)
+    follower = TopicFollower(kafka, _CLIENT, (JOURNAL,), clock)
+
+    def apply(records: Records) -> None:
+        for _, record in records:
+            replica.apply(record.partition, record.offset, record.value or b"")
+
+    def note_progress() -> None:
+        # Without Kafka the last state of a target would seem to last, and use up budgets that are whole.
+        behind = None if follower.caught_up else "the journal is still being read"
+        replica.problem = follower.problem or behind
+
+    positions = {f"{JOURNAL.name}/{history.partition}": history.position + 1 for history in histories}
+    await follower.run(positions, apply, note_progress, _RETRY_S, _CHECK_EVERY_S)

@@ -1,0 +1,1 @@
+"""What the status service answers about customers' figures, for it and for those who ask."""

@@ -1,0 +1,108 @@
+"""One customer's figures of one month: `GET /accounts/ACCOUNT/months/2027-01` of the status service.
+
+Nothing here is about another customer, and nothing was typed by staff.
+"""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Literal
+
+from pydantic import Field
+
+from shared.events import Severity, State
+from shared.figures.fields import Figures, Time
+
+ResponseOutcome = Literal["met", "late", "missed", "waiting", "withdrawn", "no-deadline"]
+"""`missed`: the deadline has passed and there is no response. `no-deadline`: no subscription covers the
+ticket, or its terms promise none."""
+
+
+class Uptime(Figures):
+    """The uptime of a month or a quarter; of an open one, so far."""
+
+    period: str = Field(description="Such as 2027-01 or 2027-Q1")
+    window_ms: int
+    excluded_ms: int
+    unmeasured_ms: int
+    measured_ms: int
+    down_ms: int = Field(description="What counts under the terms")
+    uptime_percent: str | None = Field(description="Null where nothing was measured")
+    target_percent: str
+    met: bool | None = Field(description="Null while the period is open, and in a month of a judged quarter")
+
+
+class Outage(Figures):
+    """An outage with all its time, also what lies in other months."""
+
+    starts_at: Time
+    ends_at: Time
+    is_ongoing: bool
+    down_ms: int
+    counted_ms: int = Field(description="What counts in this month, after the terms' minimum and step")
+    targets: list[str] = Field(description="Those that were down")
+    is_corrected: bool = Field(description="A person stated some of it, or where it begins or ends")
+
+
+class CorrectedTime(Figures):
+    """Time of the month in which a person's statement overrules the probes."""
+
+    target: str
+    starts_at: Time
+    ends_at: Time
+    state: State
+
+
+class Work(Figures):
+    """Work that counts towards the quota."""
+
+    ticket: str
+    entry: str
+    done_on: date
+    minutes: int
+
+
+class Quota(Figures):
+    """A subscription year's support quota, with the work up to the end of the month."""
+
+    starts_on: date
+    ends_on: date = Field(description="The first date after it")
+    quota_minutes: int
+    used_minutes: int
+    work: list[Work]
+
+
+class SubscriptionMonth(Figures):
+    subscription: str
+    plan: str | None
+    terms: str = Field(description="The version that applies")
+    targets: list[str]
+    revision: int = Field(description="That of the closed month; 0 while it is open, or if it never closes")
+    closes_at: Time | None = Field(description="Null where it is closed, or never closes")
+    uptime: Uptime | None = Field(description="Null without a target or an uptime promise")
+    quarter: Uptime | None = Field(description="Where the promise is about quarters: up to the month's end")
+    outages: list[Outage]
+    corrections: list[CorrectedTime]
+    quotas: list[Quota] = Field(description="Two where a subscription year ends in the month")
+
+
+class FirstResponse(Figures):
+    """The first response to a ticket that was received in the month."""
+
+    ticket: str
+    subscription: str | None
+    severity: Severity
+    received_at: Time
+    due_at: Time | None
+    responded_at: Time | None
+    outcome: ResponseOutcome
+
+
+class AccountMonth(Figures):
+    account: str
+    month: str
+    zone: str
+    as_of: Time
+    months: list[str] = Field(description="All in which a subscription was in service, up to the present one")
+    subscriptions: list[SubscriptionMonth] = Field(description="Those in service in the month")
+    responses: list[FirstResponse]
