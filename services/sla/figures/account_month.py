@@ -19,7 +19,7 @@ from services.sla.projections.availability import (
 from services.sla.projections.credit_amounts import DownSpan, clip, total_ms
 from services.sla.projections.findings import count_outages, findings_since
 from services.sla.projections.history import History
-from services.sla.projections.outages import counted_downtime, find_outages
+from services.sla.projections.outages import find_outages
 from services.sla.projections.periods import has_window, month_name
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import MonthFigures, SubscriptionHistory
@@ -89,18 +89,23 @@ def _subscription_month(
     view = SubscriptionView(subscription, timelines, history.terms)
     start, end = month_bounds(view, month)
     start, end = max(start, view.window_start), min(end, view.window_end)
-    spans = availability_between(view, findings_since(view, start, now)[1], now)
+    _, since, findings = findings_since(view, start, now)
+    spans = availability_between(view, since, now)
     outages = find_outages(spans, now >= view.window_end)
+    if not closed:  # the projection counts an outage only once it has ended, or its month has
+        findings = count_outages(view, spans, [each.down_spans for each in outages])
+    counted = {each[0][0]: total_ms(clip(each, start, end)) for each in findings.outages}
     version = view.terms_of(month)
     promise = version.terms.uptime if has_window(view, month) else None
     uptime = quarter = None
     if promise is not None:
-        counted = count_outages(view, spans, [each.down_spans for each in outages]).spans
         # As if it ended with this month, so that a quarter has its figures as far as it has come.
         so_far = replace(
             subscription, ends_on=min(calendar.next_month(month), subscription.ends_on or date.max)
         )
-        until_end = [(begins, min(ends, end), state) for begins, ends, state in counted if begins < end]
+        until_end = [
+            (begins, min(ends, end), state) for begins, ends, state in findings.spans if begins < end
+        ]
         computed = month_figures(
             replace(view, subscription=so_far, cache={}), month, until_end, version.version
         )
@@ -118,7 +123,7 @@ def _subscription_month(
         uptime=uptime,
         quarter=quarter,
         outages=[
-            _outage(view, each.down_spans, not each.ended, start, end)
+            _outage(view, each.down_spans, not each.ended, counted.get(each.start, 0))
             for each in outages
             if clip(each.down_spans, start, end)
         ],
@@ -143,8 +148,7 @@ def _uptime(
     )
 
 
-def _outage(view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, start: int, end: int) -> Outage:
-    """An outage as the month [start, end) shows it."""
+def _outage(view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, counted_ms: int) -> Outage:
     begins, ends = down[0][0], down[-1][1]
     targets = {
         name: None
@@ -160,7 +164,7 @@ def _outage(view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, star
         ends_at=ends,
         is_ongoing=is_ongoing,
         down_ms=total_ms(down),
-        counted_ms=total_ms(clip(counted_downtime(view, down), start, end)),
+        counted_ms=counted_ms,
         targets=list(targets),
         is_corrected=any(each.target in targets for each in touching),
     )

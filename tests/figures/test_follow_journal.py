@@ -1,0 +1,88 @@
+"""The status service keeps its replica up to date from a real broker."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+import pytest
+from kafka import KafkaProducer
+
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.history import STATE_VERSION
+from services.sla.sla_snapshots import Snapshot
+from services.sla.state_store import StateStore
+from services.status.figures.follow_journal import follow_journal
+from shared.codec import encode_state
+from shared.database import wall_clock
+from shared.errors import Unavailable
+from shared.kafka import service_broker
+from shared.topics import JOURNAL, SLA_STATE
+from tests.sla.story import Story, started
+from tests.waiting import until
+
+
+def story_with(*accounts):
+    story = Story().at("2026-11-01 00:00")
+    story.record(*(started(account, account) for account in accounts))
+    return story
+
+
+def write_journal(kafka, entries):
+    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, retries=300)
+    for entry in entries:
+        producer.send(kafka.topic(JOURNAL), entry, partition=0).get(60)
+    producer.close()
+
+
+async def save_snapshot(kafka, story):
+    broker, history = service_broker(kafka, "sla"), story.projection.history
+    await broker.start()
+    store = StateStore(kafka, SLA_STATE, STATE_VERSION, 0)
+    pieces = await store.write_compressed(broker, encode_state(Snapshot(history)))
+    await store.write_manifest(broker, pieces, history.position)
+    await broker.stop()
+
+
+@contextlib.asynccontextmanager
+async def following(kafka):
+    """The replica, and the offsets of the entries that it applies."""
+    replica, applied = JournalReplica(), []
+    replica.listen(lambda history, *_: applied.append(history.position))
+    task = asyncio.create_task(follow_journal(replica, kafka, wall_clock))
+    try:
+        yield replica, applied
+        assert not task.done()
+    finally:
+        task.cancel()
+        await asyncio.wait({task})
+
+
+async def test_it_goes_on_from_the_snapshot_of_the_sla_service(topics):
+    entries = story_with("A-1", "A-2", "A-3").entries
+    write_journal(topics, entries[:2])
+    await save_snapshot(topics, story_with("A-1"))
+    async with following(topics) as (replica, applied):
+        await until(lambda: replica.problem is None)
+        assert applied == [1]
+        write_journal(topics, entries[2:])
+        await until(lambda: applied == [1, 2])
+        with replica.reading():
+            assert [replica.ids_of(each)[0].subscriptions for each in ("A-1", "A-3")] == [["A-1"], ["A-3"]]
+
+
+async def test_a_snapshot_that_is_ahead_of_the_journal_is_not_used(topics):
+    write_journal(topics, story_with("A-1").entries)
+    await save_snapshot(topics, story_with("A-1", "A-2", "A-3"))
+    async with following(topics) as (replica, _):
+        await until(lambda: replica.problem is None)
+        with replica.reading() as histories:
+            assert (list(histories[0].subscriptions), replica.ids_of("A-2")) == (["A-1"], {})
+
+
+async def test_a_damaged_journal_stops_the_figures_and_nothing_else(topics):
+    write_journal(topics, [*story_with("A-1").entries, b"no entry"])
+    async with following(topics) as (replica, _):
+        await until(lambda: "JournalCorrupted" in (replica.problem or ""))
+        with pytest.raises(Unavailable, match="see the service's log"), replica.reading():
+            pass
