@@ -108,6 +108,7 @@ ACCESSES = (
         "the public status page, and what staff state about targets and terms",
         reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, JOURNAL),
         writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS),
+        watches=(SLA_STATE,),
     ),
     Access(
         "console",
@@ -116,6 +117,11 @@ ACCESSES = (
             *(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS),
             *(JOURNAL, MONTHS, CREDITS, DEADLINES, QUOTA, SLA_STATE),
         ),
+    ),
+    Access(
+        "portal",
+        "the customers' pages, which explain credits by a replay",
+        reads=(PROBE_RESULTS, JOURNAL, CREDITS, SLA_STATE),
     ),
     Access(
         "invoicing",

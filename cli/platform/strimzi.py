@@ -48,6 +48,7 @@ QUOTAS = {
     "support": ClientQuota(8, 32, 100),
     "status": ClientQuota(1, 32, 100),  # reads every change at its first start
     "console": ClientQuota(1, 8, 50),
+    "portal": ClientQuota(1, 8, 50),
     "invoicing": ClientQuota(1, 8, 50),
     "operator": ClientQuota(8, 1, 50),
     "auditor": ClientQuota(1, 64, 100),

@@ -847,6 +847,13 @@ operations:
     summary: status (the public status page, and what staff state about targets and terms) reads sla.journal
     tags:
     - name: status
+  status.receive.sla.projection.state:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.projection.state'
+    summary: status (the public status page, and what staff state about targets and terms) reads sla.projection.state
+    tags:
+    - name: status
   status.send.probe.targets:
     action: send
     channel:
@@ -964,6 +971,34 @@ operations:
       sla.projection.state
     tags:
     - name: console
+  portal.receive.probe.results:
+    action: receive
+    channel:
+      $ref: '#/channels/probe.results'
+    summary: portal (the customers' pages, which explain credits by a replay) reads probe.results
+    tags:
+    - name: portal
+  portal.receive.sla.journal:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.journal'
+    summary: portal (the customers' pages, which explain credits by a replay) reads sla.journal
+    tags:
+    - name: portal
+  portal.receive.sla.credits:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.credits'
+    summary: portal (the customers' pages, which explain credits by a replay) reads sla.credits
+    tags:
+    - name: portal
+  portal.receive.sla.projection.state:
+    action: receive
+    channel:
+      $ref: '#/channels/sla.projection.state'
+    summary: portal (the customers' pages, which explain credits by a replay) reads sla.projection.state
+    tags:
+    - name: portal
   invoicing.receive.billing.credits:
     action: receive
     channel:

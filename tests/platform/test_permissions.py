@@ -38,14 +38,16 @@ def test_a_service_may_use_exactly_the_topics_that_its_code_names(service: str) 
 
 
 def test_only_the_sla_service_writes_the_journal_and_the_projections_states() -> None:
-    """Auditors read them for the archive, the console for the proof of a credit, the status service for
-    the verdict on terms, and support for what was rejected."""
+    """Auditors read them for the archive, the console and the portal for the proof of a credit, the status
+    service for the verdict on terms and customers' figures, and support for what was rejected."""
     readers = {topic: [a.service for a in ACCESSES if topic in a.reads + a.watches] for topic in TOPICS}
     for topic in (JOURNAL, UPTIME_STATE, SLA_STATE):
         assert [access.service for access in ACCESSES if topic in access.writes] == ["sla"]
-        replaying = {JOURNAL: ["console", "status", "support"], SLA_STATE: ["console"], UPTIME_STATE: []}[
-            topic
-        ]
+        replaying = {
+            JOURNAL: ["console", "portal", "status", "support"],
+            SLA_STATE: ["console", "portal", "status"],
+            UPTIME_STATE: [],
+        }[topic]
         assert sorted(readers[topic]) == sorted(["sla", "auditor", *replaying])
 
 

@@ -51,6 +51,7 @@ from shared.topics import (
     CREDITS,
     DEAD_LETTERS,
     JOURNAL,
+    SLA_STATE,
     SUBSCRIPTION_EVENTS,
     TERMS_EVENTS,
     TOPICS,
@@ -62,6 +63,7 @@ from tests.platform.allowed_operations import GROUPS, readable, refused, usable_
 from tests.platform.running import run
 from tests.platform.secure_kafka import PLAIN_PASSWORD, PLAIN_USER, SecureKafka
 from tests.platform.secure_services import Installation
+from tests.status.test_service import StatusPage
 from tests.waiting import eventually, until
 
 PASSWORD = "swordfish"  # noqa: S105
@@ -328,9 +330,13 @@ def test_a_service_that_loses_its_permissions_ends_and_continues_once_it_has_the
 
 
 def stop_and_take_watched_topics(secure: SecureKafka, installation: Installation, service: str) -> None:
-    settings = secure.super_user(installation.prefix)
     installation.processes[service].terminate()
     installation.processes[service].wait(60)
+    take_watched_topics(secure, installation, service)
+
+
+def take_watched_topics(secure: SecureKafka, installation: Installation, service: str) -> None:
+    settings = secure.super_user(installation.prefix)
     admin = KafkaAdminClient(bootstrap_servers=secure.plain)
     for topic in ACCESS[service].watches:
         named = ResourcePatternFilter(
@@ -370,6 +376,26 @@ def test_billing_works_with_the_permissions_of_before_an_upgrade_and_reads_the_t
     secure.grant_permissions(installation.prefix)
     eventually(lambda: "billing.terms.read" in installation.log("billing").read_text())
     assert check_watched("billing", as_billing) is None
+
+
+def test_status_has_figures_with_the_permissions_of_before_an_upgrade_and_says_once_what_it_lacks(
+    secure: SecureKafka, installation: Installation, tmp_path: Path
+) -> None:
+    take_watched_topics(secure, installation, "status")
+    as_status = secure.settings("status", installation.prefix)
+    eventually(
+        lambda: f"to read {installation.prefix}{SLA_STATE.name}" in str(check_watched("status", as_status))
+    )
+    page = StatusPage(tmp_path, **secure.environment("status", installation.prefix))
+    page.start()
+    try:
+        eventually(lambda: page.ask("GET", "/accounts/A-1/months/current").status_code == 200)
+    finally:
+        page.stop()
+        secure.grant_permissions(installation.prefix)
+    (line,) = [line for line in page.log.read_text().splitlines() if SLA_STATE.name in line]
+    assert "garant platform permissions --apply" in line
+    assert "status.kafka.away" not in page.log.read_text()
 
 
 async def test_a_service_that_is_refused_for_a_while_logs_when_it_began_and_ended(

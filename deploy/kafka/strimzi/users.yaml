@@ -429,6 +429,14 @@ spec:
     - type: allow
       resource:
         type: topic
+        name: sla.projection.state
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
         name: terms.events
         patternType: literal
       operations:
@@ -556,6 +564,58 @@ spec:
       resource:
         type: topic
         name: uptime.changes
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+  quotas:
+    producerByteRate: 1048576
+    consumerByteRate: 8388608
+    requestPercentage: 50
+---
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaUser
+metadata:
+  name: garant-portal
+  labels:
+    strimzi.io/cluster: garant
+    app.kubernetes.io/part-of: garant
+  annotations:
+    garant.ch/what: the customers' pages, which explain credits by a replay
+spec:
+  authentication:
+    type: scram-sha-512
+  authorization:
+    type: simple
+    acls:
+    - type: allow
+      resource:
+        type: topic
+        name: probe.results
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: sla.credits
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: sla.journal
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: sla.projection.state
         patternType: literal
       operations:
       - Read

@@ -19,6 +19,7 @@ from services.sla.state_store import StateStore
 from services.status.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.database import Clock
 from shared.errors import OperatorError
+from shared.kafka_permissions import permission_missing
 from shared.settings import KafkaSettings
 from shared.topic_reader import follow_partitions, list_partitions
 from shared.topics import JOURNAL, SLA_STATE
@@ -79,6 +80,9 @@ async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list
             replica.problem = f"Kafka at {kafka.bootstrap} does not answer"
             await asyncio.sleep(_RETRY_S)
     replica.problem = "the journal is still being read"
+    if not partitions and kafka.secured:  # the broker does not show topics that we may not read
+        why = str(permission_missing(kafka, f"read {kafka.topic(SLA_STATE)}, or there is no such topic"))
+        log.warning("status.figures.no-snapshots", why=why, next="reads the whole journal")
     try:
         async with asyncio.timeout(_SNAPSHOTS_TIMEOUT_S):
             stores = [StateStore(kafka, SLA_STATE, STATE_VERSION, each.partition) for each in partitions]
