@@ -23,6 +23,7 @@ from services.status.consumer import EventConsumer
 from services.status.event_publisher import EventPublisher
 from services.status.figures.account_api import account_routes
 from services.status.figures.follow_journal import follow_journal
+from services.status.gauges import keep_gauges
 from services.status.maintenance_api import maintenance_routes
 from services.status.page_cache import PageCache
 from services.status.page_config import PageConfig, load
@@ -184,6 +185,7 @@ async def _run(
         "consumer": consumer.run(writer.request_write),
         "results": results.run(),
         "figures": follow_journal(replica, kafka, clock),
+        "gauges": keep_gauges(consumer, projection, views, replica, clock),
         "writer": writer.run(partial(heartbeat.beat, "writer")),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }

@@ -18,8 +18,8 @@ def _counter(name: str, text: str, label: str = "", *values: str) -> Counter:
     return counter
 
 
-def _gauge(name: str, text: str) -> Gauge:
-    return Gauge(f"garant_status_{name}", text, registry=REGISTRY)
+def _gauge(name: str, text: str, *labels: str) -> Gauge:
+    return Gauge(f"garant_status_{name}", text, labels, registry=REGISTRY)
 
 
 RECORDS = _counter(
@@ -50,6 +50,18 @@ WRITING_FAILURES = _counter(
 )
 WRITTEN_AT = _gauge("written_timestamp_seconds", "As of when the pages are true.")
 SILENT = _gauge("silent", "1 while the page says that no report has arrived for too long.")
+
+TARGETS_KNOWN = _gauge("targets_known", "1 while this instance knows the present state of the targets.")
+TARGET_SINCE = _gauge(
+    "target_state_since_timestamp_seconds",
+    "Since when a target that is not up has its state: down, maintenance, unmeasured, silent.",
+    *("target", "state"),
+)
+FIGURES_AVAILABLE = _gauge("figures_available", "1 while this instance answers for customers' figures.")
+ALERTS_WAITING_OLDEST = _gauge(
+    "alerts_waiting_oldest_seconds",
+    "Age of the oldest alert to staff that support or a webhook has not taken; 0 if there is none.",
+)
 
 ANNOUNCEMENTS = _counter(
     "announcements",

@@ -10,6 +10,7 @@ from sqlalchemy import ColumnElement, Connection, Engine, func, select
 
 from services.support import metrics
 from services.support.email.outbox import DeliveryState
+from services.support.inbox.severity import SEVERITIES
 from services.support.notifications.pending_notifications import PENDING
 from services.support.rejections.rejection import RejectionKind
 from services.support.tables import (
@@ -57,6 +58,8 @@ def _count_tickets(connection: Connection) -> None:
     c = tickets.c
     is_open = c.status == "open"
     metrics.OPEN.set(_count_rows(connection, metrics.TICKETS, c.response, metrics.RESPONSES, is_open))
+    highest = select(func.count()).where(is_open, c.responded_at.is_(None), c.severity == SEVERITIES[0])
+    metrics.HIGHEST_WAITING.set(connection.execute(highest).scalar_one())
     due = connection.execute(
         select(func.min(c.due_at)).where(
             is_open, c.responded_at.is_(None), c.response.in_(("waiting", "at-risk"))

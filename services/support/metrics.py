@@ -74,6 +74,9 @@ TICKETS = _gauge(
     "response",
 )
 OPEN = _gauge("tickets_open", "Open tickets.")
+HIGHEST_WAITING = _gauge(
+    "tickets_highest_severity_waiting", "Open tickets of the highest severity without a first response."
+)
 NEXT_DEADLINE = _gauge(
     "next_deadline_timestamp_seconds",
     "When the next first response is due that is neither given nor missed; NaN if there is none.",

@@ -35,6 +35,18 @@ def test_tickets_are_counted_by_response_with_the_next_deadline(
     assert gauge("events_unpublished_oldest_seconds") == 90
 
 
+def test_a_ticket_of_the_highest_severity_counts_until_it_is_answered(
+    engine: Engine, clock: SetClock, http: httpx.Client
+) -> None:
+    add_subscription(engine)
+    for ticket, severity in (("T-1", "down"), ("T-2", "down"), ("T-3", "serious")):
+        body = {"account": "A-1", "subscription": "S-1", "severity": severity, "ticket": ticket}
+        assert http.post("/tickets", json=body).status_code == 201
+    set_deadline(engine, "T-2", "2026-11-27T11:00:00.000Z", None, response="met", responded_at=clock())
+    update_gauges(engine, clock())
+    assert gauge("tickets_highest_severity_waiting") == 1
+
+
 def test_quarantined_emails_and_used_quotas_are_counted(engine: Engine, clock: SetClock) -> None:
     store_email(engine)
     for name, used, warned in (("S-1", 10, None), ("S-2", 95, 90), ("S-3", 120, 100), ("S-4", 120, 100)):
