@@ -49,6 +49,12 @@ def _read_date(text: str) -> str:
     return read_date(text).isoformat()
 
 
+def _read_month(text: str) -> str:
+    from shared.user_input.dates import read_month
+
+    return f"{read_month(text):%Y-%m}"
+
+
 def _read_instant(text: str) -> str:
     """A time without an offset is local time, but only where this machine and the console agree on that."""
     with suppress(ValueError):
@@ -122,6 +128,8 @@ AMOUNT = TypedValue("amount", _read_amount)
 """Gives "1200.00"."""
 DATE = TypedValue("date", _read_date)
 """Gives "2027-02-01"."""
+MONTH = TypedValue("month", _read_month)
+"""Gives "2027-02"."""
 INSTANT = TypedValue("instant", _read_instant)
 """Gives RFC 3339 in UTC."""
 MINUTES, SECONDS = _duration_in("minutes", MINUTE), _duration_in("seconds", SECOND)

@@ -23,6 +23,8 @@ _DOTTED = re.compile(r"(\d\d?)\. ?(\d\d?)\. ?(\d{4}|\d\d)\.?", re.ASCII)
 """With points the day always comes first."""
 _EITHER_ORDER = re.compile(r"(\d\d?)(?:/(\d\d?)/(\d{4}|\d\d)|[- ](\d\d?)[- ](\d{4}))", re.ASCII)
 """Dashes need the whole year: 27-02-01 may begin with it."""
+_MONTH_LAST = re.compile(r"(?P<year>\d{4})[-/. ](?P<month>\d\d?|[a-z]+)", re.ASCII)
+_MONTH_FIRST = re.compile(r"(?P<month>\d\d?|[a-z]+)(?:[-/ ]|[.,] ?)(?P<year>\d{4})", re.ASCII)
 _FILLERS = {"st", "nd", "rd", "th", "er", "o", "of", "the", "le", "il", "den", "der"}
 _TIME = re.compile(
     r"(?P<day>.*?\d)(?:t|,? (?:(?:at|um|a|alle|ore|alle ore|-) )?)"
@@ -58,6 +60,20 @@ def read_date(text: str, *, order: DateOrder | None = None) -> date:
     if clock is not None and _read_clock(clock) != time():
         raise UnreadableValue("date", text, "has a time of day; write the date alone, like 2027-02-01")
     return _read_day(day, text, order)
+
+
+def read_month(text: str) -> date:
+    """The first date of a month such as 2027-01, 1/2027 or janvier 2027. The year has four digits, since
+    Jan 27 may be a day. Raises UnreadableValue."""
+    folded = fold_text(plain_text(text)) if len(text) <= _LONGEST else ""
+    found = _MONTH_LAST.fullmatch(folded) or _MONTH_FIRST.fullmatch(folded)
+    month = found["month"] if found else "0"
+    number = int(month) if month.isdigit() else _read_names()[0].get(month, 0)
+    if found is None or not 1 <= number <= 12:
+        raise UnreadableValue("month", text, "is not a month; write it like 2027-01")
+    if not FIRST_YEAR <= int(found["year"]) <= LAST_YEAR:
+        raise UnreadableValue("month", text, f"is outside {FIRST_YEAR} to {LAST_YEAR}; correct the year")
+    return date(int(found["year"]), number, 1)
 
 
 def read_moment(

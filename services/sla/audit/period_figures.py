@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from datetime import date
+
 from msgspec.structs import asdict
 
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import MonthFigures
-from shared.calendar import add_months, local_date, quarter_name
+from shared.calendar import add_months, local_date, month_of, quarter_name
 from shared.credit_periods import is_quarter, period_dates
 from shared.events import Credit
 from shared.time import parse_instant
@@ -37,7 +39,10 @@ def period_figures(view: SubscriptionView, period: str) -> MonthFigures:
 def month_of_credit(credit: Credit, zone: str) -> str:
     """The month that a credit is counted in, like "2026-11": its own, the last of its quarter, or the one in
     which its outage began."""
-    dates = period_dates(credit.period)
-    return month_name(
-        local_date(parse_instant(credit.period), zone) if dates is None else add_months(dates[1], -1)
-    )
+    return month_name(month_of_period(credit.period, zone))
+
+
+def month_of_period(period: str, zone: str) -> date:
+    """The same by the period in the credit's id, as the month's first date."""
+    dates = period_dates(period)
+    return month_of(local_date(parse_instant(period), zone)) if dates is None else add_months(dates[1], -1)
