@@ -56,18 +56,19 @@ def probe(config: Path, locations: tuple[str, ...], port: int, host: str) -> Non
     asyncio.run(serve(config, locations, host, port))
 
 
-def _add_service(service: str, what: str) -> None:
+def _add_service(service: str, what: str, package: str = "") -> None:
     """Adds the command that runs `service`: its module `app` has `serve`, and its module `settings` the class
-    that reads its settings."""
+    that reads its settings. Both are in `package`, if not in the one of its name."""
+    package = package or f"services.{service}"
 
     @app.command(service, help=what)
     @_port_option
     def run(port: int | None) -> None:
         with hide_package("pygments"):  # Alembic's templates would load it, to colour their errors
-            serve = import_module(f"services.{service}.app").serve
-        settings_class = getattr(import_module(f"services.{service}.settings"), f"{service.title()}Settings")
+            serve = import_module(f"{package}.app").serve
+        settings_class = getattr(import_module(f"{package}.settings"), f"{service.title()}Settings")
         settings = settings_class() if port is None else settings_class(port=port)
-        _identify(service, getattr(settings, "instance", ""), traced=service != "console")
+        _identify(service, getattr(settings, "instance", ""), traced=service not in ("console", "portal"))
         home = [] if service == "sla" else [HomeSettings().home]  # the SLA service keeps everything in Kafka
         asyncio.run(serve(settings, KafkaSettings(), *home))
 
@@ -80,6 +81,9 @@ for _service, _what in {
     "console": "Serve the staff console.",
 }.items():
     _add_service(_service, _what)
+_add_service(
+    "portal", "Serve the portal in which customers see their own figures.", "services.console.portal"
+)
 
 
 @app.command("status-web")

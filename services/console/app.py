@@ -19,9 +19,8 @@ from fastapi.responses import RedirectResponse, Response, StreamingResponse
 from prometheus_client import CollectorRegistry
 from starlette.exceptions import HTTPException
 from starlette.middleware.gzip import GZipMiddleware
-from starlette.staticfiles import StaticFiles
-from starlette.types import Scope
 
+from services.console.assets import Assets
 from services.console.browser_security import BrowserSecurity
 from services.console.credit_explanations import CreditExplanations
 from services.console.live_updates import LiveUpdates
@@ -90,20 +89,11 @@ def build_app(
     _add_common_routes(app, live)
     for screen in find_screens():
         app.include_router(screen.routes)
-    app.mount("/static", _Assets(directory=Path(__file__).parent / "static"))
+    app.mount("/static", Assets())
     _add_error_pages(app, console)
     app.add_middleware(GZipMiddleware, minimum_size=500)
     app.add_middleware(BrowserSecurity, sessions=console.sessions, settings=settings)
     return app
-
-
-class _Assets(StaticFiles):
-    """Files that browsers keep for ever: their addresses change with their content."""
-
-    async def get_response(self, path: str, scope: Scope) -> Response:
-        response = await super().get_response(path, scope)
-        response.headers["Cache-Control"] = "public, max-age=31536000, immutable"
-        return response
 
 
 def _add_common_routes(app: FastAPI, live: LiveUpdates) -> None:

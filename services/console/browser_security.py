@@ -51,11 +51,7 @@ class BrowserSecurity:
         async def respond(message: Message) -> None:
             if message["type"] == "http.response.start":
                 sent = MutableHeaders(scope=message)
-                for name, value in _HEADERS.items():
-                    sent.setdefault(name, value)
-                sent.setdefault("Cache-Control", "no-store")
-                if self._settings.secure:
-                    sent["Strict-Transport-Security"] = "max-age=31536000"
+                add_security_headers(sent, self._settings.secure)
                 if renewed is not None and "set-cookie" not in sent:
                     cookie = Response()
                     cookie.set_cookie(**self._sessions.cookie(renewed))
@@ -65,7 +61,7 @@ class BrowserSecurity:
         if not self._is_our_name(headers):
             refusal = PlainTextResponse("Open the console under its own address.\n", 421)
             await refusal(scope, receive, respond)
-        elif scope["method"] not in ("GET", "HEAD") and not _is_same_origin(headers):
+        elif scope["method"] not in ("GET", "HEAD") and not is_same_origin(headers):
             refusal = PlainTextResponse("This form is not from the console.\n", 403)
             await refusal(scope, receive, respond)
         else:
@@ -76,7 +72,16 @@ class BrowserSecurity:
         return not names or urlsplit(f"//{headers.get('host', '')}").hostname in names
 
 
-def _is_same_origin(headers: Headers) -> bool:
+def add_security_headers(sent: MutableHeaders, secure: bool) -> None:
+    """Adds what every response has, unless it says otherwise. `secure`: it goes over https."""
+    for name, value in _HEADERS.items():
+        sent.setdefault(name, value)
+    sent.setdefault("Cache-Control", "no-store")
+    if secure:
+        sent["Strict-Transport-Security"] = "max-age=31536000"
+
+
+def is_same_origin(headers: Headers) -> bool:
     """Whether a page of the console sends this. Browsers say it themselves; older ones only name the page's
     origin."""
     if site := headers.get("sec-fetch-site"):

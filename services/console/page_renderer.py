@@ -16,17 +16,19 @@ from shared.locale import LANGUAGES, Language, Locale, read_translations
 from shared.time import parse_instant
 
 if TYPE_CHECKING:
-    from services.console.staff_request import RequestContext
+    from services.console.page_context import PageContext
 
 _PACKAGE = "services.console"
 
 
 @cache
-def read_locale(language: Language, screen: str) -> Locale:
-    """A language with the texts of all pages and those of a screen."""
+def read_locale(language: Language, screen: str, *more: str) -> Locale:
+    """A language with the texts of all pages, those of a screen, and those of `more` folders; the last one
+    wins."""
     texts = read_translations(_PACKAGE, "templates/layout", language)
-    if files(_PACKAGE).joinpath("templates", screen, f"{language}.toml").is_file():
-        texts |= read_translations(_PACKAGE, f"templates/{screen}", language)
+    for folder in (screen, *more):
+        if files(_PACKAGE).joinpath("templates", folder, f"{language}.toml").is_file():
+            texts |= read_translations(_PACKAGE, f"templates/{folder}", language)
     return Locale(language, texts)
 
 
@@ -38,7 +40,7 @@ def asset_url(name: str) -> str:
     return f"/static/{name}?{hashlib.sha256(content).hexdigest()[:10]}"
 
 
-def render_page(template: str, context: RequestContext, values: dict[str, Any]) -> str:
+def render_page(template: str, context: PageContext, values: dict[str, Any]) -> str:
     """The page as HTML. Beside `values` it has what README.md lists."""
     locale = context.locale
 
@@ -47,12 +49,9 @@ def render_page(template: str, context: RequestContext, values: dict[str, Any]) 
 
     shared = {
         "request": context,
-        "person": context.session and context.session.person,
         "locale": locale,
         "t": locale.text,
         "form": context.form,
-        "colleague": context.name_colleague,
-        "customer_name": lambda account: context.customers.name(account),
         "ms": milliseconds,
         "work_time": format_minutes,
         "exact": lambda instant: locale.instant(milliseconds(instant), context.zone),

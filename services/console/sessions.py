@@ -37,6 +37,18 @@ class Session(Struct, frozen=True):
     used_at: int
 
 
+def cookie_arguments(name: str, value: str, lasts_ms: int, secure: bool) -> dict[str, Any]:
+    """The arguments of `Response.set_cookie` for a cookie that no script can read."""
+    return {
+        "key": name,
+        "value": value,
+        "max_age": lasts_ms // SECOND,
+        "secure": secure,
+        "httponly": True,
+        "samesite": "lax",
+    }
+
+
 class Sessions:
     """Issues and reads the cookies. `secure`: browsers send them over https only."""
 
@@ -86,14 +98,7 @@ class Sessions:
 
     def cookie_arguments(self, name: str, value: str, lasts_ms: int) -> dict[str, Any]:
         """The arguments of `Response.set_cookie` for a cookie that only the console reads."""
-        return {
-            "key": name,
-            "value": value,
-            "max_age": lasts_ms // SECOND,
-            "secure": self._secure,
-            "httponly": True,
-            "samesite": "lax",
-        }
+        return cookie_arguments(name, value, lasts_ms, self._secure)
 
     def seal(self, values: dict[str, Any], purpose: str, lasts_ms: int) -> str:
         """Signs `values`, so that a browser can keep them but not change them."""

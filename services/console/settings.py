@@ -34,6 +34,8 @@ class ConsoleSettings(Settings):
     """Where staff find the console, such as https://console.example.com; empty: on this machine at `port`."""
     customer_url: str = ""
     """Where customers find the pages that explain their credits; empty: where staff find the console."""
+    portal_url: str = ""
+    """Where customers find their portal; empty: there is none."""
     dashboards_url: str = ""
     """Where staff find the dashboards in Grafana; the console has a link to them."""
     zone: ZoneName = "Europe/Zurich"
@@ -62,9 +64,9 @@ class ConsoleSettings(Settings):
     """Whom one can be without a password: user names separated by commas, each with every role. Empty: four
     made-up people with one role each."""
 
-    _check_addresses = field_validator("public_url", "customer_url", "dashboards_url", "oidc_issuer")(
-        check_web_address
-    )
+    _check_addresses = field_validator(
+        "public_url", "customer_url", "portal_url", "dashboards_url", "oidc_issuer"
+    )(check_web_address)
 
     @field_validator(*(f"{role}_addresses" for role in Role))
     @classmethod

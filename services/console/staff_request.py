@@ -5,33 +5,27 @@ from __future__ import annotations
 
 import base64
 import copy
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
 from typing import Annotated, Any
-from urllib.parse import quote, unquote
 
 import structlog
 from fastapi import Depends, Request
-from fastapi.responses import HTMLResponse, RedirectResponse, Response
 from starlette.datastructures import FormData, UploadFile
 
 from services.console.colleagues import read_colleagues
 from services.console.console_zone import ConsoleZone
 from services.console.customers import Customers
-from services.console.forms import Form
-from services.console.page_renderer import read_locale, render_page
+from services.console.page_context import PageContext, choose_language
+from services.console.page_renderer import read_locale
 from services.console.people import Person
 from services.console.screen import Screen, SignInNeeded, find_screens
 from services.console.sessions import Session, Sessions
 from services.console.settings import ConsoleSettings
-from shared.api_client import BILLING, SLA, STATUS, SUPPORT, RequestRefused, ServiceAway, ServiceClient
-from shared.calendar import local_date
-from shared.credit_periods import is_quarter, period_dates
+from shared.api_client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
 from shared.database import Clock
-from shared.locale import LANGUAGES, Language, Locale, preferred_language
-from shared.terms import BUILT_IN
-from shared.time import MINUTE, parse_instant
+from shared.time import parse_instant
 
 log = structlog.get_logger()
 
@@ -56,24 +50,24 @@ class Console:
         """For imports and their previews, each of which holds a whole file in memory."""
 
 
-class RequestContext:
+class RequestContext(PageContext):
     """A request of `person`. `billing`, `support`, `status` and `sla` call the services in that person's
     name; a service that does not answer raises ServiceAway, which becomes a page that says so."""
+
+    notice_cookie = NOTICE_COOKIE
 
     def __init__(
         self, request: Request, console: Console, session: Session | None, form: FormData | None = None
     ) -> None:
-        self.request, self.console, self.session = request, console, session
-        self.now = console.clock()
-        """This instant, in ms."""
+        self.console, self.session = console, session
         known = {screen.name for screen in find_screens()}
         name = request.url.path.split("/")[1]
-        self.screen = name if name in known else "layout"
-        self.locale: Locale = read_locale(_language(request), self.screen)
-        self._sent = form or FormData()
-        self.form = Form(_typed(self._sent), self.locale)
-        self.away: list[str] = []
-        """The services that did not answer; the page names them."""
+        screen = name if name in known else "layout"
+        locale = read_locale(choose_language(request, LANGUAGE_COOKIE), screen)
+        secure = console.settings.secure
+        super().__init__(
+            request, screen, locale, form, now=console.clock(), calls=console.calls, secure=secure
+        )
 
     @property
     def person(self) -> Person:
@@ -86,11 +80,6 @@ class RequestContext:
     def zone(self) -> str:
         """The time zone of every instant and date on the page, and in its form."""
         return self.console.zone.read()
-
-    @property
-    def named_zone(self) -> str:
-        """The time zone where pages name it, since staff may live in another one; "" for the built-in one."""
-        return "" if self.zone == BUILT_IN.zone else self.zone
 
     @cached_property
     def colleagues(self) -> dict[str, str]:
@@ -106,12 +95,6 @@ class RequestContext:
     def form_token(self) -> str:
         """What each form sends along, as proof that it is ours."""
         return "" if self.session is None else self.console.sessions.form_token(self.session)
-
-    @property
-    def path(self) -> str:
-        """The address of this page, without the host."""
-        url = self.request.url
-        return f"{url.path}?{url.query}" if url.query else url.path
 
     @property
     def billing(self) -> ServiceClient:
@@ -135,31 +118,19 @@ class RequestContext:
             return client._replace(timeout_s=_TIMEOUT_S)
         return client  # a form waits as long as any program: it has its effect also where nobody waits
 
+    def template_values(self) -> dict[str, Any]:
+        return {
+            "person": self.session and self.session.person,
+            "colleague": self.name_colleague,
+            "customer_name": lambda account: self.customers.name(account),
+        }
+
     def on_screen(self, screen: Screen) -> RequestContext:
         """This request with the texts of another screen, and an `away` of its own."""
         other = copy.copy(self)
         other.screen, other.locale = screen.name, read_locale(self.locale.language, screen.name)
         other.customers, other.away = self.customers, []
         return other
-
-    def call_all(self, calls: Mapping[str, Callable[[], Any]]) -> dict[str, Any]:
-        """The results of several calls that run at the same time. Where a service is away, or refuses the
-        console's token, the result is None, and the page says that this part is missing."""
-        running = {name: self.console.calls.submit(call) for name, call in calls.items()}
-        results: dict[str, Any] = {}
-        for name, call in running.items():
-            try:
-                # Waiting only for calls that have a thread: else calls that make calls could take every
-                # thread of the pool, and wait for ever.
-                results[name] = calls[name]() if call.cancel() else call.result()
-            except RequestRefused as problem:
-                if not isinstance(problem, ServiceAway) and problem.status != 401:
-                    raise
-                results[name] = None
-                if problem.service not in self.away:
-                    self.away.append(problem.service)
-                    log.warning("console.part_missing", service=problem.service, reason=str(problem))
-        return results
 
     def name_colleague(self, author: str | None) -> str:
         """What people call the author of something; "Somebody" for a program."""
@@ -169,17 +140,6 @@ class RequestContext:
         """The `name` and `time` in texts such as "{name} did that already, {time}."."""
         time = self.locale.recent(parse_instant(at), self.now, self.zone)
         return {"name": self.name_colleague(author), "time": time}
-
-    def name_credit(self, cause: str, period: str) -> str:
-        """What a credit is for: "Uptime in November 2026"."""
-        if cause == "outage":
-            day = local_date(parse_instant(period), self.zone)
-            return self.locale.text("credit_for_outage", day=self.locale.short_day(day))
-        if (dates := period_dates(period)) is None:
-            return period
-        if is_quarter(period):
-            return self.locale.text("credit_for_quarter", quarter=self.locale.quarter(dates[0]))
-        return self.locale.text("credit_for_uptime", month=self.locale.month(dates[0]))
 
     def read_files(self, name: str) -> list[dict[str, str]]:
         """The files that were chosen in the field `name`, as support's API takes them."""
@@ -198,48 +158,11 @@ class RequestContext:
         """Lets open pages reload what they show of `subject`, where no event tells them."""
         self.request.app.state.live.announce_from_thread(subject, *ids)
 
-    def render(self, template: str, status: int | None = None, **values: Any) -> Response:
-        """A page from the screen's template folder, unless `template` names another one. Its status is 422
-        where the form has errors."""
-        notice = unquote(self.request.cookies.get(NOTICE_COOKIE, ""))
-        path = template if "/" in template else f"{self.screen}/{template}"
-        html = render_page(path, self, {"notice": notice, **values})
-        response = HTMLResponse(html, status or (422 if self.form.errors else 200))
-        if self.request.method == "POST":
-            response.headers["HX-Push-Url"] = "false"  # nothing is at this address to come back to
-        if NOTICE_COOKIE in self.request.cookies:
-            response.delete_cookie(NOTICE_COOKIE)
-        return response
-
-    def redirect(self, url: str, notice: str = "") -> Response:
-        """Leads to another page of the console after a form has done its work. That page shows `notice` for a
-        moment."""
-        response = RedirectResponse(url, 303)
-        if notice:
-            arguments = self.console.sessions.cookie_arguments(NOTICE_COOKIE, quote(notice), MINUTE)
-            response.set_cookie(**arguments)
-        return response
-
-    def name_services(self, names: Iterable[str]) -> str:
-        """Services as people call them: "Billing and Support"."""
-        return self.locale.listing([self.locale.text(f"service_{name}") for name in names])
-
     def links(self) -> Iterator[dict[str, str]]:
         """The screens in the menu, in this person's language."""
         for screen in find_screens():
             name = read_locale(self.locale.language, screen.name).text("screen")
             yield {"id": screen.name, "url": f"/{screen.name}", "name": name, "shortcut": screen.shortcut}
-
-
-def _typed(form: FormData) -> dict[str, str]:
-    return {name: value for name, value in form.items() if isinstance(value, str)}
-
-
-def _language(request: Request) -> Language:
-    """The language that the person chose, else the first one that the browser asks for and we have."""
-    chosen = request.cookies.get(LANGUAGE_COOKIE)
-    own = next((one for one in LANGUAGES if one == chosen), None)
-    return own or preferred_language(request.headers.get("accept-language", "")) or "en"
 
 
 async def read_context(request: Request) -> RequestContext:

@@ -70,6 +70,8 @@ class SupportSettings(ServiceSettings):
     """Where the terms of service can be read; empty: no link."""
     console_url: str = ""
     """Where staff find the console, for the links in emails to them; empty: no links."""
+    portal_url: str = ""
+    """Where customers find their portal, for the links in emails to them; empty: there is none."""
     default_severity: Severity = "moderate"
     default_language: Language = "fr"
     """The language for people who are not contacts."""
@@ -174,7 +176,7 @@ class SupportSettings(ServiceSettings):
     def _lower_case(cls, addresses: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(dict.fromkeys(address.lower() for address in addresses))
 
-    _check_console = field_validator("console_url")(check_web_address)
+    _check_console = field_validator("console_url", "portal_url")(check_web_address)
 
     @field_validator("terms_url", "oauth_token_url")
     @classmethod

@@ -47,6 +47,7 @@ def test_every_text_is_used(folder: str) -> None:
     paths = [
         *root.iterdir(),
         *Path(str(root.joinpath("screens"))).rglob("*.py"),
+        *Path(str(root.joinpath("portal"))).rglob("*.py"),
         *root.joinpath("templates", folder).iterdir(),
     ]
     if folder == "layout":

@@ -1,0 +1,96 @@
+"""The portal as a process: pages for customers over the routes below `/portal` of the other services. It has
+no database, none of staff's routes, and no secret but its own token."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Iterator
+from importlib import import_module
+from pathlib import Path
+from pkgutil import iter_modules
+
+import structlog
+from fastapi import APIRouter, Depends, FastAPI
+from fastapi.responses import PlainTextResponse
+from prometheus_client import CollectorRegistry
+from starlette.datastructures import Headers, MutableHeaders
+from starlette.middleware.gzip import GZipMiddleware
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from services.console.assets import Assets
+from services.console.browser_security import add_security_headers, is_same_origin
+from services.console.credit_explanations import CreditExplanations
+from services.console.portal import pages
+from services.console.portal.customer_request import Portal, read_customer
+from services.console.portal.error_pages import add_error_pages
+from services.console.portal.settings import PortalSettings
+from services.sla.audit.quick_explanation import MODULES
+from services.sla.audit.worker_processes import prepare_processes
+from shared import health
+from shared.database import Clock, wall_clock
+from shared.http import add_health
+from shared.metrics import register_process_metrics
+from shared.settings import KafkaSettings
+from shared.tokens import PORTAL_TOKEN, service_token
+
+log = structlog.get_logger()
+
+
+async def serve(settings: PortalSettings, kafka: KafkaSettings, home: Path) -> None:
+    """Runs until SIGTERM or SIGINT. Raises PortTaken and TokenMissing."""
+    health.check_port(settings.host, settings.port, "GARANT_PORTAL_PORT")
+    await health.serve(build_app(settings, kafka, home), settings.host, settings.port)
+
+
+def build_app(
+    settings: PortalSettings, kafka: KafkaSettings, home: Path, clock: Clock = wall_clock
+) -> FastAPI:
+    """The application. It creates the portal's token where there is none."""
+    service_token(PORTAL_TOKEN, settings.token, home)
+    portal = Portal(settings, clock)
+
+    @contextlib.asynccontextmanager
+    async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
+        prepare_processes(MODULES)  # so that the first credit is explained as quickly as the others
+        log.info("portal.started", port=settings.port)
+        yield
+        portal.calls.shutdown(wait=False, cancel_futures=True)
+
+    # A redirect to the address without its last slash would be built from the request's Host.
+    app = FastAPI(title="Garant portal", openapi_url=None, lifespan=lifespan, redirect_slashes=False)
+    app.state.portal, app.state.kafka, app.state.explanations = portal, kafka, CreditExplanations(kafka)
+    registry = CollectorRegistry()
+    register_process_metrics(registry, "portal")
+    add_health(app, live=lambda: [], ready=lambda: [], registry=registry)
+    for routes in _find_pages():
+        app.include_router(routes, dependencies=[Depends(read_customer)])
+    app.mount("/static", Assets())
+    add_error_pages(app)
+    app.add_middleware(GZipMiddleware, minimum_size=500)
+    app.add_middleware(_protect_browsers, settings.secure)
+    return app
+
+
+def _find_pages() -> Iterator[APIRouter]:
+    for module in iter_modules(pages.__path__):
+        if routes := getattr(import_module(f"{pages.__name__}.{module.name}"), "ROUTES", None):
+            yield routes
+
+
+def _protect_browsers(app: ASGIApp, secure: bool) -> ASGIApp:
+    """Adds the console's security headers to every response, and refuses forms of other sites."""
+
+    async def protected(scope: Scope, receive: Receive, send: Send) -> None:
+        async def respond(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                sent = MutableHeaders(scope=message)
+                add_security_headers(sent, secure)
+                sent["X-Robots-Tag"] = "noindex"
+            await send(message)
+
+        if scope.get("method", "GET") in ("GET", "HEAD") or is_same_origin(Headers(scope=scope)):
+            await app(scope, receive, respond)
+        else:
+            await PlainTextResponse("This form is not from this site.\n", 403)(scope, receive, respond)
+
+    return protected

@@ -1,0 +1,138 @@
+"""What the portal's handlers work with: which contact asks, the services, and the pages to answer with."""
+
+from __future__ import annotations
+
+import re
+from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
+from typing import Annotated, Any
+
+from fastapi import Depends, Request
+from starlette.datastructures import FormData
+from starlette.exceptions import HTTPException
+
+from services.console.page_context import PageContext, choose_language
+from services.console.page_renderer import read_locale
+from services.console.portal.sessions import Contact, Session, check_session
+from services.console.portal.settings import PortalSettings
+from services.console.portal.vendor import KnownVendor, Vendor
+from services.console.screen import SignInNeeded
+from services.console.staff_request import ForeignForm
+from shared import api_client
+from shared.api_client import ServiceClient, quote_path
+from shared.database import Clock
+from shared.tokens import PORTAL_TOKEN
+
+BILLING, SUPPORT, STATUS = (
+    service._replace(token=PORTAL_TOKEN, timeout_s=10.0)
+    for service in (api_client.BILLING, api_client.SUPPORT, api_client.STATUS)
+)
+LANGUAGE_COOKIE = "garant-portal-language"
+_FOLDERS = ("portal", "portal-pages")
+"""The templates and texts of the layout, and those of the pages."""
+_MENU = (
+    ("overview", "/", "status-page"),
+    ("tickets", "/tickets", "tickets"),
+    ("credits", "/credits", "credits"),
+    ("invoices", "/invoices", "invoices"),
+    ("statements", "/statements", "terms"),
+)
+"""The name, address and icon of each entry."""
+
+
+class Portal:
+    """What all requests share."""
+
+    def __init__(self, settings: PortalSettings, clock: Clock) -> None:
+        self.settings, self.clock = settings, clock
+        self.vendor = KnownVendor(SUPPORT, clock)
+        self.calls = ThreadPoolExecutor(32, "call")
+        self.cookie_name = "__Host-garant-portal" if settings.secure else "garant-portal"
+
+
+class CustomerContext(PageContext):
+    """A request to the portal. `billing`, `support` and `status` call the services with the portal's token;
+    a 404 of theirs becomes the page "not found"."""
+
+    notice_cookie = "garant-portal-notice"
+    billing: ServiceClient = BILLING
+    support: ServiceClient = SUPPORT
+    status: ServiceClient = STATUS
+
+    def __init__(self, request: Request, session: Session | None, form: FormData | None = None) -> None:
+        portal: Portal = request.app.state.portal
+        self.portal, self.session = portal, session
+        language = choose_language(request, LANGUAGE_COOKIE, session.contact.language if session else None)
+        locale, secure = read_locale(language, *_FOLDERS), portal.settings.secure
+        super().__init__(
+            request, _FOLDERS[-1], locale, form, now=portal.clock(), calls=portal.calls, secure=secure
+        )
+
+    @property
+    def contact(self) -> Contact:
+        """Who is signed in. Raises SignInNeeded."""
+        if self.session is None:
+            raise SignInNeeded
+        return self.session.contact
+
+    @property
+    def account(self) -> str:
+        """The only account that this request may see."""
+        return self.contact.account
+
+    @cached_property
+    def vendor(self) -> Vendor:
+        return self.portal.vendor.read()
+
+    @cached_property
+    def zone(self) -> str:
+        return self.vendor.zone
+
+    @property
+    def form_token(self) -> str:
+        return "" if self.session is None else self.session.form_token()
+
+    def own(self, *parts: str | int) -> str:
+        """The path of something of this account in a service's API: `own("tickets", ticket)`. Raises
+        HTTPException for a part that a proxy on the way could read as a step out of the account."""
+        if any({"", ".", ".."} & set(re.split(r"[/\\]", str(part))) for part in parts):
+            raise HTTPException(404)
+        return "/".join(["/portal/accounts", *(quote_path(str(part)) for part in (self.account, *parts))])
+
+    def add_texts(self, *screens: str) -> None:
+        """Lets this page use templates and texts of the console's `screens`. The portal's own texts win."""
+        self.locale = read_locale(self.locale.language, *screens, *_FOLDERS)
+
+    def template_values(self) -> dict[str, Any]:
+        first = self.request.url.path.split("/")[1]
+        here = {"": "overview", "months": "overview", "evidence": "credits"}.get(first, first)
+        menu = [
+            {"url": url, "icon": icon, "name": self.locale.text(f"menu_{name}"), "is_current": name == here}
+            for name, url, icon in _MENU
+        ]
+        contact = self.session and self.session.contact
+        return {"person": None, "contact": contact, "vendor": self.vendor, "menu": menu}
+
+
+def read_session(request: Request) -> Session | None:
+    """The session of a request, as support knows it at this moment."""
+    return check_session(SUPPORT, request.cookies.get(request.app.state.portal.cookie_name, ""))
+
+
+async def read_customer(
+    request: Request, session: Annotated[Session | None, Depends(read_session)]
+) -> CustomerContext:
+    """The context of a request of a contact who is signed in. Raises SignInNeeded and ForeignForm."""
+    if session is None:
+        raise SignInNeeded
+    request.state.session = session  # for the pages of errors
+    form = FormData()
+    if request.method not in ("GET", "HEAD"):
+        form = await request.form(max_files=0, max_fields=100)
+        if not session.accepts(str(form.get("form", ""))):
+            raise ForeignForm
+    return CustomerContext(request, session, form)
+
+
+CustomerRequest = Annotated[CustomerContext, Depends(read_customer)]
+"""The first parameter of the handlers in `pages/`."""

@@ -1,0 +1,1 @@
+"""The pages for contacts who have signed in. Each module with `ROUTES = APIRouter()` is found here."""

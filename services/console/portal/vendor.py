@@ -1,0 +1,42 @@
+"""Whose portal it is, as support knows it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import msgspec
+from msgspec import Struct
+
+from shared.api_client import RequestRefused, ServiceClient
+from shared.database import Clock
+from shared.terms import BUILT_IN
+from shared.time import SECOND
+from shared.tokens import TokenMissing
+
+_ASK_AFTER_MS = 10 * SECOND
+_TIMEOUT_S = 3.0
+
+
+class Vendor(Struct, frozen=True):
+    """The vendor's name, the address that customers write to, and the time zone of the terms."""
+
+    name: str = ""
+    address: str = ""
+    zone: str = BUILT_IN.zone
+
+
+class KnownVendor:
+    """Keeps support's last answer, so that pages have a name also while support is away."""
+
+    def __init__(self, support: ServiceClient, clock: Clock) -> None:
+        self._support, self._clock = support._replace(timeout_s=_TIMEOUT_S), clock
+        self._vendor: Vendor | None = None
+        self._ask_at = 0
+
+    def read(self) -> Vendor:
+        """The vendor. Now and then it waits for support."""
+        if self._vendor is None or self._clock() >= self._ask_at:
+            self._ask_at = self._clock() + _ASK_AFTER_MS
+            with suppress(RequestRefused, TokenMissing):
+                self._vendor = msgspec.convert(self._support.get("/portal/vendor"), Vendor)
+        return self._vendor or Vendor()
