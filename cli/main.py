@@ -49,6 +49,7 @@ app = LazyGroup(
         },
         "Audit": {
             "explain": ("cli.audit.explain:explain", "Explain and verify a credit."),
+            "evidence": ("cli.audit.evidence:evidence", "Write a customer's own history as a replay file."),
             "replay": ("cli.audit.replay:replay", "Replay a history and print the resulting events."),
             "verify": ("cli.audit.verify:verify", "Compare topics and ledger with a replay."),
             "journal": (

@@ -22,6 +22,7 @@ from typing import IO, TYPE_CHECKING, get_args
 import click
 from msgspec import Raw, Struct
 
+from cli.audit.credit_totals import CreditTotals
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from services.sla.projections.history import History
@@ -55,9 +56,17 @@ class InvalidLine(ValueError):
     is_flag=True,
     help="With --kafka: resume from the SLA service's last snapshots, and verify them.",
 )
+@click.option(
+    "--credits", "as_totals", is_flag=True, help="With a FILE: print each credit's total, not the events."
+)
 @processes_option
 def replay(
-    file: str | None, kafka: bool, archive: str | None, from_snapshot: bool, processes: int | None
+    file: str | None,
+    kafka: bool,
+    archive: str | None,
+    from_snapshot: bool,
+    processes: int | None,
+    as_totals: bool = False,
 ) -> None:
     """Replay a history and print the resulting events.
 
@@ -69,6 +78,8 @@ def replay(
         raise click.UsageError("Give either a FILE (- for standard input), --kafka or --archive.")
     if from_snapshot and not kafka:
         raise click.UsageError("Only --kafka has snapshots.")
+    if as_totals and file is None:
+        raise click.UsageError("--credits needs a FILE. `garant credit list` has this installation's.")
     out: IO[bytes] = sys.stdout.buffer
     if isinstance(out, FileIO) and (file is None or Path(file).is_file()):
         # With PYTHONUNBUFFERED, as in our images, each event would take a system call.
@@ -77,10 +88,10 @@ def replay(
         if file is None:
             _replay_journal(archive, from_snapshot, processes, out)
         elif file == "-":
-            _replay_file(_read_lines(sys.stdin.buffer), None, out)
+            _replay_file(_read_lines(sys.stdin.buffer), None, out, as_totals)
         else:
             with Path(file).open("rb", _BUFFER_BYTES) as lines:
-                _replay_file(_read_lines(lines), Path(file), out)
+                _replay_file(_read_lines(lines), Path(file), out, as_totals)
     except BrokenPipeError:
         raise SystemExit(1) from None
     except (InvalidLine, JournalCorrupted, OSError) as error:
@@ -99,12 +110,18 @@ def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
         raise InvalidLine(str(error)) from None
 
 
-def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes]) -> None:
+def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_totals: bool) -> None:
     projection = SlaProjection(History())
     with _rare_collections(), ReplayProgress(hidden=out.isatty()) as progress:
         if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
             progress.expect(count_lines(file))
-        out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines)))
+        if as_totals:
+            totals = CreditTotals(projection)
+            for offset, (entry, decoded) in enumerate(_entries(progress.count(lines))):
+                totals.apply(offset, entry, decoded)
+            out.write(totals.describe().encode())
+        else:
+            out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines)))
     out.flush()
     progress.print_summary({0: projection.history.digest})
 

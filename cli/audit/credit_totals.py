@@ -1,0 +1,84 @@
+"""`garant replay FILE --credits`: what a history comes to, for people."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+
+from services.sla.audit.evidence.results import Results, apply_entry
+from services.sla.audit.format_values import format_duration, format_local_time
+from services.sla.projections.sla_projection import SlaProjection
+from shared.codec import decode_entry_with_event
+from shared.events import Credit, DecodedEntry, DowntimeCorrected, EventRejected
+from shared.money import format_amount
+
+
+class CreditTotals:
+    """Applies journal entries to `projection`, and keeps what people want to know of the result."""
+
+    def __init__(self, projection: SlaProjection) -> None:
+        self._projection = projection
+        self._results = Results()
+        self._corrections: list[DowntimeCorrected] = []
+        self._rejected = 0
+
+    def apply(self, offset: int, data: bytes, decoded: DecodedEntry | None) -> None:
+        """Applies the next entry, like `SlaProjection.apply`."""
+        entry = decoded or decode_entry_with_event(data)
+        emitted, is_accepted = apply_entry(self._projection, offset, data, entry)
+        for event in emitted:
+            self._results.add(event)
+            self._rejected += isinstance(event, EventRejected)
+        if is_accepted and entry is not None and isinstance(entry.event, DowntimeCorrected):
+            self._corrections.append(entry.event)
+
+    def describe(self) -> str:
+        """The total of each credit, their sum in each currency, and the times that no probe has measured."""
+        return "".join(f"{line}\n" for line in self._lines())
+
+    def _lines(self) -> Iterator[str]:
+        history = self._projection.history
+        if history.position < 0:
+            yield "The file has no events."
+            return
+        zone = history.terms.zone
+        credits = sorted(self._results.credits.values(), key=lambda one: (one.subscription, one.period))
+        yield f"Credits as of {format_local_time(history.recorded_at, zone)}{'' if credits else ': none'}"
+        yield from describe_credits(credits)
+        for imported, heading in (False, "Corrected by a person"), (True, "Imported from a former monitor"):
+            if corrections := [one for one in self._corrections if one.imported is imported]:
+                yield f"\n{heading}"
+                yield from _columns((one.target, one.state, _span(one, zone)) for one in corrections)
+        if self._rejected:
+            yield f"\nEvents that were rejected and do not count: {self._rejected}. Replay without --credits."
+
+
+def describe_credits(credits: Sequence[Credit]) -> Iterator[str]:
+    """A line for each credit, and one for their sum in each currency."""
+    sums: Counter[str] = Counter()
+    for credit in credits:
+        sums[credit.currency] += credit.total
+    rows = [(one.credit, _reason(one), one.currency, format_amount(one.total)) for one in credits]
+    rows += [("total", "", currency, format_amount(total)) for currency, total in sorted(sums.items())]
+    width = max((len(row[-1]) for row in rows), default=0)
+    return _columns((*row[:-1], row[-1].rjust(width)) for row in rows)
+
+
+def _span(correction: DowntimeCorrected, zone: str) -> str:
+    return " to ".join(format_local_time(at, zone) for at in (correction.starts_at, correction.ends_at))
+
+
+def _reason(credit: Credit) -> str:
+    calculation = credit.calculation
+    if not credit.total:
+        return "taken back"
+    if credit.cause == "outage":
+        return f"down for {format_duration(calculation['down_ms'])}"
+    return f"uptime {calculation['uptime_percent']} %, promised {calculation['target_percent']} %"
+
+
+def _columns(rows: Iterable[Sequence[str]]) -> Iterator[str]:
+    table = list(rows)
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+    for row in table:
+        yield "  " + "  ".join(map(str.ljust, row, widths)).rstrip()

@@ -1,0 +1,57 @@
+"""`garant evidence`: writes one account's own history as a replay file, for the customer to keep."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from cli.audit.credit_totals import describe_credits
+from cli.audit.open_journal import open_journal
+from services.sla.audit.evidence.replay_file import make_evidence
+from shared import logs
+from shared.codec import encode
+from shared.time import format_instant
+
+
+@click.command()
+@click.argument("account")
+@click.option(
+    "--output",
+    required=True,
+    metavar="FILE",
+    type=click.Path(dir_okay=False, allow_dash=True),
+    help="Write to this file; - is standard output.",
+)
+@click.option("--archive", metavar="LOCATION", help="Read the journal in this archive instead of Kafka.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+def evidence(account: str, output: str, archive: str | None, as_json: bool) -> None:
+    """Write a customer's own history as a replay file.
+
+    From it alone, `garant replay FILE --credits` gives the total of each credit of ACCOUNT. It has nothing of
+    other customers or of staff. It is replayed before it is written: exit status 1 if the result differs.
+    """
+    logs.configure()
+    made = make_evidence(open_journal(archive), account)
+    if output == "-":
+        click.echo(made.content, nl=False)
+    else:
+        Path(output).write_bytes(made.content)
+    lines = made.content.count(b"\n")
+    if as_json:
+        credits = [
+            {"credit": one.credit, "total": one.total, "currency": one.currency} for one in made.credits
+        ]
+        summary = {"account": account, "file": output, "lines": lines, "through": made.through}
+        text = encode(summary | {"credits": credits, "targets": made.targets}).decode()
+    else:
+        text = "\n".join(
+            [
+                f"Wrote {lines:,} events of {account} up to {format_instant(made.through)} to {output}.",
+                f"Checked: it gives the same results as the journal, with {len(made.credits) or 'no'} "
+                f"credit{'' if len(made.credits) == 1 else 's'}.",
+                *describe_credits(made.credits),
+                *(f"In the file, {target} is called {name}." for target, name in made.targets.items()),
+            ]
+        )
+    click.echo(text, err=output == "-")

@@ -1,0 +1,89 @@
+"""Replays a journal partition with all its customers, and notes what of it is one account's."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from services.sla.audit.evidence.results import Results, apply_entry
+from services.sla.audit.journal import Journal
+from services.sla.journal_entries import RULES
+from services.sla.journal_routing import JournalRoutes
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.subscriptions import SubscriptionHistory
+from services.sla.projections.timeline import NEVER
+from shared import events
+from shared.codec import decode_entry_with_event
+from shared.topics import SUBSCRIPTION_EVENTS
+
+
+class Line(NamedTuple):
+    """An event, and when and at which offset the journal recorded it."""
+
+    recorded_at: int
+    offset: int
+    event: events.Event
+
+
+class AccountHistory(Struct):
+    """An account's part of a journal partition."""
+
+    history: History
+    """Of the whole partition."""
+    subscriptions: list[SubscriptionHistory] = []
+    lines: list[Line] = []
+    """The accepted events of its subscriptions and tickets."""
+    terms: list[Line] = []
+    """The accepted terms."""
+    ignored: set[int] = set()
+    """The offsets of all entries that were rejected or were repeats. In a file without the other customers,
+    some of them would be accepted."""
+    conclusions: set[int] = set()
+    """The offsets of the entries at which its months and credits were due, or changed."""
+
+
+def partitions_of(journal: Journal, account: str) -> list[int]:
+    """The partitions with the account's events: one, unless the first rules spread its subscriptions."""
+    partitions = journal.partition_sizes()
+    if len(partitions) == 1:
+        return list(partitions)
+    routes = JournalRoutes(len(partitions))
+    for partition in partitions:
+        for entry in journal.read_partition(partition):
+            if RULES in entry.headers:  # the first rules wrote no such header
+                break
+            routes.note_entry(entry)
+    return sorted({routes.partitions_for(SUBSCRIPTION_EVENTS, one, account)[0] for one in partitions})
+
+
+def replay_account(journal: Journal, partition: int, account: str, results: Results) -> AccountHistory:
+    """Replays a partition, and adds what follows for the account to `results`. Raises JournalCorrupted, and
+    the errors of `journal`."""
+    history = History(partition=partition)
+    projection, own, due = SlaProjection(history), AccountHistory(history), NEVER
+    for record in journal.read_partition(partition):
+        data = record.value or b""
+        entry = decode_entry_with_event(data)
+        emitted, is_accepted = apply_entry(projection, record.offset, data, entry)
+        for event in emitted:
+            if not isinstance(event, events.EventRejected) and event.account == account:
+                results.add(event)
+                if isinstance(event, events.MonthClosed | events.CreditGranted):
+                    own.conclusions.add(record.offset)
+        if may_be_rescheduled := due <= history.recorded_at:
+            own.conclusions.add(record.offset)
+        if entry is None or not is_accepted:
+            own.ignored.add(record.offset)
+        elif isinstance(entry.event, events.TermsPublished):
+            own.terms.append(Line(history.recorded_at, record.offset, entry.event))
+            may_be_rescheduled = True
+        elif getattr(entry.event, "account", None) == account:
+            own.lines.append(Line(history.recorded_at, record.offset, entry.event))
+            if isinstance(entry.event, events.SubscriptionStarted):
+                own.subscriptions.append(history.subscriptions[entry.event.subscription])
+            may_be_rescheduled = True
+        if may_be_rescheduled:
+            due = min((one.uptime_due or NEVER for one in own.subscriptions), default=NEVER)
+    return own

@@ -1,0 +1,110 @@
+"""Makes the replay file of one account, and checks that it leads to what the whole journal does."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from msgspec import Raw, Struct
+
+from services.sla.audit.evidence.account_history import Line, partitions_of, replay_account
+from services.sla.audit.evidence.account_lines import (
+    account_lines,
+    name_targets,
+    plans_by_version,
+    terms_lines,
+)
+from services.sla.audit.evidence.results import Results, differences
+from services.sla.audit.evidence.target_lines import target_lines
+from services.sla.audit.journal import Journal, KafkaJournal
+from services.sla.audit.worker_processes import run_tasks
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared import events
+from shared.codec import decode_line, encode, encode_entry
+from shared.errors import OperatorError
+from shared.settings import KafkaSettings
+from shared.time import Instant
+
+MEDIA_TYPE = "application/jsonl"
+_MAX_DIFFERENCES = 5
+
+
+class NoHistory(OperatorError):
+    """The journal has no event of the account."""
+
+
+class EvidenceDiffers(OperatorError):
+    """The file would not lead to the account's true results. The message is for staff."""
+
+
+class Evidence(Struct, frozen=True):
+    """An account's replay file."""
+
+    content: bytes
+    through: Instant
+    """When the last entry of the journal was recorded."""
+    credits: tuple[events.Credit, ...]
+    """The last revision of each credit that the file leads to."""
+    targets: dict[str, str]
+    """By the id of a target, what the file calls it. For staff."""
+
+
+class _FileLine(Struct, frozen=True):
+    recorded_at: Instant
+    event: Raw
+
+
+def make_evidence(journal: Journal, account: str) -> Evidence:
+    """Returns the account's replay file. It replays a whole partition: a service calls `fetch_evidence`.
+
+    Raises NoHistory, EvidenceDiffers, JournalCorrupted, and the errors of `journal`.
+    """
+    true = Results()
+    parts = [replay_account(journal, one, account, true) for one in partitions_of(journal, account)]
+    if not any(own.lines for own in parts):
+        raise NoHistory(
+            f"The journal has no subscription and no ticket of account {account!r}. Check the id with "
+            "`garant subscription list`."
+        )
+    latest = max(parts, key=lambda own: own.history.recorded_at)  # each has all terms and targets
+    names, plans = name_targets(parts), plans_by_version(parts)
+    lines = [
+        *terms_lines(latest, plans),
+        *(line for own in parts for line in account_lines(own, names, plans)),
+        *target_lines(journal, latest, [one for own in parts for one in own.subscriptions], names),
+    ]
+    lines.sort(key=lambda line: line[:2])
+    through = Instant(latest.history.recorded_at)
+    lines.append(Line(through, latest.history.position, events.ClockAdvanced()))
+    content = b"".join(
+        encode(_FileLine(Instant(line.recorded_at), Raw(encode(line.event)))) + b"\n" for line in lines
+    )
+    replayed = _replay(content)
+    if different := differences(true, replayed):
+        raise EvidenceDiffers(
+            f"There is no evidence for account {account}: its own history alone leads to another result than "
+            f"the whole journal for {', '.join(different[:_MAX_DIFFERENCES])}. The credits stand, and "
+            "`garant explain` proves each from the journal. Please report this as a bug."
+        )
+    return Evidence(content, through, tuple(replayed.credits.values()), names)
+
+
+def _replay(content: bytes) -> Results:
+    projection, results = SlaProjection(History()), Results()
+    for offset, line in enumerate(map(decode_line, content.splitlines())):
+        for event, _ in projection.apply(offset, encode_entry(line.recorded_at, line.event)):
+            results.add(event)
+    return results
+
+
+def fetch_evidence(settings: KafkaSettings, account: str) -> Evidence:
+    """Makes the account's replay file from Kafka, in a process of its own, and waits for it. Raises like
+    `make_evidence`, and ProcessKilled."""
+    results = run_tasks([partial(_from_kafka, settings, account)], 2, (__name__,))
+    [evidence] = [evidence for _, evidence in results if evidence is not None]
+    return evidence
+
+
+def _from_kafka(settings: KafkaSettings, account: str) -> Iterator[Evidence]:
+    yield make_evidence(KafkaJournal(settings), account)

@@ -1,0 +1,75 @@
+"""Where a history has led: the last revision of each credit, month, deadline and quota year."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from msgspec import Struct
+
+from services.sla.projections.sla_projection import SlaProjection
+from shared import events
+
+
+class Results(Struct):
+    """The last events of their kind."""
+
+    credits: dict[str, events.Credit] = {}
+    months: dict[tuple[str, str], events.MonthClosed] = {}
+    """By subscription and month."""
+    deadlines: dict[str, events.ResponseDue] = {}
+    """By ticket."""
+    responses: dict[str, events.ResponseMet | events.ResponseMissed | events.ResponseLate] = {}
+    """By ticket."""
+    quota: dict[tuple[str, date], events.QuotaOpened | events.QuotaUsed] = {}
+    """By subscription and the first day of the year."""
+
+    def add(self, event: events.EmittedEvent) -> None:
+        """Takes note of the next event that the projection has emitted."""
+        match event:
+            case events.CreditGranted():
+                self.credits[event.credit] = event
+            case events.MonthClosed():
+                self.months[event.subscription, event.month] = event
+            case events.ResponseDue():
+                self.deadlines[event.ticket] = event
+            case events.ResponseMet() | events.ResponseMissed() | events.ResponseLate():
+                self.responses[event.ticket] = event
+            case events.QuotaOpened() | events.QuotaUsed():
+                self.quota[event.subscription, event.year_starts_on] = event
+
+
+def apply_entry(
+    projection: SlaProjection, offset: int, data: bytes, entry: events.DecodedEntry | None
+) -> tuple[list[events.EmittedEvent], bool]:
+    """Applies a journal record, which decodes to `entry`. Returns the events that it causes, and whether its
+    own event counts: it is neither rejected nor a repeat."""
+    sources = projection.history.sources.copy()
+    emitted = [event for event, _ in projection.apply(offset, data, entry)]
+    is_new = entry is not None and (entry.source is None or projection.history.sources != sources)
+    return emitted, is_new and not any(isinstance(event, events.EventRejected) for event in emitted)
+
+
+def differences(one: Results, other: Results) -> list[str]:
+    """Names all that has come out differently. The revisions on the way there do not count."""
+    first, second = _figures(one), _figures(other)
+    return [name for name in first | second if first.get(name) != second.get(name)]
+
+
+def _figures(results: Results) -> dict[str, object]:
+    """A credit that was taken back is as good as none, and so is a month without time in service."""
+    figures: dict[str, object] = {}
+    for name, credit in results.credits.items():
+        if credit.total:
+            figures[f"credit {name}"] = credit.total, credit.currency
+    for (subscription, name), month in results.months.items():
+        if month.window_ms:
+            times = month.window_ms, month.excluded_ms, month.unmeasured_ms, month.down_ms
+            figures[f"month {name} of {subscription}"] = times, month.uptime_percent, month.met, month.quarter
+    for ticket, deadline in results.deadlines.items():
+        response = results.responses.get(ticket)
+        outcome = type(response), getattr(response, "at", None)
+        figures[f"deadline of ticket {ticket}"] = deadline.due_at, outcome
+    for (subscription, year), quota in results.quota.items():
+        if quota.quota_minutes or quota.used_minutes:
+            figures[f"quota of {subscription} from {year}"] = quota.quota_minutes, quota.used_minutes
+    return figures
