@@ -17,11 +17,13 @@ import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
 
+from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.status.api import build_api, only_when
 from services.status.consumer import EventConsumer
 from services.status.event_publisher import EventPublisher
 from services.status.figures.account_api import account_routes
+from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
 from services.status.figures.follow_journal import follow_journal
 from services.status.gauges import keep_gauges
 from services.status.maintenance_api import maintenance_routes
@@ -126,6 +128,7 @@ async def _run(
     results = LatestResults(kafka, clock, projection.note_declaration)
     views = TargetViews(projection, results, settings.silent_after_ms)
     replica = JournalReplica()
+    budgets = BudgetBook(replica)
     more_routes = (
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
         only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
@@ -135,6 +138,8 @@ async def _run(
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock),
+        account_budget_routes(replica, clock),
+        budget_routes(budgets),
     )
     api = build_api(
         engine,
@@ -148,7 +153,7 @@ async def _run(
         consumer.check_caught_up,
         lacks_page,
     )
-    add_portal_routes(api, account_routes(replica, clock))
+    add_portal_routes(api, account_routes(replica, clock), account_budget_routes(replica, clock))
     dispatcher = Dispatcher(engine, clock)
     support = SupportClient(
         settings.support_url,
@@ -186,6 +191,7 @@ async def _run(
         "results": results.run(),
         "figures": follow_journal(replica, kafka, clock),
         "gauges": keep_gauges(consumer, projection, views, replica, clock),
+        "budgets": keep_budgets(budgets, replica, clock),
         "writer": writer.run(partial(heartbeat.beat, "writer")),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }

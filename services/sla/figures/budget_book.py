@@ -1,0 +1,241 @@
+"""Every current error budget. One is computed again only when an event concerns it, while a target is
+down, and when time alone changes it; and then once for all subscriptions that differ only in price."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from datetime import date
+from typing import Any
+
+from services.sla.figures.budget_prices import Payer, payer_between
+from services.sla.figures.budgets import BudgetGroup, Standing, compute_budgets, dates_that_matter
+from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.history import History
+from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
+from services.sla.projections.timeline import NEVER, TimelineState
+from shared import calendar, events
+from shared.errors import Unavailable
+from shared.terms import PerDay
+from shared.time import MINUTE
+
+_SLICE_S = 0.01
+_WHILE_UNMEASURED_MS = 10 * MINUTE
+"""Unmeasured time takes from a budget only the share that the terms allow of it: seconds in so long."""
+_ABOUT_A_TARGET = (
+    events.TargetStateChanged,
+    events.DowntimeCorrected,
+    events.MaintenanceAnnounced,
+    events.MaintenanceCancelled,
+)
+_ABOUT_A_SUBSCRIPTION = (events.SubscriptionStarted, events.SubscriptionChanged, events.SubscriptionCancelled)
+
+
+class _Cohort:
+    """Subscriptions of a partition with the same targets, plans and service window within `dates`."""
+
+    def __init__(self, key: Hashable, partition: int, dates: tuple[date, date], targets: set[str]) -> None:
+        self.key, self.partition, self.dates, self.targets = key, partition, dates, tuple(targets)
+        self.members: dict[str, Payer] = {}
+        self.payers: list[Payer] = []
+        """The members in order; empty after they have changed."""
+        self.group: BudgetGroup | None = None
+        self.until = 0
+        """Until when `group` holds if no event concerns it (ms)."""
+        self.watched: tuple[str, ...] = ()
+        """The targets of today."""
+        self.overdue_at = NEVER
+        """When the next report about one of them is overdue, as far as was known (ms)."""
+
+
+class BudgetBook:
+    """One thread calls `update` every few seconds; any thread can ask for `groups`."""
+
+    def __init__(self, replica: JournalReplica) -> None:
+        self._replica = replica
+        self._generation: int | None = None
+        self._groups: list[BudgetGroup] | None = None
+        self._forget()
+        replica.listen(self._note_entry)
+
+    def groups(self) -> Sequence[BudgetGroup]:
+        """All budgets, the tightest first: the same object for as long as none has changed. It does not wait.
+        Raises Unavailable."""
+        groups, is_current = self._groups, self._generation == self._replica.generation
+        if groups is None or not is_current or self._replica.problem:
+            problem = self._replica.problem or "they are still being computed"
+            raise Unavailable(f"Error budgets are not available: {problem}. Try again in a minute.")
+        return groups
+
+    def update(self, now: int) -> None:
+        """Brings the budgets to `now` (ms). It lets others read in between. Raises Unavailable."""
+        if self._generation != self._replica.generation:
+            with self._replica.reading() as histories:
+                self._groups, self._generation = None, self._replica.generation
+                self._forget()
+                self._unplaced = {
+                    (number, name) for number in histories for name in histories[number].subscriptions
+                }
+        elif self._groups is not None and not self._unplaced and now < self._next_due:
+            return
+        histories_now: dict[int, History] = {}
+        steps, is_done = self._steps(histories_now, now), False
+        while not is_done:
+            with self._replica.reading() as histories:
+                if self._generation != self._replica.generation:
+                    return
+                histories_now.update(histories)
+                pause_at = time.monotonic() + _SLICE_S
+                is_done = all(time.monotonic() < pause_at for _ in steps)
+            time.sleep(0 if is_done else _SLICE_S / 5)  # a lock is not fair to those who wait
+        found = [cohort.group for cohort in self._cohorts.values() if cohort.group is not None]
+        if self._groups is None or set(found) != set(self._groups):
+            self._groups = sorted(found, key=_tightness)
+
+    def reset(self) -> None:
+        """Gives up all budgets, after an `update` has failed. The next one begins anew."""
+        self._generation = None
+
+    def _forget(self) -> None:
+        self._cohorts: dict[Hashable, _Cohort] = {}
+        self._cohort_of: dict[tuple[int, str], _Cohort] = {}
+        self._by_target: dict[tuple[int, str], list[_Cohort]] = defaultdict(list)
+        self._silent: dict[int, set[str]] = defaultdict(set)
+        """By partition, the targets whose reports are overdue."""
+        self._unplaced: set[tuple[int, str]] = set()
+        self._next_due = 0
+
+    def _note_entry(self, history: History, entry: events.DecodedEntry | None, _: object) -> None:
+        if entry is None or self._generation != self._replica.generation:
+            return
+        event, partition = entry.event, history.partition
+        if isinstance(event, _ABOUT_A_TARGET):
+            self._target_changed(partition, event.target)
+        elif isinstance(event, events.TargetsObserved | events.TargetObserved):
+            if silent := self._silent[partition]:
+                names = event.targets if isinstance(event, events.TargetsObserved) else (event.target,)
+                for name in silent.intersection(names):
+                    silent.remove(name)
+                    self._target_changed(partition, name)
+        elif isinstance(event, _ABOUT_A_SUBSCRIPTION) and event.subscription in history.subscriptions:
+            self._unplaced.add((partition, event.subscription))
+        elif isinstance(event, events.TermsPublished):
+            self._unplaced.update((partition, name) for name in history.subscriptions)
+
+    def _target_changed(self, partition: int, target: str) -> None:
+        for cohort in self._by_target.get((partition, target), ()):
+            cohort.until = self._next_due = 0
+
+    def _steps(self, histories: Mapping[int, History], now: int) -> Iterator[None]:
+        """Does what is due. Entries can be applied wherever it yields: they are noted for the next update."""
+        self._next_due = 0
+        dates: dict[Hashable, tuple[date, date]] = {}
+        standings: dict[Any, Standing] = {}
+
+        def dates_of(history: History, subscription: SubscriptionHistory) -> tuple[date, date]:
+            key = history.partition, history.position, _targets_and_plans(subscription), subscription.ends_on
+            if key not in dates:
+                dates[key] = dates_that_matter(history, subscription, now)
+            return dates[key]
+
+        while True:
+            while self._unplaced:
+                partition, name = self._unplaced.pop()
+                subscription = histories[partition].subscriptions[name]
+                self._place(partition, subscription, dates_of(histories[partition], subscription))
+                yield
+            for cohort in [each for each in self._cohorts.values() if min(each.until, each.overdue_at) <= now]:
+                history = histories[cohort.partition]
+                if cohort.until <= now or not self._watch_reports(cohort, history, now):
+                    cohort.payers = cohort.payers or [cohort.members[name] for name in sorted(cohort.members)]
+                    if dates_of(history, cohort.payers[0].source) == cohort.dates:
+                        yield from self._compute(cohort, history, now, standings)
+                    else:
+                        self._unplaced.update((cohort.partition, name) for name in cohort.members)
+                yield
+            if not self._unplaced:
+                break
+        due = (min(each.until, each.overdue_at) for each in self._cohorts.values())
+        self._next_due = min(due, default=NEVER)
+
+    def _place(self, partition: int, subscription: SubscriptionHistory, dates: tuple[date, date]) -> None:
+        name = subscription.subscription
+        if (before := self._cohort_of.get((partition, name))) is not None:
+            del before.members[name]
+            before.payers, before.until = [], 0
+            if not before.members:
+                del self._cohorts[before.key]
+                for target in before.targets:
+                    self._by_target[partition, target].remove(before)
+        window = max(subscription.starts_on, dates[0]), min(subscription.ends_on or date.max, dates[1])
+        key = partition, dates, window, _targets_and_plans(subscription)
+        if (cohort := self._cohorts.get(key)) is None:
+            cohort = self._cohorts[key] = _Cohort(key, partition, dates, all_targets(subscription))
+            for target in cohort.targets:
+                self._by_target[partition, target].append(cohort)
+        cohort.members[name] = payer_between(subscription, *dates)
+        cohort.payers, cohort.until = [], 0
+        self._cohort_of[partition, name] = cohort
+
+    def _compute(
+        self, cohort: _Cohort, history: History, now: int, standings: dict[Any, Standing]
+    ) -> Iterator[None]:
+        """It gives up at a member that has changed meanwhile, which cannot stand for the others."""
+        if (cohort.partition, cohort.payers[0].subscription) in self._unplaced:
+            return
+        group = compute_budgets(history, cohort.payers, cohort.dates, now, standings)
+        cohort.watched = tuple(group.states) if group else ()
+        cohort.until = _holds_until(group, history, now)
+        self._watch_reports(cohort, history, now)
+        for payer in cohort.payers:
+            if group is not None and payer.rates not in group.standing.credits:
+                if (cohort.partition, payer.subscription) in self._unplaced:
+                    return
+                group.standing.add_rates(history, payer)
+                yield
+        cohort.group = group
+
+    def _watch_reports(self, cohort: _Cohort, history: History, now: int) -> bool:
+        """Notes when the next report is overdue. Returns whether none is."""
+        cohort.overdue_at, are_all_probed = NEVER, True
+        for name in cohort.watched:
+            timeline = history.targets.get(name)
+            if timeline is not None and timeline.observed_until + REPORT_OVERDUE_MS > now:
+                cohort.overdue_at = min(cohort.overdue_at, timeline.observed_until + REPORT_OVERDUE_MS)
+            else:
+                self._silent[cohort.partition].add(name)
+                are_all_probed = False
+        return are_all_probed
+
+
+def _targets_and_plans(subscription: SubscriptionHistory) -> Hashable:
+    """The first of each also count before their day."""
+    targets, plans = subscription.targets, subscription.plans
+    return *targets.values, *targets.days[1:], plans and (*plans.values, *plans.days[1:])
+
+
+def _holds_until(group: BudgetGroup | None, history: History, now: int) -> int:
+    """When time alone changes the budgets (ms). Prices, targets, plans and terms change at midnight."""
+    zone = history.terms.zone
+    midnight = calendar.next_day_start(calendar.local_date(now, zone), zone)
+    if group is None:
+        return midnight
+    if group.down_targets:
+        return now + 1
+    instants, standing = [midnight], group.standing
+    if any(state is not TimelineState.UP for state in group.states.values()):
+        instants.append(now + _WHILE_UNMEASURED_MS)
+    # From then on, an outage that begins would not be over in time to cost the same.
+    limit = midnight if isinstance(standing.promise.credit, PerDay) else standing.ends_at
+    instants += [now + limit - each.until + 1 for each in (standing.breach, standing.next_step) if each]
+    for timeline in filter(None, map(history.targets.get, group.states)):
+        instants += [at + 1 for at in timeline.changed_at[-2:]]
+        if timeline.corrected_until >= now:
+            instants += [at + 1 for each in timeline.corrections for at in (each.starts_at, each.ends_at)]
+    return min(at for at in instants if at > now)
+
+
+def _tightness(group: BudgetGroup) -> tuple[int, int, str]:
+    return -group.standing.used_percent, group.standing.left_ms, group.payers[0].subscription

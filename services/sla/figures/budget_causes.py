@@ -1,0 +1,50 @@
+"""Budgets summed up by the target that uses them: one line for a cause, however many customers it has."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+
+from services.sla.figures.budgets import BudgetGroup
+from shared.figures.budget import BudgetCause, Stake
+
+
+def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
+    """Targets that are down come first; otherwise the order of the `groups` is kept."""
+    by_cause: dict[str | None, list[BudgetGroup]] = defaultdict(list)
+    for group in groups:
+        by_cause[group.cause].append(group)
+    return sorted(by_cause.values(), key=lambda own: not any(group.is_down for group in own))
+
+
+def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
+    """What groups with the same cause amount to."""
+    standings = [group.standing for group in groups]
+    down = [group for group in groups if group.is_down]
+    return BudgetCause(
+        target=groups[0].cause,
+        periods=sorted({each.period for each in standings}),
+        customers=len({payer.account for group in groups for payer in group.payers}),
+        subscriptions=sum(len(group.payers) for group in groups),
+        missed=sum(len(group.payers) for group in groups if group.standing.is_missed),
+        used_percent=max(each.used_percent for each in standings),
+        left_ms=min((each.left_ms for each in standings if not each.is_missed), default=None),
+        down_since=min((each.standing.outage[0][0] for each in down if each.standing.outage), default=None),
+        runs_out_at=min((each.runs_out_at for each in down if each.runs_out_at is not None), default=None),
+        stakes=sum_stakes(groups),
+    )
+
+
+def sum_stakes(groups: Iterable[BudgetGroup]) -> list[Stake]:
+    """The money in these budgets, by currency."""
+    by_currency: dict[str, list[tuple[int, int, int]]] = defaultdict(list)
+    for group in groups:
+        for currency, amounts in group.stakes.items():
+            by_currency[currency].append(amounts)
+    stakes = []
+    for currency in sorted(by_currency):
+        expected, breach, first = map(sum, zip(*by_currency[currency], strict=True))
+        stakes.append(
+            Stake(currency=currency, expected_credit=expected, breach_credit=breach, first_credit=first)
+        )
+    return stakes

@@ -1,0 +1,132 @@
+"""How an open period would close if an outage lasted from now until some instant, and all after it was up."""
+
+from __future__ import annotations
+
+from datetime import date
+from decimal import Decimal
+from fractions import Fraction
+
+from msgspec import Struct
+
+from services.sla.projections.availability import Availability, Span, SubscriptionView
+from services.sla.projections.credit_amounts import CreditAmount, DownSpan, clip, total_ms
+from services.sla.projections.findings import count_outages
+from services.sla.projections.outages import counted_downtime, find_outages, outage_credit, terms_of_outage
+from services.sla.projections.periods import period_bounds
+from services.sla.projections.spans import join_equal
+from services.sla.projections.uptime import Shortfall, left_out_ms, shortfall_credit
+from shared.terms import Exact, PerDay, Tiers, UptimeTerms
+from shared.time import HOUR, MINUTE
+
+
+class Closing(Struct, frozen=True):
+    """The period at its close, before any price, after an outage `until` an instant (ms)."""
+
+    until: int
+    month: date
+    """The one with which the period closes."""
+    measured_ms: int
+    down_spans: list[DownSpan]
+    """What counts in the period."""
+    shortfall: Shortfall | None
+    """None where the promise is kept."""
+    long_outages: list[list[DownSpan]]
+    """Those that touch the period and earn a credit of their own."""
+
+    def allowed_ms(self, percent: Decimal) -> int:
+        """The most downtime with which the uptime is not below `percent`."""
+        return self.measured_ms * (100 - Fraction(percent)) // 100
+
+    def credits(self, view: SubscriptionView) -> list[CreditAmount]:
+        """What the period's downtime earns at the prices of a subscription."""
+        earned = [outage_credit(view, each) for each in self.long_outages]
+        return [*earned, shortfall_credit(view, self.month, self.shortfall)] if self.shortfall else earned
+
+
+class Scenarios:
+    """The ways in which the period that closes with `month` can go on from `now`. `up` and `down` are the
+    availability if the targets are up from then on, and if they are down."""
+
+    def __init__(
+        self, view: SubscriptionView, month: date, now: int, up: list[Span], down: list[Span]
+    ) -> None:
+        self._view, self._month, self._now, self._up, self._down = view, month, now, up, down
+        self._start, self._end = period_bounds(view, month)
+        promise = view.terms_of(month).terms.uptime
+        assert promise is not None  # noqa: S101 - or there would be no budget
+        self.promise: UptimeTerms = promise
+        outages = (each.down_spans for each in find_outages(down, True))
+        self.outage: list[DownSpan] = next((each for each in outages if each[-1][1] >= now), [])
+        """The outage that goes on, or begins now, with all the time that it can still take."""
+        self.present = self.closing(now)
+
+    def closing(self, until: int) -> Closing:
+        view = self._view
+        spans = join_equal(
+            [(begins, min(ends, until), state) for begins, ends, state in self._down if begins < until]
+            + [(max(begins, until), ends, state) for begins, ends, state in self._up if ends > until]
+        )
+        findings = count_outages(view, spans, [each.down_spans for each in find_outages(spans, True)])
+        figures, shortfall = findings.of_month(view, self._month)
+        judged = figures.quarter or figures
+        down = [(begins, ends) for begins, ends, state in findings.spans if state is Availability.DOWN]
+        return Closing(
+            until,
+            self._month,
+            judged.window_ms - judged.unmeasured_ms - left_out_ms(judged.excluded_ms, self.promise),
+            clip(down, self._start, self._end),
+            shortfall,
+            [each for each in findings.long_outages if clip(each, self._start, self._end)],
+        )
+
+    def further_ms(self, closing: Closing) -> int:
+        """The downtime from now on that leads to `closing`."""
+        return total_ms(clip(self.outage, self._now, closing.until))
+
+    def first_below(self, percent: Decimal) -> Closing | None:
+        """The shortest outage with which the uptime falls below `percent`; None if the period ends first."""
+        if not self.outage:
+            return None
+        own = counted_downtime(self._view, so_far) if (so_far := self.outage_until(self._now)) else []
+        of_others_ms = total_ms(self.present.down_spans) - total_ms(clip(own, self._start, self._end))
+        earlier_ms = total_ms(self.outage_until(self._start))
+        allowed_ms = self.present.allowed_ms(percent)
+        while (until := self.counts_more_at(earlier_ms + allowed_ms - of_others_ms)) is not None:
+            closing = self.closing(until)
+            if total_ms(closing.down_spans) > closing.allowed_ms(percent):
+                return closing
+            if closing.allowed_ms(percent) == allowed_ms:
+                break
+            # Downtime beyond the limit of maintenance is measured time, so it allows a little more.
+            allowed_ms = closing.allowed_ms(percent)
+        return None
+
+    def next_step(self, missed: Closing) -> Closing | None:
+        """The next outage after that of a `missed` period with which the rule of its credit gives more."""
+        rule, until = self.promise.credit, None
+        if isinstance(rule, Tiers):
+            down_ms = total_ms(missed.down_spans)
+            ahead = [
+                each.below_percent for each in rule.tiers if down_ms <= missed.allowed_ms(each.below_percent)
+            ]
+            return self.first_below(max(ahead)) if ahead else None
+        if self.outage and isinstance(rule, PerDay):
+            until = self.counts_more_at(rule.longer_than_minutes * MINUTE)
+        elif self.outage and isinstance(rule, Exact):
+            until = self.counts_more_at(total_ms(self.outage_until(missed.until)) + HOUR - 1)
+        return self.closing(until) if until is not None and until > missed.until else None
+
+    def outage_until(self, until: int) -> list[DownSpan]:
+        return clip(self.outage, 0, until)
+
+    def counts_more_at(self, down_ms: int) -> int | None:
+        """The first instant at which more than `down_ms` of the outage count; None if it ends before."""
+        needed_ms = down_ms + 1
+        if (rules := terms_of_outage(self._view, self.outage[0][0]).terms.uptime) is not None:
+            needed_ms += -needed_ms % (rules.step_minutes * MINUTE or 1)
+            needed_ms = max(needed_ms, rules.min_outage_minutes * MINUTE)
+        for begins, ends in self.outage:
+            if needed_ms <= ends - begins:
+                return begins + needed_ms
+            needed_ms -= ends - begins
+        return None

@@ -1,0 +1,285 @@
+"""The error budget of the open month or quarter, for subscriptions that differ in nothing but their price."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from datetime import date
+from functools import cached_property
+from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from services.sla.figures.budget_prices import Payer, UnitCredits, before_rounding, payer_between
+from services.sla.figures.budget_scenarios import Closing, Scenarios
+from services.sla.figures.present_timelines import lasting_until, staying_up
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.availability import (
+    Availability,
+    SubscriptionView,
+    availability_between,
+    target_periods,
+)
+from services.sla.projections.credit_amounts import DownSpan, total_ms
+from services.sla.projections.findings import findings_since
+from services.sla.projections.history import History
+from services.sla.projections.outages import counted_downtime, outage_credit, terms_of_outage
+from services.sla.projections.periods import has_window, month_name, period_bounds, period_of
+from services.sla.projections.subscriptions import SubscriptionHistory, all_targets, is_active
+from services.sla.projections.timeline import NEVER, Timeline, TimelineState, add_correction, spans_between
+from shared import calendar
+from shared.errors import NotFound
+from shared.events import DowntimeCorrected
+from shared.figures.budget import Budget, NextCredit, OngoingOutage, TargetDowntime
+from shared.time import HOUR, Instant
+
+_LONG_AGO = date(1970, 1, 1)
+
+
+class Credits(Struct, frozen=True):
+    """What the period earns as things stand, after the smallest breach, and at the next step; and what the
+    ongoing outage earns by itself."""
+
+    expected: UnitCredits
+    breach: UnitCredits
+    next_step: UnitCredits
+    outage: UnitCredits
+
+
+class Standing:
+    """All of a budget that follows from availability and terms, whatever the targets' names and the price."""
+
+    def __init__(self, view: SubscriptionView, month: date, now: int, scenarios: Scenarios) -> None:
+        present, self.promise = scenarios.present, scenarios.promise
+        self.as_of, self.plan = now, view.terms_of(month).plan
+        self.period = calendar.quarter_name(month) if view.quarter_terms(month) else month_name(month)
+        self.ends_at = min(period_bounds(view, month)[1], view.window_end)
+        self.present = present
+        self.allowed_ms = present.allowed_ms(self.promise.target_percent)
+        self.used_ms = total_ms(present.down_spans)
+        self.left_ms = max(self.allowed_ms - self.used_ms, 0)
+        self.is_missed = present.shortfall is not None
+        self.used_percent = self.used_ms * 100 // self.allowed_ms if self.allowed_ms else 100 * self.is_missed
+        self.breach = None if self.is_missed else scenarios.first_below(self.promise.target_percent)
+        self.longest_outage_ms = self.breach and scenarios.further_ms(self.breach) - 1
+        missed = present if self.is_missed else self.breach
+        self.next_step = missed and scenarios.next_step(missed)
+        self.next_step_ms = scenarios.further_ms(self.next_step) if self.next_step else 0
+        self.outage = scenarios.outage_until(now)
+        """The down spans of the outage that has not ended."""
+        self.threshold_ms: int | None = None
+        self.earns_credit_at: int | None = None
+        self._credited: list[DownSpan] = []
+        if self.outage and (rule := terms_of_outage(view, self.outage[0][0]).terms.outage):
+            self.threshold_ms = rule.longer_than_hours * HOUR
+            self.earns_credit_at = scenarios.counts_more_at(self.threshold_ms)
+            if self.earns_credit_at is not None:
+                self._credited = counted_downtime(
+                    view, scenarios.outage_until(max(self.earns_credit_at, now))
+                )
+        self.credits: dict[Hashable, Credits] = {}
+        """By `Payer.rates`."""
+
+    def add_rates(self, history: History, payer: Payer) -> None:
+        """Computes the credits for the payer and all with its rates."""
+        if payer.rates not in self.credits:
+            view = SubscriptionView(payer.unit, {}, history.terms)
+
+            def earned(closing: Closing | None) -> UnitCredits:
+                return before_rounding(closing.credits(view)) if closing else ()
+
+            own = before_rounding([outage_credit(view, self._credited)] if self._credited else [])
+            closings = self.present, self.breach, self.next_step
+            self.credits[payer.rates] = Credits(*map(earned, closings), own)  # type: ignore[call-arg]
+
+
+class BudgetGroup:
+    """The budgets of `payers`, which differ only in money. It never changes, so any thread can read it."""
+
+    def __init__(
+        self,
+        standing: Standing,
+        payers: Sequence[Payer],
+        states: Mapping[str, TimelineState],
+        used_by: Counter[str],
+        is_in_maintenance: bool,
+    ) -> None:
+        self.standing, self.payers, self.is_in_maintenance = standing, payers, is_in_maintenance
+        self.states = states
+        """Those of the targets that the subscriptions have now."""
+        self.used_by = sorted((+used_by).items(), key=lambda each: (-each[1], each[0]))
+        """Targets with their downtime that counts (ms), the one with the most first."""
+        self.down_targets = [name for name, state in states.items() if state is TimelineState.DOWN]
+        self.is_down = bool(self.down_targets) and not is_in_maintenance
+        suspects = self.down_targets if self.is_down else list(+used_by)
+        self.cause = min(suspects, key=lambda name: (-used_by[name], name), default=None)
+        """The target that is using the budget now, or else has used most of it."""
+        self.runs_out_at = standing.breach.until - 1 if standing.breach and self.down_targets else None
+
+    def budgets(self) -> Iterator[Budget]:
+        return map(self.budget, self.payers)
+
+    def budget(self, payer: Payer) -> Budget:
+        standing = self.standing
+        expected, breach, further = self._amounts(payer)
+        outage = None
+        if standing.outage and self.down_targets:
+            own = standing.credits[payer.rates].outage
+            outage = OngoingOutage(
+                starts_at=standing.outage[0][0],
+                down_ms=total_ms(standing.outage),
+                threshold_ms=standing.threshold_ms,
+                earns_credit_at=standing.earns_credit_at,
+                credit=payer.total(own) if own else None,
+            )
+        return Budget(
+            account=payer.account,
+            subscription=payer.subscription,
+            plan=standing.plan,
+            period=standing.period,
+            ends_at=standing.ends_at,
+            as_of=standing.as_of,
+            target_percent=str(standing.promise.target_percent),
+            allowed_ms=standing.allowed_ms,
+            used_ms=standing.used_ms,
+            left_ms=standing.left_ms,
+            used_percent=standing.used_percent,
+            is_missed=standing.is_missed,
+            longest_outage_ms=standing.longest_outage_ms,
+            targets=list(self.states),
+            used_by=[TargetDowntime(target=name, down_ms=down_ms) for name, down_ms in self.used_by],
+            down_targets=self.down_targets,
+            is_in_maintenance=self.is_in_maintenance,
+            runs_out_at=self.runs_out_at,
+            currency=payer.currency,
+            expected_credit=expected,
+            breach_credit=breach if standing.breach else None,
+            next_credit=NextCredit(after_ms=standing.next_step_ms, credit=further)
+            if further > breach
+            else None,
+            outage=outage,
+        )
+
+    @cached_property
+    def stakes(self) -> dict[str, tuple[int, int, int]]:
+        """By currency, the sums of a `Stake` in its order (hundredths)."""
+        sums: dict[str, tuple[int, int, int]] = {}
+        for payer in self.payers:
+            expected, breach, further = self._amounts(payer)
+            first = 0 if self.standing.is_missed else breach or further
+            before = sums.get(payer.currency, (0, 0, 0))
+            sums[payer.currency] = before[0] + expected, before[1] + breach, before[2] + first
+        return sums
+
+    def _amounts(self, payer: Payer) -> tuple[int, int, int]:
+        """The expected credit, and what the smallest breach and the next step add to it."""
+        credits = self.standing.credits[payer.rates]
+        expected = payer.total(credits.expected)
+        breach, further = payer.total(credits.breach), payer.total(credits.next_step)
+        return expected, max(breach - expected, 0), max(further - expected, 0)
+
+
+def dates_that_matter(history: History, subscription: SubscriptionHistory, now: int) -> tuple[date, date]:
+    """The first date on which anything can bear on the budget at `now` of a subscription with these targets
+    and plans, whenever it began, and the first date after all that is looked ahead to."""
+    timelines = {name: lasting_until(each, now) for name, each in _timelines(history, subscription).items()}
+    view = SubscriptionView(replace(subscription, starts_on=_LONG_AGO, months={}), timelines, history.terms)
+    month = calendar.month_of(calendar.local_date(now, view.zone))
+    first, count = (calendar.quarter_of(month), 3) if view.uses.quarters else (month, 1)
+    # An outage can have begun in an earlier period, and can last into the next one.
+    since = min(first, findings_since(view, calendar.day_start(first, view.zone), now)[0])
+    if view.uses.maintenance_limit and any(each.maintenance for each in timelines.values()):
+        since = since.replace(month=1)
+    return calendar.quarter_of(since) if view.uses.quarters else since, calendar.add_months(first, count + 1)
+
+
+def compute_budgets(
+    history: History, payers: Sequence[Payer], dates: tuple[date, date], now: int, shared: dict[Any, Standing]
+) -> BudgetGroup | None:
+    """The budgets of payers with the same targets, plans and service window within the `dates` that matter;
+    None where they have no uptime promise at `now`. Each payer's rates have yet to be added to the standing.
+
+    Calls with the same `now` can share `shared`: most servers of their own have seen the same.
+    """
+    subscription, zone = payers[0].source, history.terms.zone
+    today, timelines = calendar.local_date(now, zone), _timelines(history, subscription)
+    rising = {name: staying_up(each, now) for name, each in timelines.items()}
+    view = SubscriptionView(subscription, rising, history.terms)
+    if not is_active(subscription, today) or (month := _closing_month(view, today)) is None:
+        return None
+    start, end = (calendar.day_start(day, zone) for day in dates)
+    states = {
+        name: spans_between(rising[name], now - 1, now, view.bridge_ms)[0][2]
+        for name in subscription.targets.on(today)
+    }
+    failing = [name for name, state in states.items() if state is TimelineState.DOWN]
+    falling = rising | {name: _staying_down(rising[name], now, end) for name in failing or rising}
+    up = availability_between(view, start, end)
+    down = availability_between(SubscriptionView(subscription, falling, history.terms), start, end)
+    plans = subscription.plans and (*subscription.plans.values, *subscription.plans.days[1:])
+    key = month, len(history.terms.accepted), plans, tuple(up), tuple(down)
+    if (standing := shared.get(key)) is None:
+        standing = shared[key] = Standing(view, month, now, Scenarios(view, month, now, up, down))
+    if not standing.present.measured_ms:
+        return None
+    is_excluded = any(
+        begins < now <= ends for begins, ends, state in up if state is Availability.EXCLUDED_DOWN
+    )
+    return BudgetGroup(standing, payers, states, _used_by(view, standing.present.down_spans), is_excluded)
+
+
+def read_account_budgets(replica: JournalReplica, account: str, now: int) -> list[Budget]:
+    """Those of an account's subscriptions that have one, the tightest first. Raises NotFound for an account
+    without any subscription or ticket, and Unavailable."""
+    with replica.reading() as histories:
+        if not (owned := replica.ids_of(account)):
+            raise NotFound(f"account {account} has no subscription and no ticket")
+        found = [
+            budget_of(histories[number], histories[number].subscriptions[name], now)
+            for number, ids in owned.items()
+            for name in ids.subscriptions
+        ]
+    return sorted(filter(None, found), key=lambda each: (-each.used_percent, each.left_ms, each.subscription))
+
+
+def budget_of(history: History, subscription: SubscriptionHistory, now: int) -> Budget | None:
+    """None for a subscription that is not in service at `now`, or has no uptime promise or no target in the
+    period."""
+    dates = dates_that_matter(history, subscription, now)
+    payer = payer_between(subscription, *dates)
+    if (group := compute_budgets(history, [payer], dates, now, {})) is None:
+        return None
+    group.standing.add_rates(history, payer)
+    return group.budget(payer)
+
+
+def _timelines(history: History, subscription: SubscriptionHistory) -> dict[str, Timeline]:
+    return {name: history.targets.get(name) or Timeline() for name in all_targets(subscription)}
+
+
+def _closing_month(view: SubscriptionView, today: date) -> date | None:
+    """The month with which the period of `today` closes; None if it never does."""
+    first, end = period_of(view, calendar.month_of(today))
+    if view.terms_of(first).terms.uptime is None:
+        return None
+    while (end := calendar.add_months(end, -1)) >= first:
+        if has_window(view, end):
+            return end
+    return None
+
+
+def _staying_down(timeline: Timeline, now: int, end: int) -> Timeline:
+    future = replace(timeline, corrections=list(timeline.corrections))
+    add_correction(future, DowntimeCorrected("", Instant(now), Instant(end), "down", "", "", Instant(NEVER)))
+    return future
+
+
+def _used_by(view: SubscriptionView, counted: list[DownSpan]) -> Counter[str]:
+    used: Counter[str] = Counter()
+    for start, end in counted:
+        for since, until, names in target_periods(view, start, end):
+            for name in names:
+                spans = spans_between(view.timeline(name), since, until, view.bridge_ms)
+                used[name] += total_ms((a, b) for a, b, state in spans if state is TimelineState.DOWN)
+    return used

@@ -1,0 +1,110 @@
+"""The routes with error budgets, and the task that keeps them current."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from typing import Annotated
+
+import structlog
+from fastapi import APIRouter, Query
+from pydantic import Field
+
+from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.budget_causes import group_by_cause, sum_up
+from services.sla.figures.budgets import BudgetGroup, read_account_budgets
+from services.sla.figures.replica import JournalReplica
+from shared.database import Clock
+from shared.errors import Unavailable
+from shared.figures.budget import Budget, BudgetCause
+from shared.http import AnyId, Text
+from shared.paging import PAGED, CutPage, PageByNumber
+
+log = structlog.get_logger()
+
+_UPDATE_EVERY_S = 2.0
+_UNTIL_READY_S = 0.25
+_AFTER_FAILURE_S = 60.0
+
+
+class BudgetPage(PageByNumber):
+    after: int = Field(default=0, ge=0, le=10**9, description="Leave out so many of the first")
+    target: Text | None = Field(default=None, description="Only budgets that it has used, or can use now")
+    cause: Text | None = Field(default=None, description="Only those that it is using, or has used most of")
+    used_percent: int = Field(default=0, ge=0, description="Only those of which at least so much is used")
+    or_down: bool = Field(
+        default=False, description="With `used_percent`: also those that are being used now"
+    )
+
+    def select(self, book: BudgetBook) -> Iterator[BudgetGroup]:
+        for group in book.groups():
+            if (
+                (group.standing.used_percent >= self.used_percent or (self.or_down and group.is_down))
+                and self.cause in (None, group.cause)
+                and (self.target is None or self.target in group.states or self.target in dict(group.used_by))
+            ):
+                yield group
+
+
+class AccountBudgetPage(BudgetPage):
+    account: Text | None = None
+
+
+def budget_routes(book: BudgetBook) -> APIRouter:
+    routes = APIRouter(tags=["figures"])
+
+    @routes.get("/budgets", responses=PAGED)
+    def list_budgets(page: Annotated[AccountBudgetPage, Query()], cut: CutPage) -> list[Budget]:
+        """The error budgets of the open periods, the tightest first. Their order can change between pages."""
+        found = (
+            (group, payer)
+            for group in page.select(book)
+            for payer in group.payers
+            if page.account in (None, payer.account)
+        )
+        end = page.after + page.limit
+        shown = cut(list(islice(found, page.after, end + 1)), page, lambda _: end)
+        return [group.budget(payer) for group, payer in shown]
+
+    @routes.get("/budget-causes", responses=PAGED)
+    def list_causes(page: Annotated[BudgetPage, Query()], cut: CutPage) -> list[BudgetCause]:
+        """The budgets summed up by the target that uses them: those that are down, then the tightest."""
+        end = page.after + page.limit
+        shown = cut(group_by_cause(page.select(book))[page.after : end + 1], page, lambda _: end)
+        return [sum_up(groups) for groups in shown]
+
+    return routes
+
+
+def account_budget_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
+    """They show nothing that the customer may not see, so the portal has them, too."""
+    routes = APIRouter(tags=["figures"])
+
+    @routes.get("/accounts/{account}/budgets")
+    def list_account_budgets(account: AnyId) -> list[Budget]:
+        """The error budgets of a customer's subscriptions that have an uptime promise, the tightest first."""
+        return read_account_budgets(replica, account, clock())
+
+    return routes
+
+
+async def keep_budgets(book: BudgetBook, replica: JournalReplica, clock: Clock) -> None:
+    """Runs until it is cancelled. A failure leaves the rest of the service alone."""
+    while True:
+        if replica.problem is not None:
+            await asyncio.sleep(_UNTIL_READY_S)
+            continue
+        began = time.monotonic()
+        try:
+            with suppress(Unavailable):
+                await asyncio.to_thread(book.update, clock())
+        except Exception as error:
+            log.error("status.budgets.failed", error=str(error), exc_info=error)
+            book.reset()
+            await asyncio.sleep(_AFTER_FAILURE_S)
+            continue
+        # With thousands of servers down at once, half of the time is left to the public page.
+        await asyncio.sleep(max(_UPDATE_EVERY_S, time.monotonic() - began))

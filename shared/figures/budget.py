@@ -1,0 +1,96 @@
+"""Error budgets: the downtime that a subscription's open month or quarter still allows, and what more of it
+would cost. `GET /budgets`, `/budget-causes` and `/accounts/ACCOUNT/budgets` of the status service.
+
+A `Budget` has nothing about another customer, and nothing that staff typed.
+"""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from shared.figures.fields import Figures, Money, Time
+
+
+class TargetDowntime(Figures):
+    target: str
+    down_ms: int = Field(description="What counts in the period; two targets can be down at the same time")
+
+
+class NextCredit(Figures):
+    """The next point at which more downtime costs more: beyond the smallest breach, or beyond the present
+    one. Where every millisecond earns a credit, an hour further."""
+
+    after_ms: int = Field(description="Further downtime, in one stretch")
+    credit: Money = Field(description="What it adds to the expected credit")
+
+
+class OngoingOutage(Figures):
+    """The outage that has not ended, with all its time, also what lies in an earlier period."""
+
+    starts_at: Time
+    down_ms: int
+    threshold_ms: int | None = Field(description="A longer outage earns a credit of its own; null: none does")
+    earns_credit_at: Time | None = Field(description="If it goes on; in the past where it has earned one")
+    credit: Money | None = Field(description="Its own credit at that time, or by now if that is later")
+
+
+class Budget(Figures):
+    """The error budget of one subscription, if its targets are up for the rest of the period."""
+
+    account: str
+    subscription: str
+    plan: str | None
+    period: str = Field(description="Such as 2027-01 or 2027-Q1")
+    ends_at: Time = Field(description="The end of the period, or of the subscription if that is earlier")
+    as_of: Time = Field(description="When it was computed; it is computed again when anything changes")
+    target_percent: str
+    allowed_ms: int
+    used_ms: int = Field(description="What counts under the terms")
+    left_ms: int = Field(description="Allowed less used, and never below 0")
+    used_percent: int = Field(description="Rounded down; it can be above 100")
+    is_missed: bool = Field(description="The period can no longer be met, even if all the rest is up")
+    longest_outage_ms: int | None = Field(
+        description="The further downtime in one stretch that just keeps the promise: more than is left "
+        "where outages have a minimum or a step. Null where the period is missed, or ends before it can be"
+    )
+    targets: list[str] = Field(description="Those that the subscription has now")
+    used_by: list[TargetDowntime] = Field(description="The one that used most first")
+    down_targets: list[str] = Field(description="Those that are down now")
+    is_in_maintenance: bool = Field(description="They are down in maintenance that the terms exclude")
+    runs_out_at: Time | None = Field(description="If they stay down; null where none is, or it would not")
+    currency: str
+    expected_credit: Money = Field(description="What the period's downtime has earned, long outages included")
+    breach_credit: Money | None = Field(
+        description="What the smallest breach would add to that; null where `longest_outage_ms` is"
+    )
+    next_credit: NextCredit | None
+    outage: OngoingOutage | None
+
+    @property
+    def is_down(self) -> bool:
+        """Whether the budget is being used now."""
+        return bool(self.down_targets) and not self.is_in_maintenance
+
+
+class Stake(Figures):
+    """The credits of several budgets in one currency."""
+
+    currency: str
+    expected_credit: Money
+    breach_credit: Money = Field(description="What the smallest breach of each one not yet missed would add")
+    first_credit: Money = Field(description="The same, with the next credit where a breach alone earns none")
+
+
+class BudgetCause(Figures):
+    """The budgets that one target is using now, or has used most of. Each budget has one cause."""
+
+    target: str | None = Field(description="Null for the budgets of which nothing is used")
+    periods: list[str]
+    customers: int
+    subscriptions: int
+    missed: int = Field(description="How many of the subscriptions can no longer meet their period")
+    used_percent: int = Field(description="The highest")
+    left_ms: int | None = Field(description="The least of those that are not missed; null where all are")
+    down_since: Time | None = Field(description="Null unless it is using budgets now")
+    runs_out_at: Time | None = Field(description="When the next budget does, if it stays down")
+    stakes: list[Stake]
