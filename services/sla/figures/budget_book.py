@@ -146,7 +146,9 @@ class BudgetBook:
                 subscription = histories[partition].subscriptions[name]
                 self._place(partition, subscription, dates_of(histories[partition], subscription))
                 yield
-            for cohort in [each for each in self._cohorts.values() if min(each.until, each.overdue_at) <= now]:
+            for cohort in [
+                each for each in self._cohorts.values() if min(each.until, each.overdue_at) <= now
+            ]:
                 history = histories[cohort.partition]
                 if cohort.until <= now or not self._watch_reports(cohort, history, now):
                     cohort.payers = cohort.payers or [cohort.members[name] for name in sorted(cohort.members)]

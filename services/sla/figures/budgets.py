@@ -66,6 +66,8 @@ class Standing:
         missed = present if self.is_missed else self.breach
         self.next_step = missed and scenarios.next_step(missed)
         self.next_step_ms = scenarios.further_ms(self.next_step) if self.next_step else 0
+        self.last_down_at = present.down_spans[-1][1] if present.down_spans else None
+        """When the last downtime that counts ended (ms)."""
         self.outage = scenarios.outage_until(now)
         """The down spans of the outage that has not ended."""
         self.threshold_ms: int | None = None

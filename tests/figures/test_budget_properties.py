@@ -1,0 +1,211 @@
+"""A budget foretells the close: the projection itself is the judge."""
+
+from __future__ import annotations
+
+import random
+from decimal import Decimal
+
+import pytest
+from msgspec.structs import replace
+
+from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.budgets import budget_of
+from services.sla.figures.replica import JournalReplica
+from shared import events
+from shared.terms import (
+    CreditTerms,
+    Exact,
+    Maintenance,
+    MaintenanceLimit,
+    OutageTerms,
+    PerDay,
+    Plan,
+    StartedDay,
+    Tier,
+    Tiers,
+)
+from shared.time import DAY, HOUR, MINUTE, parse_instant
+from tests.sla.other_terms import promise, publish, tiers, uptime
+from tests.sla.story import Story, announced, cancelled, changed, corrected, instant, observed, started, state
+
+BEGINNING = instant("2026-09-20 00:00")
+NOVEMBER = instant("2026-11-01 00:00")
+ALL_CLOSED = instant("2027-01-03 00:00")
+TARGETS = ("app", "db", "mail")
+
+
+def random_promise(rng):
+    limit = rng.choice(
+        [None, MaintenanceLimit(rng.choice([0, 1, 3]), rng.choice(["month", "quarter", "year"]))]
+    )
+    return uptime(
+        target_percent=Decimal(rng.choice(["98", "99", "99.5", "99.9", "99.99", "100"])),
+        period=rng.choice(["month", "month", "quarter"]),
+        min_outage_minutes=rng.choice([0, 0, 5, 30]),
+        step_minutes=rng.choice([0, 0, 1, 7]),
+        maintenance=Maintenance(rng.random() < 0.7, 0, rng.random() < 0.5, limit),
+        credit=rng.choice(
+            [
+                StartedDay(),
+                Exact(Decimal(10)),
+                PerDay(rng.choice([5, 600]), Decimal(10)),
+                tiers(("99.99", "5"), ("99", "10"), ("95", "50")),
+                tiers(("97", "25")),
+                Tiers((Tier(Decimal(100), hours_of_fee=Decimal(36)),)),
+                Tiers(()),
+            ]
+        ),
+    )
+
+
+def random_terms(rng):
+    outage = rng.choice([None, OutageTerms(rng.choice([1, 24]), rng.choice([StartedDay(), Exact()]))])
+    credits = CreditTerms(rng.choice(["days", "twelfth"]))
+    return promise(
+        random_promise(rng), outage=outage, credits=credits, plans={"gold": Plan(random_promise(rng))}
+    )
+
+
+def random_subscription(rng, name):
+    starts_on = rng.choice(["2026-09-20", "2026-09-25", "2026-10-09", "2026-11-01", "2026-11-04"])
+    price, term = f"{rng.randrange(100, 90_000)}.{rng.randrange(100):02}", rng.choice(["month", "year"])
+    start = started(name, "A-1", rng.choice([["app"], ["app", "db"]]), price, term, starts_on)
+    changes = [
+        cancelled(rng.choice(["2026-11-27", "2026-12-10"]), name),
+        changed("2026-11-06", name, price="777.77"),
+        changed("2026-11-05", name, targets=("app", "mail")),
+        changed("2026-11-03", name, plan="gold"),
+    ]
+    return [
+        replace(start, plan=rng.choice([None, None, "gold"])),
+        *(one for one in changes if rng.random() < 0.2),
+    ]
+
+
+def random_story(rng, subscriptions=1):
+    """It ends on some day of November, at times in an outage of "app"."""
+    now = NOVEMBER + rng.randrange(7 * DAY, 29 * DAY)
+    story = Story().at(BEGINNING)
+    story.record(publish(random_terms(rng)), *(state(BEGINNING, "up", target) for target in TARGETS))
+    for number in range(subscriptions):
+        story.record(*random_subscription(rng, f"S-{number + 1}"))
+    lengths = [MINUTE, 4 * MINUTE, 20 * MINUTE, 3 * HOUR]
+    starts = [rng.randrange(BEGINNING + 1, now - DAY) for _ in range(rng.randrange(5))]
+    for number, begins in enumerate(sorted(starts + [NOVEMBER - 2 * MINUTE] * (rng.random() < 0.3))):
+        target, ends = rng.choice(TARGETS), begins + rng.randrange(1, rng.choice(lengths))
+        if rng.random() < 0.3:
+            story.record(announced(begins, begins + 2 * HOUR, BEGINNING, f"M-{number}", target))
+        what = rng.choice(["down", "down", "unmeasured"])
+        story.at(ends).record(state(begins, what, target), state(ends, "up", target))
+    if rng.random() < 0.4:
+        begins = now + rng.choice([-HOUR, 10 * MINUTE, 2 * DAY])
+        story.record(*(announced(begins, begins + 2 * HOUR, BEGINNING, "soon", each) for each in TARGETS))
+    if rng.random() < 0.4:
+        story.at(now).record(state(now - rng.randrange(1, rng.choice(lengths)), "down"))
+    story.at(now).record(events.TargetsObserved(TARGETS, instant(now)))
+    return story
+
+
+def close_after(story, budget, until):
+    """The period's figures and all its credits, if the budget's targets are down from now `until` then."""
+    future = Story()
+    for offset, entry in enumerate(story.entries):
+        future.emitted += [event for event, _ in future.projection.apply(offset, entry)]
+    future.entries = list(story.entries)
+    future.at(story.now)
+    for target in budget.down_targets or budget.targets:
+        future.record(state(story.now, "down", target), state(until, "up", target))
+    future.at(ALL_CLOSED - 2 * DAY).record(events.TargetsObserved(TARGETS, instant(ALL_CLOSED)))
+    future.pass_time(ALL_CLOSED)
+    closes = [each for each in future.emitted if isinstance(each, events.MonthClosed)]
+    if is_quarter := "Q" in budget.period:
+        figures = [each.quarter for each in closes if each.quarter and each.month >= "2026-10"][-1]
+    else:
+        figures = [each for each in closes if each.month == budget.period][-1]
+    begins = instant("2026-10-01 00:00") if is_quarter else NOVEMBER
+    credits = {each.credit: each for each in future.emitted if isinstance(each, events.CreditGranted)}
+    return figures, sum(
+        each.total
+        for each in credits.values()
+        if each.period == budget.period
+        or (each.cause == "outage" and each.total and parse_instant(each.calculation["ends_at"]) > begins)
+    )
+
+
+def budget_now(story):
+    history = story.projection.history
+    return budget_of(history, history.subscriptions["S-1"], story.now)
+
+
+def first_instant(story, budget, further_ms):
+    """When so much more has been down outside of maintenance; None where maintenance comes between."""
+    planned = story.projection.history.targets["app"].maintenance.get("soon")
+    until = story.now + further_ms
+    return None if planned and planned.starts_at < until + 1 else until
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_shown(seed):
+    rng, breaches = random.Random(seed), 0
+    for _ in range(30):
+        story = random_story(rng)
+        if (budget := budget_now(story)) is None:
+            continue
+        figures, credit = close_after(story, budget, story.now)
+        assert (figures.down_ms, figures.met, credit) == (
+            budget.used_ms,
+            not budget.is_missed,
+            budget.expected_credit,
+        )
+        assert budget.is_missed == (budget.used_ms > budget.allowed_ms)
+        if budget.next_credit and (until := first_instant(story, budget, budget.next_credit.after_ms)):
+            assert close_after(story, budget, until)[1] == credit + budget.next_credit.credit
+        if budget.longest_outage_ms is None:
+            continue
+        if until := budget.runs_out_at or first_instant(story, budget, budget.longest_outage_ms):
+            breaches += 1
+            assert close_after(story, budget, until)[0].met is True
+            figures, total = close_after(story, budget, until + 1)
+            assert (figures.met, total) == (False, credit + budget.breach_credit)
+    assert breaches > 5
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(seed):
+    rng = random.Random(seed)
+    story, replica = random_story(rng, subscriptions=12), JournalReplica()
+    book, applied = BudgetBook(replica), 0
+    replica.problem = None
+    for step in range(25):
+        for offset in range(applied, applied := len(story.entries)):
+            replica.apply(0, offset, story.entries[offset])
+        book.update(now := story.now)
+        history = story.projection.history
+        alone = filter(None, (budget_of(history, each, now) for each in history.subscriptions.values()))
+        kept = [each for group in book.groups() for each in group.budgets()]
+        assert comparable(kept) == comparable(alone), step
+        story.at(now := now + rng.choice([1, 11 * MINUTE, HOUR, 2 * HOUR, 5 * DAY]) + 10 * MINUTE)
+        name, target = f"S-{rng.randint(1, 12)}", rng.choice(TARGETS)
+        happenings = [
+            [],
+            [state(now - MINUTE, rng.choice(["up", "up", "down", "unmeasured"]), target)],
+            [corrected(NOVEMBER - HOUR, NOVEMBER + MINUTE, rng.choice(["up", "down"]), now, target)],
+            [observed(now, target)],
+            [changed("2026-11-10", name, price="4321.00")],
+            [changed("2026-11-12", name, targets=(target,))],
+            [cancelled("2026-12-15", name)],
+            [publish(random_terms(rng), f"t{step}", "2027-01-01")],
+            random_subscription(rng, f"T-{step}"),
+        ]
+        story.record(*rng.choice(happenings))
+        if rng.random() < 0.8:
+            story.record(events.TargetsObserved(TARGETS, instant(now)))
+
+
+def comparable(budgets):
+    """Without what depends on the instant at which an outage that is only imagined would begin."""
+    imagined = {"longest_outage_ms", "breach_credit", "next_credit"}
+    return {
+        each.subscription: each.model_dump(exclude={"as_of", *(() if each.down_targets else imagined)})
+        for each in budgets
+    }
