@@ -10,7 +10,7 @@ from datetime import date
 from typing import Any
 
 from services.sla.figures.budget_prices import Payer, payer_between
-from services.sla.figures.budgets import BudgetGroup, Standing, compute_budgets, dates_that_matter
+from services.sla.figures.budgets import BudgetGroup, TimeBudget, compute_budgets, dates_that_matter
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import History
@@ -132,7 +132,7 @@ class BudgetBook:
         """Does what is due. Entries can be applied wherever it yields: they are noted for the next update."""
         self._next_due = 0
         dates: dict[Hashable, tuple[date, date]] = {}
-        standings: dict[Any, Standing] = {}
+        time_budgets: dict[Any, TimeBudget] = {}
 
         def dates_of(history: History, subscription: SubscriptionHistory) -> tuple[date, date]:
             key = history.partition, history.position, _targets_and_plans(subscription), subscription.ends_on
@@ -153,7 +153,7 @@ class BudgetBook:
                 if cohort.until <= now or not self._watch_reports(cohort, history, now):
                     cohort.payers = cohort.payers or [cohort.members[name] for name in sorted(cohort.members)]
                     if dates_of(history, cohort.payers[0].source) == cohort.dates:
-                        yield from self._compute(cohort, history, now, standings)
+                        yield from self._compute(cohort, history, now, time_budgets)
                     else:
                         self._unplaced.update((cohort.partition, name) for name in cohort.members)
                 yield
@@ -182,20 +182,20 @@ class BudgetBook:
         self._cohort_of[partition, name] = cohort
 
     def _compute(
-        self, cohort: _Cohort, history: History, now: int, standings: dict[Any, Standing]
+        self, cohort: _Cohort, history: History, now: int, time_budgets: dict[Any, TimeBudget]
     ) -> Iterator[None]:
         """It gives up at a member that has changed meanwhile, which cannot stand for the others."""
         if (cohort.partition, cohort.payers[0].subscription) in self._unplaced:
             return
-        group = compute_budgets(history, cohort.payers, cohort.dates, now, standings)
+        group = compute_budgets(history, cohort.payers, cohort.dates, now, time_budgets)
         cohort.watched = tuple(group.states) if group else ()
         cohort.until = _holds_until(group, history, now)
         self._watch_reports(cohort, history, now)
         for payer in cohort.payers:
-            if group is not None and payer.rates not in group.standing.credits:
+            if group is not None and payer.rates not in group.time_budget.credits:
                 if (cohort.partition, payer.subscription) in self._unplaced:
                     return
-                group.standing.add_rates(history, payer)
+                group.time_budget.add_rates(history, payer)
                 yield
         cohort.group = group
 
@@ -226,12 +226,12 @@ def _holds_until(group: BudgetGroup | None, history: History, now: int) -> int:
         return midnight
     if group.down_targets:
         return now + 1
-    instants, standing = [midnight], group.standing
+    instants, time_budget = [midnight], group.time_budget
     if any(state is not TimelineState.UP for state in group.states.values()):
         instants.append(now + _WHILE_UNMEASURED_MS)
     # From then on, an outage that begins would not be over in time to cost the same.
-    limit = midnight if isinstance(standing.promise.credit, PerDay) else standing.ends_at
-    instants += [now + limit - each.until + 1 for each in (standing.breach, standing.next_step) if each]
+    limit = midnight if isinstance(time_budget.promise.credit, PerDay) else time_budget.ends_at
+    instants += [now + limit - each.until + 1 for each in (time_budget.breach, time_budget.next_step) if each]
     for timeline in filter(None, map(history.targets.get, group.states)):
         instants += [at + 1 for at in timeline.changed_at[-2:]]
         if timeline.corrected_until >= now:
@@ -240,4 +240,4 @@ def _holds_until(group: BudgetGroup | None, history: History, now: int) -> int:
 
 
 def _tightness(group: BudgetGroup) -> tuple[int, int, str]:
-    return -group.standing.used_percent, group.standing.left_ms, group.payers[0].subscription
+    return -group.time_budget.used_percent, group.time_budget.left_ms, group.payers[0].subscription

@@ -19,17 +19,19 @@ def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
 
 def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
     """What groups with the same cause amount to."""
-    standings = [group.standing for group in groups]
+    time_budgets = [group.time_budget for group in groups]
     down = [group for group in groups if group.is_down]
     return BudgetCause(
         target=groups[0].cause,
-        periods=sorted({each.period for each in standings}),
+        periods=sorted({each.period for each in time_budgets}),
         customers=len({payer.account for group in groups for payer in group.payers}),
         subscriptions=sum(len(group.payers) for group in groups),
-        missed=sum(len(group.payers) for group in groups if group.standing.is_missed),
-        used_percent=max(each.used_percent for each in standings),
-        left_ms=min((each.left_ms for each in standings if not each.is_missed), default=None),
-        down_since=min((each.standing.outage[0][0] for each in down if each.standing.outage), default=None),
+        missed=sum(len(group.payers) for group in groups if group.time_budget.is_missed),
+        used_percent=max(each.used_percent for each in time_budgets),
+        left_ms=min((each.left_ms for each in time_budgets if not each.is_missed), default=None),
+        down_since=min(
+            (each.time_budget.outage[0][0] for each in down if each.time_budget.outage), default=None
+        ),
         runs_out_at=min((each.runs_out_at for each in down if each.runs_out_at is not None), default=None),
         stakes=sum_stakes(groups),
     )

@@ -47,7 +47,7 @@ class Credits(Struct, frozen=True):
     outage: UnitCredits
 
 
-class Standing:
+class TimeBudget:
     """All of a budget that follows from availability and terms, whatever the targets' names and the price."""
 
     def __init__(self, view: SubscriptionView, month: date, now: int, scenarios: Scenarios) -> None:
@@ -101,13 +101,13 @@ class BudgetGroup:
 
     def __init__(
         self,
-        standing: Standing,
+        time_budget: TimeBudget,
         payers: Sequence[Payer],
         states: Mapping[str, TimelineState],
         used_by: Counter[str],
         is_in_maintenance: bool,
     ) -> None:
-        self.standing, self.payers, self.is_in_maintenance = standing, payers, is_in_maintenance
+        self.time_budget, self.payers, self.is_in_maintenance = time_budget, payers, is_in_maintenance
         self.states = states
         """Those of the targets that the subscriptions have now."""
         self.used_by = sorted((+used_by).items(), key=lambda each: (-each[1], each[0]))
@@ -117,38 +117,38 @@ class BudgetGroup:
         suspects = self.down_targets if self.is_down else list(+used_by)
         self.cause = min(suspects, key=lambda name: (-used_by[name], name), default=None)
         """The target that is using the budget now, or else has used most of it."""
-        self.runs_out_at = standing.breach.until - 1 if standing.breach and self.down_targets else None
+        self.runs_out_at = time_budget.breach.until - 1 if time_budget.breach and self.down_targets else None
 
     def budgets(self) -> Iterator[Budget]:
         return map(self.budget, self.payers)
 
     def budget(self, payer: Payer) -> Budget:
-        standing = self.standing
+        time_budget = self.time_budget
         expected, breach, further = self._amounts(payer)
         outage = None
-        if standing.outage and self.down_targets:
-            own = standing.credits[payer.rates].outage
+        if time_budget.outage and self.down_targets:
+            own = time_budget.credits[payer.rates].outage
             outage = OngoingOutage(
-                starts_at=standing.outage[0][0],
-                down_ms=total_ms(standing.outage),
-                threshold_ms=standing.threshold_ms,
-                earns_credit_at=standing.earns_credit_at,
+                starts_at=time_budget.outage[0][0],
+                down_ms=total_ms(time_budget.outage),
+                threshold_ms=time_budget.threshold_ms,
+                earns_credit_at=time_budget.earns_credit_at,
                 credit=payer.total(own) if own else None,
             )
         return Budget(
             account=payer.account,
             subscription=payer.subscription,
-            plan=standing.plan,
-            period=standing.period,
-            ends_at=standing.ends_at,
-            as_of=standing.as_of,
-            target_percent=str(standing.promise.target_percent),
-            allowed_ms=standing.allowed_ms,
-            used_ms=standing.used_ms,
-            left_ms=standing.left_ms,
-            used_percent=standing.used_percent,
-            is_missed=standing.is_missed,
-            longest_outage_ms=standing.longest_outage_ms,
+            plan=time_budget.plan,
+            period=time_budget.period,
+            ends_at=time_budget.ends_at,
+            as_of=time_budget.as_of,
+            target_percent=str(time_budget.promise.target_percent),
+            allowed_ms=time_budget.allowed_ms,
+            used_ms=time_budget.used_ms,
+            left_ms=time_budget.left_ms,
+            used_percent=time_budget.used_percent,
+            is_missed=time_budget.is_missed,
+            longest_outage_ms=time_budget.longest_outage_ms,
             targets=list(self.states),
             used_by=[TargetDowntime(target=name, down_ms=down_ms) for name, down_ms in self.used_by],
             down_targets=self.down_targets,
@@ -156,8 +156,8 @@ class BudgetGroup:
             runs_out_at=self.runs_out_at,
             currency=payer.currency,
             expected_credit=expected,
-            breach_credit=breach if standing.breach else None,
-            next_credit=NextCredit(after_ms=standing.next_step_ms, credit=further)
+            breach_credit=breach if time_budget.breach else None,
+            next_credit=NextCredit(after_ms=time_budget.next_step_ms, credit=further)
             if further > breach
             else None,
             outage=outage,
@@ -169,14 +169,14 @@ class BudgetGroup:
         sums: dict[str, tuple[int, int, int]] = {}
         for payer in self.payers:
             expected, breach, further = self._amounts(payer)
-            first = 0 if self.standing.is_missed else breach or further
+            first = 0 if self.time_budget.is_missed else breach or further
             before = sums.get(payer.currency, (0, 0, 0))
             sums[payer.currency] = before[0] + expected, before[1] + breach, before[2] + first
         return sums
 
     def _amounts(self, payer: Payer) -> tuple[int, int, int]:
         """The expected credit, and what the smallest breach and the next step add to it."""
-        credits = self.standing.credits[payer.rates]
+        credits = self.time_budget.credits[payer.rates]
         expected = payer.total(credits.expected)
         breach, further = payer.total(credits.breach), payer.total(credits.next_step)
         return expected, max(breach - expected, 0), max(further - expected, 0)
@@ -197,10 +197,14 @@ def dates_that_matter(history: History, subscription: SubscriptionHistory, now: 
 
 
 def compute_budgets(
-    history: History, payers: Sequence[Payer], dates: tuple[date, date], now: int, shared: dict[Any, Standing]
+    history: History,
+    payers: Sequence[Payer],
+    dates: tuple[date, date],
+    now: int,
+    shared: dict[Any, TimeBudget],
 ) -> BudgetGroup | None:
     """The budgets of payers with the same targets, plans and service window within the `dates` that matter;
-    None where they have no uptime promise at `now`. Each payer's rates have yet to be added to the standing.
+    None where they have no uptime promise at `now`. Each payer's rates have yet to be added to its `time_budget`.
 
     Calls with the same `now` can share `shared`: most servers of their own have seen the same.
     """
@@ -221,14 +225,16 @@ def compute_budgets(
     down = availability_between(SubscriptionView(subscription, falling, history.terms), start, end)
     plans = subscription.plans and (*subscription.plans.values, *subscription.plans.days[1:])
     key = month, len(history.terms.accepted), plans, tuple(up), tuple(down)
-    if (standing := shared.get(key)) is None:
-        standing = shared[key] = Standing(view, month, now, Scenarios(view, month, now, up, down))
-    if not standing.present.measured_ms:
+    if (time_budget := shared.get(key)) is None:
+        time_budget = shared[key] = TimeBudget(view, month, now, Scenarios(view, month, now, up, down))
+    if not time_budget.present.measured_ms:
         return None
     is_excluded = any(
         begins < now <= ends for begins, ends, state in up if state is Availability.EXCLUDED_DOWN
     )
-    return BudgetGroup(standing, payers, states, _used_by(view, standing.present.down_spans), is_excluded)
+    return BudgetGroup(
+        time_budget, payers, states, _used_by(view, time_budget.present.down_spans), is_excluded
+    )
 
 
 def read_account_budgets(replica: JournalReplica, account: str, now: int) -> list[Budget]:
@@ -252,7 +258,7 @@ def budget_of(history: History, subscription: SubscriptionHistory, now: int) -> 
     payer = payer_between(subscription, *dates)
     if (group := compute_budgets(history, [payer], dates, now, {})) is None:
         return None
-    group.standing.add_rates(history, payer)
+    group.time_budget.add_rates(history, payer)
     return group.budget(payer)
 
 

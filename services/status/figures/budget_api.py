@@ -42,7 +42,7 @@ class BudgetPage(PageByNumber):
     def select(self, book: BudgetBook) -> Iterator[BudgetGroup]:
         for group in book.groups():
             if (
-                (group.standing.used_percent >= self.used_percent or (self.or_down and group.is_down))
+                (group.time_budget.used_percent >= self.used_percent or (self.or_down and group.is_down))
                 and self.cause in (None, group.cause)
                 and (self.target is None or self.target in group.states or self.target in dict(group.used_by))
             ):
