@@ -19,7 +19,7 @@ from tests.waiting import WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
 PORTS = (
-    *("SLA", "BILLING", "SUPPORT", "STATUS", "STATUS_API", "CONSOLE", "BROKER"),
+    *("SLA", "BILLING", "SUPPORT", "STATUS", "STATUS_API", "CONSOLE", "PORTAL", "BROKER"),
     *("DEMO_HTTP", "DEMO_TCP", "DEMO_SMTP", "DEMO_IMAP", "PROBE"),
 )
 

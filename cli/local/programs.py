@@ -79,7 +79,13 @@ def garant_programs(
     support = {"GARANT_SUPPORT_CONSOLE_URL": f"http://{HOST}:{settings.console_port}"}
     if own_mail:
         support |= _mail_environment(home, demo)
-    billing = {"GARANT_BILLING_SUPPORT_URL": f"http://{HOST}:{settings.support_port}"}
+    console = {"GARANT_CONSOLE_LOCAL_STAFF": _login()} if empty else {}
+    if own_mail or settings.portal_public_url:  # real customers must get no links to this machine
+        support["GARANT_SUPPORT_PORTAL_URL"] = console["GARANT_CONSOLE_PORTAL_URL"] = portal_url(settings)
+    billing = {
+        "GARANT_BILLING_SUPPORT_URL": f"http://{HOST}:{settings.support_port}",
+        "GARANT_BILLING_STATUS_URL": f"http://{HOST}:{settings.status_api_port}",
+    }
     if empty:
         billing["GARANT_BILLING_REQUIRE_SELLER"] = "true"
         relay = os.environ.get("GARANT_SUPPORT_SMTP_HOST", os.environ.get("GARANT_SUPPORT_MAIL_PROVIDER"))
@@ -103,7 +109,8 @@ def garant_programs(
             f"http://{HOST}:{settings.status_api_port}/ready",
             _unless_set(_status_environment(home, settings, empty=empty)),
         ),
-        _service("console", settings.console_port, {"GARANT_CONSOLE_LOCAL_STAFF": _login()} if empty else {}),
+        _service("console", settings.console_port, console),
+        _service("portal", settings.portal_port),
         Program(
             "probe",
             ("garant", "run", "probe", "--config", str(probes), "--port", str(settings.probe_port), *where),
@@ -111,6 +118,11 @@ def garant_programs(
             f"http://{HOST}:{settings.probe_port}/ready",
         ),
     ]
+
+
+def portal_url(settings: LocalSettings) -> str:
+    """Returns where customers find the portal, without a slash at the end."""
+    return settings.portal_public_url.rstrip("/") or f"http://{HOST}:{settings.portal_port}"
 
 
 def demo_history(home: Path, demo: DemoSettings) -> Program:

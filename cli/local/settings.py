@@ -22,6 +22,10 @@ class LocalSettings(Settings):
     support_port: int = Field(default=28084, ge=1, le=65_535)
     console_port: int = Field(default=28085, ge=1, le=65_535)
     """The pages on which staff do their work."""
+    portal_port: int = Field(default=28086, ge=1, le=65_535)
+    """The pages on which customers see their own figures."""
+    portal_public_url: str = ""
+    """Where customers find them, if not on this machine."""
     status_port: int = Field(default=28087, ge=1, le=65_535)
     """The public status page."""
     status_api_port: int = Field(default=28088, ge=1, le=65_535)

@@ -31,8 +31,9 @@ from cli.local.empty.installation import (
     refuse_home,
 )
 from cli.local.local_kafka import BrokerFailed, fetch_kafka, kafka_command
+from cli.local.mail_server import CUSTOMER
 from cli.local.ports import HOST
-from cli.local.programs import demo_history, garant_programs, mail_server
+from cli.local.programs import demo_history, garant_programs, mail_server, portal_url
 from cli.local.run_state import Run, lock_home, write_run
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program, Supervisor
@@ -99,7 +100,8 @@ def up(empty: bool = False) -> None:
         if is_new:
             supervisor.start([demo_history(home, demo)], env)
         notes = _list_notes(home, is_empty=is_empty, demo_terms=is_demo or has_demo_terms, own_mail=own_mail)
-        _print_next_steps(settings, console, notes, is_demo=is_demo, with_history=is_new)
+        portal = _describe_portal(settings, own_mail=own_mail, is_demo=is_demo)
+        _print_next_steps(settings, console, notes, portal, is_demo=is_demo, with_history=is_new)
         _watch(supervisor, kafka, home)
 
 
@@ -255,13 +257,32 @@ def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool)
     return notes
 
 
+def _describe_portal(settings: LocalSettings, *, own_mail: bool, is_demo: bool) -> str:
+    """The portal's address, and how one gets in."""
+    address = escape(f"{portal_url(settings)}/")
+    if own_mail and is_demo:
+        return f"{address}  (sign in as {CUSTOMER}; `garant demo inbox` shows her link)"
+    if own_mail:
+        return f"{address}  (`garant demo inbox ADDRESS` shows a contact's link to sign in)"
+    if settings.portal_public_url or os.environ.get("GARANT_SUPPORT_PORTAL_URL"):
+        return address
+    return f"{address}  (customers can sign in once GARANT_PORTAL_PUBLIC_URL says where they find it)"
+
+
 def _print_next_steps(
-    settings: LocalSettings, console: Console, notes: list[str], *, is_demo: bool, with_history: bool
+    settings: LocalSettings,
+    console: Console,
+    notes: list[str],
+    portal: str,
+    *,
+    is_demo: bool,
+    with_history: bool,
 ) -> None:
     history = "  (90 days of made-up customers appear there within seconds)" if with_history else ""
     lines = [
         f"\n[b]Console:[/]     http://{HOST}:{settings.console_port}/{history}",
         f"[b]Status page:[/] http://{HOST}:{settings.status_port}/",
+        f"[b]Portal:[/]      {portal}",
     ]
     if notes:
         lines += ["", *notes]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -73,9 +74,9 @@ def test_nothing_of_the_demonstration_reaches_an_empty_installation(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:
     programs = programs_of(tmp_path, own_mail=False, empty=True)
-    assert list(programs) == ["sla", "billing", "support", "status", "console", "probe"]
+    assert list(programs) == ["sla", "billing", "support", "status", "console", "portal", "probe"]
     billing = {name.removeprefix("GARANT_BILLING_") for name in programs["billing"].env}
-    assert billing == {"SUPPORT_URL", "REQUIRE_SELLER", "EMAIL_INVOICES"}
+    assert billing == {"SUPPORT_URL", "STATUS_URL", "REQUIRE_SELLER", "EMAIL_INVOICES"}
     assert set(programs["support"].env) == {"GARANT_SUPPORT_CONSOLE_URL"}
     assert programs["console"].env["GARANT_CONSOLE_LOCAL_STAFF"]
     page = load(Path(programs["status"].env["GARANT_STATUS_CONFIG"]))
@@ -89,6 +90,20 @@ def test_nothing_of_the_demonstration_reaches_an_empty_installation(
         "GARANT_BILLING_EMAIL_INVOICES"
         not in programs_of(tmp_path, own_mail=False, empty=True)["billing"].env
     )
+
+
+def test_emails_lead_to_the_portal_unless_real_customers_would_be_sent_to_this_machine(
+    tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    def addresses(**settings: Any) -> set[str | None]:
+        programs = programs_of(tmp_path, portal_port=20_003, **settings)
+        return {
+            programs[name].env.get(f"GARANT_{name.upper()}_PORTAL_URL") for name in ("support", "console")
+        }
+
+    assert addresses(own_mail=True) == {"http://127.0.0.1:20003"}
+    assert addresses(own_mail=False) == {None}
+    assert addresses(own_mail=False, portal_public_url="https://my.example/") == {"https://my.example"}
 
 
 def test_its_files_stay_as_somebody_edited_them(

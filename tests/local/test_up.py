@@ -48,7 +48,7 @@ def test_a_second_up_is_refused_and_ps_shows_what_runs(garant: Garant) -> None:
 
     def all_are_ready() -> bool:
         shown = subprocess.run([GARANT, "ps"], capture_output=True, text=True).stdout
-        names = ("mail", "demo", "sla", "billing", "support", "status", "probe")
+        names = ("mail", "demo", "sla", "billing", "support", "status", "portal", "probe")
         return all(re.search(rf"{name} +\d+ +ready", shown) for name in names)
 
     eventually(all_are_ready)

@@ -15,7 +15,7 @@ from imapclient import IMAPClient
 
 from cli.local.demo.settings import DemoSettings
 from cli.local.demo.wait import DemoFailed
-from cli.local.mail_server import AUTHSERV_ID, CUSTOMER, PASSWORD, SUPPORT
+from cli.local.mail_server import AUTHSERV_ID, CUSTOMER, PASSWORD, STAFF, SUPPORT
 from shared.private_files import home_folder
 from shared.tokens import caller_token
 
@@ -60,7 +60,8 @@ def _read_inbox(address: str) -> list[bytes]:
     settings = DemoSettings()
     try:
         with IMAPClient(settings.mail_host, settings.imap_port, ssl=False, timeout=_WAIT_S) as client:
-            client.login(address, _password(settings))
+            # GreenMail creates any other mailbox at its first email, with the address as its password.
+            client.login(address, _password(settings) if address in (CUSTOMER, STAFF, SUPPORT) else address)
             client.select_folder("INBOX", readonly=True)
             uids = client.search()
             emails = client.fetch(uids, ["BODY.PEEK[]"]) if uids else {}
