@@ -12,6 +12,8 @@ from typing import Any
 from sqlalchemy import Column, String
 
 _AUTHOR_LENGTH = 200
+CONTACT_PREFIX = "contact/"
+"""What the author begins with where a customer's contact did something in the portal; their id follows."""
 
 _author: ContextVar[str | None] = ContextVar("author", default=None)
 

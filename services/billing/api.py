@@ -36,6 +36,7 @@ from services.billing.issue_invoices import issue_final_invoice, issue_through, 
 from services.billing.overview import overview_routes
 from services.billing.parties import InvoicingRules
 from services.billing.plans import PlanMissing, check_plan, list_plans
+from services.billing.portal_api import portal_routes
 from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.restore_api import restore_routes
 from services.billing.seller.api import seller_routes
@@ -60,7 +61,16 @@ from shared.codec import encode
 from shared.database import Clock, read_transaction
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionCancelled, SubscriptionEvent
-from shared.http import AnyId, Check, IdempotencyKey, add_health, guard_bodies, guarded, new_api
+from shared.http import (
+    AnyId,
+    Check,
+    IdempotencyKey,
+    add_health,
+    add_portal_routes,
+    guard_bodies,
+    guarded,
+    new_api,
+)
 from shared.money import parse_amount
 from shared.paging import PAGED, CutPage
 
@@ -106,6 +116,7 @@ def build_api(
         overview_routes(engine, rules, clock),
     ):
         api.include_router(routes, dependencies=needs_token)
+    add_portal_routes(api, portal_routes(engine, rules, clock))
     return api
 
 

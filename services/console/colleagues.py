@@ -19,3 +19,12 @@ def read_colleagues(support: ServiceClient, person: Person, *, is_local: bool) -
     except (RequestRefused, TokenMissing):
         pass  # a page without names is better than none
     return names | {person.id: person.name}
+
+
+def read_contact_name(support: ServiceClient, contact: str) -> str:
+    """The name of a customer's contact; the id where the contact was erased, or support is away."""
+    try:
+        found = support.get(f"/contacts/{quote_path(contact)}")
+    except (RequestRefused, TokenMissing):
+        return contact
+    return str(found["name"] or next(iter(found["addresses"]), contact))

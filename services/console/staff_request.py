@@ -14,7 +14,7 @@ import structlog
 from fastapi import Depends, Request
 from starlette.datastructures import FormData, UploadFile
 
-from services.console.colleagues import read_colleagues
+from services.console.colleagues import read_colleagues, read_contact_name
 from services.console.console_zone import ConsoleZone
 from services.console.customers import Customers
 from services.console.page_context import PageContext, choose_language
@@ -24,6 +24,7 @@ from services.console.screen import Screen, SignInNeeded, find_screens
 from services.console.sessions import Session, Sessions
 from services.console.settings import ConsoleSettings
 from shared.api_client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
+from shared.author import CONTACT_PREFIX
 from shared.database import Clock
 from shared.time import parse_instant
 
@@ -134,6 +135,9 @@ class RequestContext(PageContext):
 
     def name_colleague(self, author: str | None) -> str:
         """What people call the author of something; "Somebody" for a program."""
+        if author and author.startswith(CONTACT_PREFIX):
+            name = read_contact_name(self.support, author.removeprefix(CONTACT_PREFIX))
+            return self.locale.text("contact_in_portal", name=name)
         return self.colleagues.get(author, author) if author else self.locale.text("somebody")
 
     def who_and_when(self, author: str | None, at: str) -> dict[str, str]:

@@ -21,10 +21,11 @@ from services.support.settings import TOKEN, SupportSettings
 from services.support.setup.api import setup_routes
 from services.support.staff import staff_routes
 from services.support.tickets.api import attachment_routes, ticket_routes, worklist_routes
+from services.support.tickets.portal_api import portal_ticket_routes
 from services.support.tickets.reply_templates import reply_template_routes
 from services.support.zammad.webhook import BODY_BYTES, PATH, webhook_routes
 from shared.database import Clock
-from shared.http import Check, add_health, guard_bodies, guarded, new_api
+from shared.http import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
 from shared.http_limits import MAX_BODY_BYTES
 
 _DESCRIPTION = """What a help desk reports about tickets, and what staff decide.
@@ -78,5 +79,6 @@ def build_api(
         reply_template_routes(engine),
     ):
         api.include_router(routes, dependencies=needs_token)
+    add_portal_routes(api, portal_ticket_routes(engine, settings))
     api.include_router(webhook_routes(engine, settings, clock))
     return api

@@ -1,0 +1,248 @@
+"""What billing tells the portal about one customer: subscriptions, invoices and credits; and their claims.
+
+Each answer names its fields, so that nothing that staff typed, and no staff id, gets to a customer. What
+belongs to another account is answered like what does not exist.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import date
+from hashlib import sha256
+from operator import itemgetter
+from typing import Annotated, Any, Literal
+
+from fastapi import APIRouter, Query, Response
+from msgspec.structs import asdict, replace
+from pydantic import BaseModel, Field
+from sqlalchemy import Connection, Engine, select
+
+from services.billing.accepted_terms import accepted_terms
+from services.billing.api_requests import Id, RequestBody
+from services.billing.api_responses import Money, SubscriptionResponse, Time
+from services.billing.claims.record import Claim, list_claims, record_claim
+from services.billing.credit_balances import CreditBalance, CreditStatus, LedgerEntry
+from services.billing.credit_notes import list_credit_notes
+from services.billing.credits_api import CreditPath
+from services.billing.customers import list_names
+from services.billing.find_credits import find_credits, read_credit, read_last_revisions
+from services.billing.invoice_pdf import render_pdf
+from services.billing.invoices import list_invoices, read_document
+from services.billing.parties import InvoiceBlocked, InvoicingRules
+from services.billing.seller.store import current_seller
+from services.billing.subscriptions import read_subscriptions
+from services.billing.tables import credit_notes, invoices, subscriptions
+from shared.author import CONTACT_PREFIX
+from shared.calendar import local_date
+from shared.database import Clock, read_transaction
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.http import AnyId
+from shared.paging import PAGED, CutPage, PageById, PageByNumber
+
+
+class OwnSubscription(BaseModel):
+    subscription: str
+    plan: str | None
+    price: str
+    currency: str
+    term: str
+    starts_on: date
+    ends_on: date | None = Field(description="The first date after it")
+
+
+class OwnAccount(BaseModel):
+    account: str
+    name: str | None = Field(description="The customer's; null without billing details")
+    seller: str | None = Field(description="The seller's name; null where there is none")
+    zone: str
+    issues_invoices: bool = Field(description="false: the customer gets the invoices from another system")
+    subscriptions: list[OwnSubscription]
+
+
+class OwnInvoice(BaseModel):
+    """An invoice or a credit note."""
+
+    number: str
+    kind: Literal["invoice", "credit-note"]
+    subscription: str
+    issued_on: date
+    currency: str
+    total: Money
+    due_on: date | None = None
+    term_start: date | None = None
+    term_end: date | None = Field(default=None, description="The first date after the term")
+    is_void: bool = False
+    replaced_by: str | None = None
+    invoice: str | None = Field(default=None, description="The voided invoice that a credit note is for")
+
+
+class OwnCredit(BaseModel):
+    number: int
+    credit: str
+    subscription: str
+    cause: str
+    period: str
+    booked_at: Time
+    status: CreditStatus
+    currency: str
+    granted: Money
+    open: Money
+    incomplete: bool
+    claim_until: date | None
+    forfeits: bool
+
+
+class OwnEntry(BaseModel):
+    """A revision of a credit, or what was done with it."""
+
+    kind: str
+    amount: Money
+    booked_at: Time
+    revision: int | None
+    total: Money | None
+    invoice: str | None = Field(description="One that has a PDF here")
+    document: str | None = Field(description="The other billing system's invoice")
+
+
+class OwnCreditRecord(OwnCredit):
+    entries: list[OwnEntry]
+    claimed_on: date | None
+    claimed_at: Time | None = Field(description="When the claim was recorded")
+    event: dict[str, Any] = Field(description="The last revision, as it is on the topic sla.credits")
+
+
+class OwnClaim(RequestBody):
+    contact: Id = Field(description="Who claims")
+
+
+def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """The routes, for `shared.http.add_portal_routes`."""
+    routes = APIRouter(prefix="/accounts/{account}", tags=["portal"])
+
+    def today() -> date:
+        return local_date(clock(), rules.zone)
+
+    @routes.get("", response_model=OwnAccount)
+    def show_account(account: AnyId) -> dict[str, Any]:
+        """Shows the customer's and the seller's name, and the subscriptions as they are today."""
+        own = select(subscriptions.c.subscription).where(subscriptions.c.account == account)
+        with read_transaction(engine) as connection:
+            found = read_subscriptions(connection, connection.execute(own).scalars().all())
+            versions, seller = accepted_terms(connection), _read_seller_name(connection, rules)
+            name = next((one.name for one in list_names(connection, [account])), None)
+        return {
+            "account": account,
+            "name": name,
+            "seller": seller,
+            "zone": rules.zone,
+            "issues_invoices": not rules.credits_only and (seller is not None or rules.requires_seller),
+            "subscriptions": [SubscriptionResponse.on_day(one, today(), versions) for one in found.values()],
+        }
+
+    @routes.get("/invoices", responses=PAGED, response_model=list[OwnInvoice])
+    def list_documents(account: AnyId, page: Annotated[PageById, Query()], cut: CutPage) -> Any:
+        """Lists the invoices and credit notes that the customer got, the newest first."""
+        with read_transaction(engine) as connection:
+            found = _list_documents(connection, account, page.after, page.limit + 1)
+        return cut(found, page, lambda one: one["number"])
+
+    @routes.get("/invoices/{number}/pdf", response_class=Response)
+    def show_pdf(account: AnyId, number: AnyId) -> Response:
+        """Shows one of them as the customer got it."""
+        with read_transaction(engine) as connection:
+            if not _find_own_documents(connection, account, {number}):
+                raise NotFound("no such invoice")
+            document = read_document(connection, number)
+        headers = {"Content-Disposition": f'inline; filename="{document.number}.pdf"'}
+        return Response(render_pdf(document), media_type="application/pdf", headers=headers)
+
+    @routes.get("/credits", responses=PAGED, response_model=list[OwnCredit])
+    def list_credits(account: AnyId, page: Annotated[PageByNumber, Query()], cut: CutPage) -> Any:
+        """Lists the customer's credits, the newest first."""
+        with read_transaction(engine) as connection:
+            found = find_credits(connection, account=account, before=page.after, limit=page.limit + 1)
+        return [_credit_fields(one, today()) for one in cut(found, page, lambda one: one.number)]
+
+    @routes.get("/credits/{credit:path}", response_model=OwnCreditRecord)
+    def show_credit(account: AnyId, credit: CreditPath) -> dict[str, Any]:
+        """Shows a credit with its revisions, and what became of it."""
+        with read_transaction(engine) as connection:
+            return _read_record(connection, account, credit, today())
+
+    @routes.post("/credits/{credit:path}/claim", response_model=OwnCreditRecord)
+    def claim(account: AnyId, credit: CreditPath, body: OwnClaim) -> dict[str, Any]:
+        """Claims a credit in a contact's name. One that is claimed already, or needs no claim, stays as it
+        is; after the last day it is a 409."""
+        before = show_credit(account, credit)
+        if before["status"] == "claimable":
+            asked = Claim(credit, CONTACT_PREFIX + body.contact)
+            key = f"portal-{sha256(credit.encode()).hexdigest()}"
+            # A refusal is worded for staff, and names them. The record says how the credit stands.
+            with suppress(InvalidRequest):
+                record_claim(engine, before["subscription"], asked, key, rules.zone, clock)
+        record = show_credit(account, credit)
+        if record["status"] in ("claimable", "expired"):
+            raise Conflict("the credit cannot be claimed today; write to support about it")
+        return record
+
+    return routes
+
+
+def _read_seller_name(connection: Connection, rules: InvoicingRules) -> str | None:
+    try:
+        seller = current_seller(connection, rules)
+    except InvoiceBlocked:
+        return None
+    return None if seller is None else seller.name
+
+
+def _list_documents(connection: Connection, account: str, before: str, limit: int) -> list[dict[str, Any]]:
+    """Without invoices that have no PDF: another system finished them, with numbers and totals of its own."""
+    issued = list_invoices(connection, account=account, newest_first=True, after=before)
+    notes = list_credit_notes(connection, account, before, limit, newest_first=True)
+    found = [
+        {**asdict(one), "kind": "invoice", "is_void": one.voided_at is not None}
+        for one in issued
+        if one.has_pdf
+    ]
+    found += [{**one._mapping, "kind": "credit-note"} for one in notes]
+    return sorted(found, key=itemgetter("number"), reverse=True)[:limit]
+
+
+def _find_own_documents(connection: Connection, account: str, numbers: set[str]) -> set[str]:
+    """Those of the numbers that are of the account's invoices and credit notes with a PDF."""
+    return {
+        number
+        for c in (invoices.c, credit_notes.c)
+        for number in connection.execute(
+            select(c.number).where(c.number.in_(numbers), c.account == account, c.document.is_not(None))
+        ).scalars()
+    }
+
+
+def _credit_fields(balance: CreditBalance, today: date) -> dict[str, Any]:
+    fields = {name: getattr(balance, name) for name in OwnCredit.model_fields}
+    return fields | {"status": balance.status_on(today)}
+
+
+def _read_own_credit(
+    connection: Connection, account: str, credit: str
+) -> tuple[CreditBalance, list[LedgerEntry]]:
+    with suppress(NotFound):
+        balance, entries = read_credit(connection, credit)
+        if balance.account == account:
+            return balance, entries
+    raise NotFound("no such credit")
+
+
+def _read_record(connection: Connection, account: str, credit: str, today: date) -> dict[str, Any]:
+    balance, entries = _read_own_credit(connection, account, credit)
+    recorded = list_claims(connection, balance.subscription)
+    claim = next((one for one in recorded if one.credit == credit and one.accepted), None)
+    shown = _find_own_documents(connection, account, {one.invoice for one in entries if one.invoice})
+    return _credit_fields(balance, today) | {
+        "entries": [one if one.invoice in shown else replace(one, invoice=None) for one in entries],
+        "claimed_on": None if claim is None else claim.asked_on,
+        "claimed_at": None if claim is None else claim.recorded_at,
+        "event": read_last_revisions(connection, [credit])[credit],
+    }

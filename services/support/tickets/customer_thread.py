@@ -1,0 +1,141 @@
+"""The part of a ticket's thread that its customer may read: what they wrote to us, and what they were sent.
+
+An email shows only where it is known to be theirs. So notes, forwards, what suppliers and colleagues wrote,
+and what a ticket brought along from another customer do not, however it came into the ticket.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from hashlib import sha256
+from typing import Any, Literal
+
+from msgspec import Struct
+from sqlalchemy import Connection, Row, func, select
+
+from services.support.inbox.own_addresses import is_colleague, is_same_organization
+from services.support.settings import SupportSettings
+from services.support.tables import addresses, contacts, messages, outgoing_emails, ticket_events, tickets
+from services.support.tickets.requester import UNKNOWN_ACCOUNT
+from services.support.tickets.thread_emails import ThreadEmail, read_thread_emails
+
+
+class SharedEmail(Struct, frozen=True):
+    """An email that the customer has, from `at` (ms). `key` is its key in the table `source`."""
+
+    source: Literal["messages", "outgoing_emails"]
+    key: int | str
+    at: int
+    is_ours: bool
+
+    @property
+    def id(self) -> str:
+        """What the portal calls it: the keys say how many emails all customers write, and to whom."""
+        return sha256(f"{self.source}/{self.key}".encode()).hexdigest()[:20]
+
+
+def find_foreign_pasts(
+    connection: Connection, account: str, own: Sequence[Row[Any]]
+) -> dict[str, list[Row[Any]]]:
+    """For those of an account's tickets that have emails from another customer's: those other tickets.
+
+    `moved_to` has no index. But tickets are merged only within an account, and one that moves is received
+    at the same instant as its successor.
+    """
+    c = tickets.c
+    moved = select(c.ticket, c.account, c.moved_to, c.received_at).where(c.moved_to.is_not(None))
+    within = connection.execute(moved.where(c.account == account)).all()
+    instants = {one.received_at for one in (*own, *within)}
+    earlier = connection.execute(moved.where(c.received_at.in_(instants))).all()
+    successors = {one.ticket: one.moved_to for one in (*within, *earlier)}
+    pasts: dict[str, list[Row[Any]]] = {}
+    for one in earlier:
+        if one.account not in (account, UNKNOWN_ACCOUNT):
+            ticket = one.ticket
+            while ticket in successors:
+                ticket = successors[ticket]
+            pasts.setdefault(ticket, []).append(one)
+    return pasts
+
+
+def list_shared_emails(
+    connection: Connection, settings: SupportSettings, ticket: Row[Any]
+) -> list[SharedEmail]:
+    """The emails of the ticket (a row of `tickets`) that its customer may read, the oldest first."""
+    since = _find_last_move(connection, ticket)
+    c = messages.c
+    arrived = select(c.message, c.received_at).where(c.ticket == ticket.ticket, c.ingested_at > since)
+    received_at = dict(connection.execute(arrived).all())
+    emails = [
+        one
+        for one in read_thread_emails(connection, settings, ticket.ticket)
+        if one.message in received_at and not one.is_note
+    ]
+    replies = _list_replies(connection, ticket.ticket, since)
+    named = {one for email in emails for one in (email.sender, *email.reply_to, *email.recipients)}
+    named.update(one.recipient for one in replies)
+    own = _find_own_addresses(connection, settings, ticket.account, named)
+    for email in emails:
+        if email.has_opened_ticket and email.is_verified and email.sender in own:
+            own.update(one for one in email.reply_to if not is_colleague(one, settings))
+    shared = [
+        SharedEmail("messages", email.message, received_at[email.message], is_ours)
+        for email, is_ours in _choose_received(emails, own, settings)
+    ]
+    # A copy's key is that of its reply, and a digest of its recipient.
+    once: dict[tuple[str, str], Row[Any]] = {}
+    for reply in replies:
+        if reply.recipient in own:
+            written_in, _, key = reply.id.rsplit("/", 2)
+            once.setdefault((written_in, key.rpartition(".")[0] if reply.purpose == "copy" else key), reply)
+    shared += [SharedEmail("outgoing_emails", one.id, one.created_at, True) for one in once.values()]
+    return sorted(shared, key=lambda one: (one.at, one.is_ours))
+
+
+def _choose_received(
+    emails: Sequence[ThreadEmail], own: set[str], settings: SupportSettings
+) -> Iterator[tuple[ThreadEmail, bool]]:
+    """Those that the customer wrote or got, each with whether one of us wrote it."""
+    for email in emails:
+        is_by_us = is_colleague(email.sender, settings) and email.sender not in own
+        is_form = is_by_us and email.has_opened_ticket and email.sender not in settings.staff
+        if email.sender in own or (is_form and not own.isdisjoint(email.reply_to)):
+            yield email, False
+        elif not own.isdisjoint(email.recipients):
+            yield email, is_by_us
+
+
+def _find_last_move(connection: Connection, ticket: Row[Any]) -> int:
+    """When the ticket last got emails from another customer's (ms); 0 if it never did."""
+    past = find_foreign_pasts(connection, ticket.account, [ticket]).get(ticket.ticket, ())
+    c = ticket_events.c
+    opened = select(func.min(c.recorded_at)).where(c.ticket.in_({one.moved_to for one in past}))
+    return max(connection.execute(opened.group_by(c.ticket)).scalars(), default=0) if past else 0
+
+
+def _list_replies(connection: Connection, ticket: str, since: int) -> Sequence[Row[Any]]:
+    c = outgoing_emails.c
+    return connection.execute(
+        select(c.id, c.purpose, c.created_at, func.lower(c.recipient).label("recipient"))
+        .where(c.ticket == ticket, c.purpose.in_(("reply", "copy")), c.created_at > since)
+        .where(c.state != "cancelled", c.recipient.is_not(None), c.data.is_not(None))
+        .order_by(c.created_at, c.id.desc())
+    ).all()
+
+
+def _find_own_addresses(
+    connection: Connection, settings: SupportSettings, account: str, named: set[str]
+) -> set[str]:
+    """Those of the named addresses that are the customer's: of its contacts, and of others in their domains.
+    Not those of another customer in the same domain, nor of our staff."""
+    of_contacts = select(addresses.c.address).join(contacts)
+    known = set(connection.execute(of_contacts.where(contacts.c.account == account)).scalars())
+    former = select(contacts.c.former_addresses).where(contacts.c.account == account)
+    known.update(one for text in connection.execute(former).scalars() for one in (text or "").split())
+    of_others = of_contacts.where(addresses.c.address.in_(named), contacts.c.account != account)
+    return {
+        address
+        for address in named.difference(connection.execute(of_others).scalars(), settings.staff)
+        if address in known
+        or (not is_colleague(address, settings) and any(is_same_organization(address, one) for one in known))
+    }

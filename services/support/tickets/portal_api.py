@@ -1,0 +1,178 @@
+"""What support tells the portal about one customer's tickets.
+
+Each answer names its fields, so that nothing internal, and no staff id, gets to a customer. Another account's
+ticket is answered like one that does not exist, and so is one that was withdrawn.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Path, Query, Response
+from pydantic import BaseModel, Field
+from sqlalchemy import Connection, Engine, Row, select
+
+from services.support.api_fields import Time
+from services.support.email.attachments import Attachment, download_attachment
+from services.support.email.outbox import get_email, with_text
+from services.support.inbox.message_queries import get_message, read_raw_message, with_files
+from services.support.settings import SupportSettings
+from services.support.tables import tickets
+from services.support.tickets.customer_thread import SharedEmail, find_foreign_pasts, list_shared_emails
+from services.support.tickets.requester import UNKNOWN_ACCOUNT
+from services.support.translations import severity_keywords
+from shared.database import read_transaction
+from shared.errors import NotFound
+from shared.http import AnyId
+from shared.locale import LANGUAGES
+from shared.paging import PageByNumber
+
+_EMAILS_MOST = 50
+"""How many emails of a ticket are read: a machine may write thousands."""
+
+
+class OwnTicket(BaseModel):
+    ticket: str
+    subscription: str | None
+    subject: str | None = Field(description="null also where another customer's ticket gave it")
+    severity: str
+    status: str = Field(description="open or closed")
+    received_at: Time
+    due_at: Time | None = Field(description="When the first response is due")
+    responded_at: Time | None
+    response: str = Field(description="waiting, met, missed or late")
+    waiting_for_customer: bool
+
+
+class HowToWrite(BaseModel):
+    address: str
+    reopen_days: int
+    keywords: dict[str, dict[str, str]] = Field(description="What sets each severity, by language")
+
+
+class OwnTickets(BaseModel):
+    tickets: list[OwnTicket]
+    next: int | None = Field(description="The `after` of the next page")
+    write_to: HowToWrite
+
+
+class OwnEmail(BaseModel):
+    id: str
+    at: Time
+    is_ours: bool
+    author: str | None = Field(description="null for ours")
+    text: str
+    attachments: list[Attachment]
+
+
+class OwnThread(OwnTicket):
+    closed_at: Time | None
+    emails: list[OwnEmail] = Field(description="The oldest first")
+    left_out: int = Field(description="How many earlier ones there are")
+    write_to: HowToWrite
+
+
+class OwnTicketQuery(PageByNumber):
+    after: int = Field(default=0, ge=0, lt=2**63, description="`next` of the page before")
+    ticket: list[AnyId] = Field(default=[], max_length=200, description="Only these; may be repeated")
+
+
+def portal_ticket_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
+    """The routes, for `shared.http.add_portal_routes`."""
+    routes = APIRouter(prefix="/accounts/{account}/tickets", tags=["portal"])
+    write_to = HowToWrite(
+        address=settings.address,
+        reopen_days=settings.reopen_days,
+        keywords={language: severity_keywords(language) for language in LANGUAGES},
+    )
+
+    @routes.get("")
+    def list_tickets(account: AnyId, page: Annotated[OwnTicketQuery, Query()]) -> OwnTickets:
+        """The customer's tickets, the newest first."""
+        c = tickets.c
+        query = select(tickets).where(c.account == account, c.account != UNKNOWN_ACCOUNT)
+        # With the bare column the database would walk through the index of all customers' numbers.
+        query = query.where(c.status != "withdrawn").order_by((c.number + 0).desc()).limit(page.limit + 1)
+        if page.after:
+            query = query.where(c.number + 0 < page.after)
+        if page.ticket:
+            query = query.where(c.ticket.in_(page.ticket))
+        with read_transaction(engine) as connection:
+            rows = connection.execute(query).all()
+            found = _describe_tickets(connection, account, list(rows[: page.limit]))
+        following = rows[page.limit - 1].number if len(rows) > page.limit else None
+        return OwnTickets.model_validate({"tickets": found, "next": following, "write_to": write_to})
+
+    @routes.get("/{ticket}")
+    def show_ticket(account: AnyId, ticket: AnyId) -> OwnThread:
+        """A ticket with the emails that the customer wrote or was sent. For one that was merged into another,
+        that other one."""
+        with read_transaction(engine) as connection:
+            row = _get_own_ticket(connection, account, ticket)
+            shared = list_shared_emails(connection, settings, row)
+            values = _describe_tickets(connection, account, [row])[0] | {
+                "emails": [_read_email(connection, one) for one in shared[-_EMAILS_MOST:]],
+                "left_out": len(shared[:-_EMAILS_MOST]),
+                "write_to": write_to,
+            }
+        return OwnThread.model_validate(values)
+
+    @routes.get("/{ticket}/emails/{email}/attachments/{number}", response_class=Response)
+    def download(
+        account: AnyId, ticket: AnyId, email: AnyId, number: Annotated[int, Path(ge=1, le=1_000)]
+    ) -> Response:
+        """A file of one of these emails. Nobody has checked it: don't let a browser show it as a page."""
+        with read_transaction(engine) as connection:
+            row = _get_own_ticket(connection, account, ticket)
+            for one in list_shared_emails(connection, settings, row):
+                if one.id == email and one.source == "messages":
+                    return download_attachment(read_raw_message(connection, int(one.key)), number)
+                if one.id == email:
+                    return download_attachment(get_email(connection, str(one.key)).data, number)
+        raise NotFound("no such email")
+
+    return routes
+
+
+def _get_own_ticket(connection: Connection, account: str, ticket: str) -> Row[Any]:
+    own = select(tickets).where(tickets.c.account == account, tickets.c.account != UNKNOWN_ACCOUNT)
+    row = connection.execute(own.where(tickets.c.ticket == ticket)).one_or_none()
+    if row is not None and row.moved_to is not None:
+        return _get_own_ticket(connection, account, row.moved_to)
+    if row is None or row.status == "withdrawn":
+        raise NotFound("no such ticket")
+    return row
+
+
+def _describe_tickets(connection: Connection, account: str, rows: list[Row[Any]]) -> list[dict[str, Any]]:
+    pasts = find_foreign_pasts(connection, account, rows)
+    described = []
+    for row in rows:
+        values = dict(row._mapping)
+        if any(one.received_at == row.received_at for one in pasts.get(row.ticket, ())):
+            values["subject"] = None
+        if row.response == "at-risk":  # a warning for staff: the promise is not broken
+            values["response"] = "waiting"
+        if row.covered is False:
+            values["due_at"] = None
+        described.append(values)
+    return described
+
+
+def _read_email(connection: Connection, shared: SharedEmail) -> OwnEmail:
+    author = None
+    if shared.source == "messages":
+        received = with_files(connection, get_message(connection, int(shared.key)))
+        text, attachments = received.text, received.attachments
+        author = None if shared.is_ours else received.sender_name or received.sender
+    else:
+        sent = with_text(get_email(connection, str(shared.key)))
+        text, attachments = sent.text, sent.attachments
+    return OwnEmail(
+        id=shared.id,
+        at=shared.at,
+        is_ours=shared.is_ours,
+        author=author,
+        text=text or "",
+        attachments=attachments,
+    )
