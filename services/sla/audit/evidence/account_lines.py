@@ -9,7 +9,7 @@ from datetime import date
 from msgspec.structs import replace
 
 from services.sla.audit.evidence.account_history import AccountHistory, Line
-from shared import events
+from shared import calendar, events
 
 
 def name_targets(parts: Sequence[AccountHistory]) -> dict[str, str]:
@@ -30,13 +30,18 @@ def plans_by_version(parts: Sequence[AccountHistory]) -> dict[int, set[str | Non
     plans: dict[int, set[str | None]] = {}
     for own in parts:
         terms = own.history.terms
+        cancelled_on = {
+            line.event.subscription: calendar.local_date(line.recorded_at, terms.zone)
+            for line in own.lines
+            if isinstance(line.event, events.SubscriptionCancelled)
+        }
         for subscription in own.subscriptions:
+            # Quota years begin until a backdated end is recorded, and they stay.
+            ends_on, told_on = subscription.ends_on or date.max, cancelled_on.get(subscription.subscription)
             changes = subscription.plans.days if subscription.plans else []
             for day in (subscription.starts_on, *changes, *(one.effective_on for one in terms.versions)):
-                if subscription.starts_on <= day < (subscription.ends_on or date.max):
+                if subscription.starts_on <= day and (day < ends_on or day <= (told_on or date.min)):
                     plans.setdefault(terms.on(day).number, set()).add(subscription.plan_on(day))
-            for day in subscription.quota_years:  # a year stays, even if the subscription ends before it
-                plans.setdefault(terms.on(day).number, set()).add(subscription.plan_on(day))
         for line in own.lines:
             if isinstance(line.event, events.TicketOpened):
                 ticket = own.history.tickets[line.event.ticket]
