@@ -25,3 +25,9 @@ def format_distance(seconds: float) -> str:
     else:
         words = format_minutes(int(span // _MINUTE if span < 10 * _HOUR else span // _HOUR * 60))
     return f"{words} ago" if seconds < 0 else f"in {words}"
+
+
+def format_downtime(ms: int) -> str:
+    """Writes downtime, rounded down so that no more seems left than there is: "3 h 36 min", "42 s"."""
+    seconds = ms // 1_000
+    return f"{seconds} s" if ms and seconds < _MINUTE else format_minutes(seconds // _MINUTE)

@@ -10,11 +10,12 @@ from shared.figures.budget import BudgetCause, Stake
 
 
 def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
-    """Targets that are down come first; otherwise the order of the `groups` is kept."""
+    """The most urgent first: targets that are down, then by the tightest budget that can still be kept, then
+    those whose budgets are all gone, and last what nothing has used."""
     by_cause: dict[str | None, list[BudgetGroup]] = defaultdict(list)
     for group in groups:
         by_cause[group.cause].append(group)
-    return sorted(by_cause.values(), key=lambda own: not any(group.is_down for group in own))
+    return sorted(by_cause.values(), key=_urgency)
 
 
 def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
@@ -50,3 +51,8 @@ def sum_stakes(groups: Iterable[BudgetGroup]) -> list[Stake]:
             Stake(currency=currency, expected_credit=expected, breach_credit=breach, first_credit=first)
         )
     return stakes
+
+
+def _urgency(groups: Sequence[BudgetGroup]) -> tuple[bool, bool, int]:
+    at_risk = (group.time_budget.used_percent for group in groups if not group.time_budget.is_missed)
+    return not any(group.is_down for group in groups), groups[0].cause is None, -max(at_risk, default=-1)

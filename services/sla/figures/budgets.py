@@ -204,7 +204,7 @@ def compute_budgets(
     shared: dict[Any, TimeBudget],
 ) -> BudgetGroup | None:
     """The budgets of payers with the same targets, plans and service window within the `dates` that matter;
-    None where they have no uptime promise at `now`. Each payer's rates have yet to be added to its `time_budget`.
+    None where they have no uptime promise at `now`. `add_rates` has yet to be called for each payer.
 
     Calls with the same `now` can share `shared`: most servers of their own have seen the same.
     """

@@ -33,7 +33,9 @@ _AFTER_FAILURE_S = 60.0
 class BudgetPage(PageByNumber):
     after: int = Field(default=0, ge=0, le=10**9, description="Leave out so many of the first")
     target: Text | None = Field(default=None, description="Only budgets that it has used, or can use now")
-    cause: Text | None = Field(default=None, description="Only those that it is using, or has used most of")
+    cause: Text | None = Field(
+        default=None, description="Only those that it is using, or has used most of; empty: unused ones"
+    )
     used_percent: int = Field(default=0, ge=0, description="Only those of which at least so much is used")
     or_down: bool = Field(
         default=False, description="With `used_percent`: also those that are being used now"
@@ -43,7 +45,7 @@ class BudgetPage(PageByNumber):
         for group in book.groups():
             if (
                 (group.time_budget.used_percent >= self.used_percent or (self.or_down and group.is_down))
-                and self.cause in (None, group.cause)
+                and self.cause in (None, group.cause or "")
                 and (self.target is None or self.target in group.states or self.target in dict(group.used_by))
             ):
                 yield group
@@ -71,7 +73,7 @@ def budget_routes(book: BudgetBook) -> APIRouter:
 
     @routes.get("/budget-causes", responses=PAGED)
     def list_causes(page: Annotated[BudgetPage, Query()], cut: CutPage) -> list[BudgetCause]:
-        """The budgets summed up by the target that uses them: those that are down, then the tightest."""
+        """The budgets summed up by the target that uses them, the most urgent first."""
         end = page.after + page.limit
         shown = cut(group_by_cause(page.select(book))[page.after : end + 1], page, lambda _: end)
         return [sum_up(groups) for groups in shown]
