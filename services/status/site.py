@@ -8,12 +8,13 @@ next where they are equal, so that comparing is cheap.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import date, timedelta
 from enum import StrEnum
-from typing import Literal
+from typing import Literal, get_args
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from services.sla.projections.uptime import format_percent
 from shared.calendar import local_date, month_of
@@ -24,6 +25,10 @@ DAYS = 90
 """How many days of a component are shown, today included."""
 MONTHS = 13
 """How many months are shown, this one included."""
+
+Impact = Literal["none", "minor", "major", "critical"]
+IMPACTS: tuple[Impact, ...] = get_args(Impact)
+"""The worst last."""
 
 Texts = Mapping[Language, str]
 """A text by language. Every language of the page is there."""
@@ -98,17 +103,21 @@ class Day(Struct, frozen=True):
 
 
 class Quarter(Struct, frozen=True):
-    """A calendar quarter that is judged as a whole, as far as it has come."""
+    """A calendar quarter that is judged as a whole, as far as it has come. Its verdict is like a month's."""
 
     uptime_percent: str | None
     met: bool | None
     over: bool
+    can_recover: bool = False
 
 
 class Month(Struct, frozen=True):
     """A calendar month and the uptime promised for it, if any. `met` is None where nothing was measured or
     promised, or the promise is `per_quarter`: then the quarter's latest month has the `quarter`.
-    `uncounted_ms` is downtime that the terms' minimum or step of an outage leaves out of `figure`."""
+    `uncounted_ms` is downtime that the terms' minimum or step of an outage leaves out of `figure`.
+
+    An open period is not `met` only once it would be missed even if all the rest of it were up. Until then,
+    one that is below the promise so far `can_recover`, and its `met` is None."""
 
     month: date
     figure: Figure
@@ -119,6 +128,7 @@ class Month(Struct, frozen=True):
     per_quarter: bool = False
     quarter: Quarter | None = None
     uncounted_ms: int = 0
+    can_recover: bool = False
 
 
 class ConditionChange(Struct, frozen=True):
@@ -149,6 +159,7 @@ class ComponentOutage(Struct, frozen=True):
     down_ms: int
     causes: tuple[FailureCause, ...] = ()
     corrected: bool = False
+    imported: bool = False
 
 
 class Correction(Struct, frozen=True, order=True):
@@ -165,7 +176,8 @@ class Component(Struct, frozen=True):
     first thing known of it is of `known_since` (each None where there was no report yet).
 
     `days`: up to 90, the oldest first, today last. `months`: this one and up to 12 before it, the newest
-    first. `outages`: those of these months, the newest first. `corrections`: those about these months."""
+    first. `outages`: those of these months, the newest first. `corrections`: those about these months.
+    `impact`: that of its worst open incident, which changes neither its condition nor a figure."""
 
     id: str
     name: Texts
@@ -179,6 +191,7 @@ class Component(Struct, frozen=True):
     maintenance_now: bool = False
     known_since: int | None = None
     corrections: tuple[Correction, ...] = ()
+    impact: Impact = "none"
 
 
 class Group(Struct, frozen=True):
@@ -229,7 +242,6 @@ class MaintenanceWindow(Struct, frozen=True):
 
 
 Status = Literal["investigating", "identified", "monitoring", "resolved"]
-Impact = Literal["none", "minor", "major", "critical"]
 
 
 class Update(Struct, frozen=True):
@@ -251,6 +263,18 @@ class Incident(Struct, frozen=True):
     opened_at: int
     resolved_at: int | None
     updates: tuple[Update, ...]
+
+
+def mark_incidents(
+    components: Mapping[str, Component], incidents: Iterable[Incident]
+) -> dict[str, Component]:
+    """The components, each with the impact of its worst open incident."""
+    marked = dict(components)
+    still_open = (one for one in incidents if one.resolved_at is None)
+    for incident in sorted(still_open, key=lambda one: IMPACTS.index(one.impact)):
+        for name in marked.keys() & incident.components:
+            marked[name] = replace(marked[name], impact=incident.impact)
+    return marked
 
 
 class PostedUpdate(Struct, frozen=True):

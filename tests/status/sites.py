@@ -26,6 +26,7 @@ from services.status.site import (
     Site,
     Texts,
     Update,
+    mark_incidents,
 )
 from shared.locale import LANGUAGES
 from shared.terms import BUILT_IN, BUILT_IN_SUPPORT, Plan
@@ -166,7 +167,7 @@ def site(
             ),
             Group("data", texts("Données", "Daten", "Dati", "Data"), _ids(components, "data")),
         ),
-        components={one.id: one for one in components},
+        components=mark_incidents({one.id: one for one in components}, incidents),
         incidents=incidents,
         maintenance=maintenance,
         changes=by_month,

@@ -1,11 +1,13 @@
 """What the status page says of the promise under other terms than the built-in ones."""
 
+import json
 import random
 from datetime import date
 
 import pytest
 from msgspec.structs import replace
 
+from services.sla.figures.budgets import budget_of
 from services.status.history.component_history import page_time, refresh_month
 from services.status.history.figures import decides_credits
 from services.status.history.projection import ProjectionState
@@ -15,7 +17,7 @@ from shared.codec import encode
 from shared.events.terms import terms_event
 from shared.terms import BUILT_IN, BUILT_IN_UPTIME, Maintenance, MaintenanceLimit, Plan, Tiers
 from shared.time import DAY, HOUR, MINUTE
-from tests.sla.story import announced, instant, observed, state
+from tests.sla.story import Story, announced, instant, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage, page_config
 from tests.status.sites import render
 
@@ -56,11 +58,55 @@ def test_a_quarterly_promise_has_its_verdict_on_the_quarter():
     months = site.components["shop"].months
     assert [one.met for one in months] == [None] * 5
     assert {one.month.month: one.quarter for one in months if one.quarter} == {
-        11: Quarter("99.175", met=False, over=False),
+        11: Quarter("99.175", met=None, over=False, can_recover=True),
         9: Quarter("99.547", met=True, over=True),
     }
-    assert 'quarterly SLA: <span class="missed">below SLA so far' in render(site, "index.html")
+    assert 'quarterly SLA: <span class="below">below target so far' in render(site, "index.html")
     assert render(site, COMPONENT).count('<span class="kept">') == 1
+
+
+@pytest.mark.parametrize(
+    ("minutes", "met", "verdict", "words"),
+    [
+        (1, True, "met_so_far", "met so far"),
+        (60, None, "below_so_far", "below target so far, can still be met"),
+        (216, None, "below_so_far", "below target so far, can still be met"),  # 0.5 % of November
+        (217, False, "missed", "breached"),
+    ],
+)
+def test_an_open_month_is_missed_only_once_it_can_no_longer_be_met(minutes, met, verdict, words):
+    now = "2026-11-01 18:00"
+    site = page_under(BUILT_IN, *outage("2026-11-01 10:00", minutes), until=now).at(now)
+    assert f">{words}</span>" in render(site, "index.html")
+    assert ("breached" in render(site, COMPONENT)) == (verdict == "missed")
+    [shop] = json.loads(render(site, "api/uptime.json"))["components"]
+    assert (shop["met"], shop["verdict"]) == (met, verdict)
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_the_page_calls_a_period_missed_exactly_when_the_error_budget_does(seed):
+    chance = random.Random(seed)
+    period = chance.choice(["month", "quarter"])
+    terms = promising(
+        period=period,
+        step_minutes=chance.choice([0, 7]),
+        maintenance=Maintenance(True, 0, counts_as_up=chance.random() < 0.3),
+    )
+    allowed = 216 if period == "month" else 662
+    events = [
+        state("2026-07-01 00:00", "up"),
+        *outage("2026-11-02 10:00", allowed + chance.randrange(-20, 10)),
+        announced("2026-11-25 00:00", f"2026-11-{chance.choice([26, 28])} 00:00"),
+        observed(NOW),
+    ]
+    month = page_under(terms, *events).component(NOW).months[0]
+    story = Story().at("2026-07-01 00:00")
+    story.record(terms_event("t", date(2020, 1, 1), False, terms), started(starts_on="2026-07-01"))
+    story.at(NOW).record(*events)
+    history = story.projection.history
+    budget = budget_of(history, history.subscriptions["S-1"], instant(NOW))
+    judged = month.quarter or month
+    assert (judged.met is False, judged.can_recover) == (budget.is_missed, not budget.is_missed)
 
 
 def test_an_outage_below_the_minimum_is_shown_but_not_counted():

@@ -223,6 +223,8 @@ def test_the_figures_of_this_month_are_in_a_document_of_their_own() -> None:
         "coverage_percent": "100.000",
         "target_percent": "99.5",
         "met": True,
+        "verdict": "met_so_far",
+        "incident": "major",
     }
 
 

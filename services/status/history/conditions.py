@@ -130,4 +130,5 @@ def _outage(
         down_ms,
         shown_causes(causes),
         any(is_corrected(each, start - 1, end + 1) for each in targets),
+        any(one.starts_at < end and one.ends_at > start for each in targets for one in each.imported),
     )

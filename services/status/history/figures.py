@@ -12,17 +12,19 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from services.sla.figures.present_timelines import staying_up
 from services.sla.projections.availability import (
     UNMEASURED_STATES,
     Availability,
     Span,
     SubscriptionView,
+    availability_between,
     month_bounds,
 )
 from services.sla.projections.findings import count_outages
 from services.sla.projections.maintenance import maintenance_rule
 from services.sla.projections.outages import find_outages
-from services.sla.projections.periods import period_bounds
+from services.sla.projections.periods import period_bounds, period_of
 from services.sla.projections.terms import TermsVersions
 from services.sla.projections.uptime import month_figures
 from services.status.site import Figure, Month, Quarter
@@ -105,19 +107,33 @@ def judge_month(
     first, last = period_bounds(view, month)
     in_period = clip_spans(counted, first, min(last, until))
     found = month_figures(replace(view, subscription=so_far), month, in_period, judged_by.version)
-    quarter = None
+    met, quarter = (found.quarter or found).met, None
+    if can_recover := met is False and until < last and _is_met_at_best(view, month, in_period, until):
+        met = None
     if found.quarter is not None:
-        quarter = Quarter(found.quarter.uptime_percent, found.quarter.met, settled >= last)
+        quarter = Quarter(found.quarter.uptime_percent, met, settled >= last, can_recover)
     return Month(
         month,
         figure,
         str(uptime.target_percent),
-        found.met,
+        None if quarter else met,
         settled >= end,
         per_quarter=view.quarter_terms(month) is not None,
         quarter=quarter,
         uncounted_ms=all_of_it.down_ms - figure.down_ms,
+        can_recover=can_recover and not quarter,
     )
+
+
+def _is_met_at_best(view: SubscriptionView, month: date, so_far: list[Span], until: int) -> bool:
+    """Whether the month's period keeps the promise if all of it is up from `until` on, as an error budget
+    assumes. Announced maintenance is then no time in which uptime could recover."""
+    rising = {name: staying_up(timeline, until) for name, timeline in view.targets.items()}
+    best = SubscriptionView(view.subscription, rising, view.terms, {})
+    rest = availability_between(best, until, period_bounds(view, month)[1])
+    closing = calendar.add_months(period_of(view, month)[1], -1)
+    figures = month_figures(best, closing, so_far + rest, "")
+    return bool((figures.quarter or figures).met)
 
 
 def clip_spans(spans: list[Span], start: int, end: int) -> list[Span]:

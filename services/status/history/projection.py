@@ -39,6 +39,7 @@ from services.status.site import (
     MaintenanceWindow,
     Site,
     SlaDocument,
+    mark_incidents,
 )
 from shared import calendar
 from shared.cloudevents import origin_of, origin_scope, remember_origin
@@ -358,6 +359,7 @@ class PageProjection:
         maintenance = self.planned_maintenance(now_ms, maintenance_texts).values()
         last_report = max((one.last_report_at for one in self._components), default=-NEVER)
         config = self.config
+        components = {one.config.id: one.component for one in self._components if one.component is not None}
         return Site(
             config.vendor,
             config.product,
@@ -369,7 +371,7 @@ class PageProjection:
             last_report < now_ms - self._silent_after_ms,
             self._silent_after_ms,
             tuple(Group(one.id, one.name, tuple(c.id for c in one.components)) for one in config.groups),
-            {one.config.id: one.component for one in self._components if one.component is not None},
+            mark_incidents(components, incidents),
             incidents,
             tuple(one for one in maintenance if one.ends_at > self._now.shown_from),
             {month: self._changes[month] for month in sorted(self._changes, reverse=True)},

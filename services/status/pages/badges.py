@@ -15,6 +15,7 @@ _COLOURS: dict[State, str] = {
     "silent": "#586374",
     "maintenance": "#1c5aa6",
     "incident": "#8a5300",
+    "critical": "#b3261e",
     "nothing": "#586374",
 }
 
@@ -22,7 +23,7 @@ _COLOURS: dict[State, str] = {
 def overall_badge(site: Site, locale: Locale) -> bytes:
     """The badge of the whole page."""
     state, counts = overall_state(site), count(site.components.values())
-    text = locale.text(f"state_{ {'incident': 'up', 'nothing': 'silent'}.get(state, state) }")
+    text = locale.text("state_silent" if state == "nothing" else f"state_{state}")
     if state == "down" and counts.down < counts.total:
         text = locale.text("n_down", n=counts.down)
     return _badge(locale.text("badge_label"), text, state)

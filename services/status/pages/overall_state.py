@@ -8,9 +8,9 @@ from typing import Literal
 from msgspec import Struct
 
 from services.status.pages.locale import Locale
-from services.status.site import Component, Condition, Site
+from services.status.site import IMPACTS, Component, Condition, Impact, Site
 
-State = Literal["up", "down", "unmeasured", "silent", "maintenance", "incident", "nothing"]
+State = Literal["up", "down", "unmeasured", "silent", "maintenance", "incident", "critical", "nothing"]
 
 
 class Counts(Struct, frozen=True):
@@ -21,6 +21,9 @@ class Counts(Struct, frozen=True):
     unmeasured: int
     silent: int
     maintenance: int
+    critical: int = 0
+    incident: int = 0
+    """Those that are shown as having a critical incident, and a lesser one."""
 
     @property
     def worst(self) -> State:
@@ -29,13 +32,19 @@ class Counts(Struct, frozen=True):
             return "nothing"
         if self.down:
             return "down"
+        if self.critical:
+            return "critical"
         if self.unmeasured or self.silent:
             return "silent" if self.silent == self.total else "unmeasured"
+        if self.incident:
+            return "incident"
         return "maintenance" if self.maintenance else "up"
 
     def describe(self, locale: Locale) -> str:
         """ "1 down, 2 not measured"; "all up"."""
-        numbers = (("down", self.down), ("unmeasured", self.unmeasured), ("silent", self.silent))
+        numbers = [
+            (kind, getattr(self, kind)) for kind in ("down", "critical", "incident", "unmeasured", "silent")
+        ]
         return ", ".join(locale.text(f"n_{kind}", n=n) for kind, n in numbers if n) or locale.text("all_up")
 
 
@@ -43,20 +52,33 @@ def count(components: Iterable[Component]) -> Counts:
     """Counts components by their condition."""
     every = list(components)
     conditions = [component.condition for component in every]
+    states = [component_state(component) for component in every if component.impact != "none"]
     return Counts(
         total=len(every),
         down=conditions.count(Condition.DOWN),
         unmeasured=conditions.count(Condition.UNMEASURED),
         silent=conditions.count(Condition.SILENT),
         maintenance=sum(component.maintenance_now for component in every),
+        critical=states.count("critical"),
+        incident=states.count("incident"),
     )
 
 
 def component_state(component: Component) -> State:
-    """What a component is shown as: maintenance only where it is known to be up."""
+    """What a component is shown as: maintenance or a lesser incident only where it is known to be up."""
+    if component.impact == "critical" and component.condition is not Condition.DOWN:
+        return "critical"
+    if component.condition is Condition.UP and component.impact != "none":
+        return "incident"
     if component.condition is Condition.UP and component.maintenance_now:
         return "maintenance"
     return component.condition.value
+
+
+def open_impact(site: Site) -> Impact:
+    """That of the worst open incident, whether it names components or not."""
+    impacts = (one.impact for one in site.incidents if one.resolved_at is None)
+    return max(impacts, key=IMPACTS.index, default="none")
 
 
 def overall_state(site: Site) -> State:
@@ -64,8 +86,10 @@ def overall_state(site: Site) -> State:
     counts = count(site.components.values())
     if site.silent and counts.total:
         return "silent"
-    in_trouble = any(one.resolved_at is None and one.impact != "none" for one in site.incidents)
-    return "incident" if in_trouble and counts.worst in ("up", "maintenance") else counts.worst
+    impact = open_impact(site)
+    if impact == "critical" and counts.worst != "down":
+        return "critical"
+    return "incident" if impact != "none" and counts.worst in ("up", "maintenance") else counts.worst
 
 
 def overall_sentence(site: Site, locale: Locale) -> str:

@@ -119,12 +119,12 @@ class SiteFiles:
     def _front_pages(self) -> Iterator[PageFile]:
         """The front page in each language, and at the address without one."""
         site, every = self._site, list(self._site.components.values())
-        not_up = [one for one in every if one.condition != "up" and not site.silent]
+        not_up = [one for one in every if (one.condition != "up" or one.impact != "none") and not site.silent]
         latest = newest_changes(site, LATEST)
         values: dict[str, Any] = {
             "grouped": len(every) > GROUPED_OVER,
             "groups": [(group, members) for group in site.groups if (members := site.members(group))],
-            "not_up": sorted(not_up, key=lambda one: one.condition != "down"),
+            "not_up": sorted(not_up, key=lambda one: (one.condition != "down", one.impact != "critical")),
             "works": _current_maintenance(site)[::-1][:_MAINTENANCE_MOST],
             "latest": latest,
         }
@@ -147,7 +147,7 @@ class SiteFiles:
             incidents=incidents,
             works=works,
         )
-        state = (component.name, component.condition, component.maintenance_now)
+        state = (component.name, component.condition, component.maintenance_now, component.impact)
         badge = partial(component_badge, component, LOCALES[self._default])
         yield PageFile(f"badge/{id}.svg", (self._frame, self._default, *state), badge)
 

@@ -84,10 +84,11 @@ class PageFolder:
 
     def _has_new_condition(self, component: Component) -> bool:
         before = self._components.get(component.id, component)
-        return (before.condition, before.since, before.maintenance_now) != (
+        return (before.condition, before.since, before.maintenance_now, before.impact) != (
             component.condition,
             component.since,
             component.maintenance_now,
+            component.impact,
         )
 
     def _as_of(self, file: PageFile) -> int:

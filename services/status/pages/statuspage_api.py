@@ -3,7 +3,8 @@
 
 Some clients refuse fields that they do not know, and null where real pages never have it: so each object has
 exactly the fields of real pages. Statuspage has no word for "nobody can tell": such a component is
-`degraded_performance`.
+`degraded_performance`. So is one with a minor incident; a major one is a `partial_outage`, and a critical one
+a `major_outage`.
 """
 
 from __future__ import annotations
@@ -14,15 +15,16 @@ from typing import Any
 import msgspec
 
 from services.status.pages.locale import Locale
-from services.status.pages.overall_state import component_state, count, overall_state
+from services.status.pages.overall_state import component_state, count, open_impact, overall_state
 from services.status.pages.plain_text import clean
 from services.status.site import (
     Component,
-    Condition,
     Group,
     Incident,
     MaintenanceWindow,
+    Month,
     Phase,
+    Quarter,
     Site,
     Update,
 )
@@ -35,8 +37,10 @@ _STATUS = {
     "unmeasured": "degraded_performance",
     "silent": "degraded_performance",
     "maintenance": "under_maintenance",
-    "nothing": "operational",
+    "incident": "degraded_performance",
+    "critical": "major_outage",
 }
+_WORST_LAST = ("operational", "under_maintenance", "degraded_performance", "partial_outage", "major_outage")
 _PHASES = {
     Phase.ANNOUNCED: "scheduled",
     Phase.RUNNING: "in_progress",
@@ -108,23 +112,29 @@ def uptime_document(site: Site, locale: Locale) -> bytes:
                 "coverage_percent": None if month is None else month.figure.coverage_percent,
                 "target_percent": None if month is None else month.target_percent,
                 "met": None if month is None else month.met,
+                "verdict": None if month is None else _verdict(month.quarter or month),
+                "incident": None if one.impact == "none" else one.impact,
             }
         )
     return msgspec.json.encode({"updated_at": format_instant(site.as_of), "components": components})
+
+
+def _verdict(period: Month | Quarter) -> str | None:
+    if period.met is None:
+        return "below_so_far" if period.can_recover else None
+    return "missed" if not period.met else "met" if period.over else "met_so_far"
 
 
 def _overall_status(site: Site) -> dict[str, str]:
     state, counts = overall_state(site), count(site.components.values())
     if state == "down":
         everything = counts.down == counts.total
-        indicator = "critical" if everything else "major"
+        indicator = "critical" if everything or open_impact(site) == "critical" else "major"
         description = "Major System Outage" if everything else "Partial System Outage"
     elif state in ("unmeasured", "silent"):
         indicator, description = "minor", "Status Unknown"
-    elif state == "incident":
-        impacts = [incident.impact for incident in site.incidents if incident.resolved_at is None]
-        indicator = max(impacts, key=("none", "minor", "major", "critical").index)
-        description = "Incident in Progress"
+    elif state in ("incident", "critical"):
+        indicator, description = open_impact(site), "Incident in Progress"
     elif state == "maintenance":
         indicator, description = "maintenance", "Service Under Maintenance"
     else:
@@ -146,6 +156,11 @@ def _components(site: Site, locale: Locale) -> Iterator[dict[str, Any]]:
             yield _component(component, position, group.id if has_heading else None, locale, site)
 
 
+def _status(component: Component) -> str:
+    status = _STATUS[component_state(component)]
+    return max(status, "partial_outage", key=_WORST_LAST.index) if component.impact == "major" else status
+
+
 def _times(component: Component, site: Site) -> tuple[int, int]:
     """Since when a component is watched, and when it changed last. Real pages always have both: one of which
     nothing is known yet is as new as the page."""
@@ -156,12 +171,12 @@ def _times(component: Component, site: Site) -> tuple[int, int]:
 def _group(
     group: Group, members: Sequence[Component], position: int, locale: Locale, site: Site
 ) -> dict[str, Any]:
-    state = count(members).worst
-    partly_down = state == "down" and any(one.condition is not Condition.DOWN for one in members)
+    statuses = {_status(one) for one in members}
+    worst = max(statuses, key=_WORST_LAST.index)
     return {
         "id": f"group-{group.id}",
         "name": clean(locale.pick(group.name)),
-        "status": "partial_outage" if partly_down else _STATUS[state],
+        "status": "partial_outage" if worst == "major_outage" and len(statuses) > 1 else worst,
         "created_at": format_instant(min(_times(one, site)[0] for one in members)),
         "updated_at": format_instant(max(_times(one, site)[1] for one in members)),
         "position": position,
@@ -184,7 +199,7 @@ def _component(
     return {
         "id": component.id,
         "name": locale.label(component.name, component.id),
-        "status": _STATUS[component_state(component)],
+        "status": _status(component),
         "created_at": format_instant(created_at),
         "updated_at": format_instant(updated_at),
         "position": position,

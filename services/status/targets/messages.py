@@ -104,7 +104,7 @@ class MonthResponse(BaseModel):
     month: str
     uptime_percent: str | None
     promised_percent: str | None = Field(description="null: no uptime is promised")
-    met: bool | None
+    met: bool | None = Field(description="Of an open month: false only once it can no longer be met")
     down_ms: int
 
 
