@@ -27,6 +27,7 @@ app = LazyGroup(
             "credit": ("cli.commands.credit:app", "View, release and settle credits."),
             "invoice": ("cli.commands.invoice:app", "View, issue and void invoices."),
             "customer": ("cli.commands.customer:app", "Manage customers' billing details."),
+            "statement": ("cli.commands.statement:statement", "Write a customer's monthly statement."),
             "seller": ("cli.commands.seller:app", "Set and see who sends the invoices."),
         },
         "Support": {

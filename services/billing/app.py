@@ -37,8 +37,10 @@ from services.billing.parties import InvoicingRules
 from services.billing.restore_database import restore_at_start
 from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.rounds import run_round
-from services.billing.settings import SUPPORT_TOKEN, TOKEN, BillingSettings
+from services.billing.settings import STATUS_TOKEN, SUPPORT_TOKEN, TOKEN, BillingSettings
 from services.billing.startup_gate import StartupGate
+from services.billing.statements.api import statement_routes
+from services.billing.statements.sources import Sources
 from services.billing.tables import (
     BILLING_DATABASE,
     CREDIT_OUTBOX,
@@ -59,7 +61,7 @@ from shared.database import (
 )
 from shared.event_outbox import publish_outbox
 from shared.health import Heartbeat, check_port
-from shared.http import guarded
+from shared.http import add_portal_routes, guarded
 from shared.leader_election import leadership
 from shared.metrics import update_lag
 from shared.service_runner import KafkaConnection, run_service
@@ -100,6 +102,8 @@ async def _run(
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),
         "GARANT_BILLING_SUPPORT",
     )
+    status_token = partial(caller_token, STATUS_TOKEN, settings.status_token, home)
+    sources = Sources(settings.status_url, status_token, support)
     heartbeat, connection = Heartbeat("consumer"), KafkaConnection(kafka, "billing")
     topics = CREDITS_ONLY_TOPICS if settings.rules.credits_only else TOPICS
     terms = TermsFollower(connection, engine, terms_records, settings.set_zone)
@@ -128,6 +132,9 @@ async def _run(
         api.include_router(
             limit_preview_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token)
         )
+        statements = statement_routes(engine, local.rules, sources, clock)
+        api.include_router(statements, dependencies=guarded(TOKEN, token))
+        add_portal_routes(api, statements)
         return api
 
     async def api(scope: Scope, receive: Receive, send: Send) -> None:

@@ -43,12 +43,17 @@ def waits_for_its_end(subscription: Subscription, today: date, versions: TermsVe
     return uptime_promise(subscription, last, versions) is None
 
 
+def is_ever_closed(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
+    """Whether the SLA service closes `month`: it has targets and a promise of uptime."""
+    return _has_targets(subscription, month) and uptime_promise(subscription, month, versions) is not None
+
+
 def _last_month_before(subscription: Subscription, before: date, versions: TermsVersions) -> date | None:
     """The last month in which the subscription had targets and a promise of uptime; None where there is none.
     Months are closed in order, so when this one is closed, all before it are."""
     month = add_months(before, -1)
     while next_month(month) > subscription.started.starts_on:
-        if _has_targets(subscription, month) and uptime_promise(subscription, month, versions) is not None:
+        if is_ever_closed(subscription, month, versions):
             return month
         month = add_months(month, -1)
     return None

@@ -103,10 +103,10 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         "title": _title(document, locale),
         "page_of": locale.translations["page"],
         "seller": {
-            "address": _address(document.seller.address),
+            "address": address_lines(document.seller.address),
             "contact": [*document.seller.contact, *_vat_number(document, locale)],
         },
-        "customer": _address(document.customer.address),
+        "customer": address_lines(document.customer.address),
         "facts": [(locale.text(key), value) for key, value in facts if value],
         "heads": [locale.text("description"), locale.text("vat_percent"), document.currency],
         "has_vat": bool(document.vat),
@@ -171,16 +171,16 @@ def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
             for key, label in locale.translations.items()
             if key.startswith("qr_")
         },
-        "account": [iban.format(document.payment_account), *_address(document.seller.address)],
+        "account": [iban.format(document.payment_account), *address_lines(document.seller.address)],
         "reference": format_reference(document.payment_reference),
         "information": information,
-        "customer": _address(document.customer.address),
+        "customer": address_lines(document.customer.address),
         "currency": document.currency,
         "amount": f"{document.total // 100:,}.{document.total % 100:02}".replace(",", " "),
     }
 
 
-def _address(address: Address) -> list[str]:
+def address_lines(address: Address) -> list[str]:
     """The lines of an address. The country stands before the postal code of one abroad."""
     town = f"{address.postal_code} {address.town}"
     if address.country not in SWISS:

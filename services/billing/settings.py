@@ -38,6 +38,9 @@ class BillingSettings(ServiceSettings):
     support_url: str = "http://127.0.0.1:28084"
     """The support service, which emails the invoices."""
     support_token: SecretStr = SecretStr("")
+    status_url: str = "http://127.0.0.1:28088"
+    """The status service's API for staff, which has the figures of statements."""
+    status_token: SecretStr = SecretStr("")
     issue_every_s: float = Field(default=30.0, gt=0)
     issue_invoices: bool = True
     """Whether invoices and credit notes are issued without being asked for."""
@@ -84,3 +87,5 @@ class BillingSettings(ServiceSettings):
 TOKEN = Token("billing", "GARANT_BILLING_TOKEN")
 SUPPORT_TOKEN = Token("support", "GARANT_BILLING_SUPPORT_TOKEN")
 """The token that billing shows to the support service."""
+STATUS_TOKEN = Token("status", "GARANT_BILLING_STATUS_TOKEN")
+"""The same for the status service."""

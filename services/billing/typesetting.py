@@ -1,4 +1,4 @@
-"""Sets `templates/invoice.typ` with Typst, in memory that does not grow with the number of documents."""
+"""Sets the files in `templates/` with Typst, in memory that does not grow with the number of documents."""
 
 from __future__ import annotations
 
@@ -28,26 +28,30 @@ class TypesettingFailed(Exception):
 def typeset_invoice(inputs: dict[str, str]) -> bytes:
     """The template as PDF/A-3, with `inputs` as its `sys.inputs`. Waits for the documents of other threads.
     Raises TypesettingFailed."""
-    return _typesetter.submit(_typeset, inputs).result()
+    return typeset("invoice.typ", inputs)
 
 
-def _typeset(inputs: dict[str, str]) -> bytes:
+def typeset(template: str, inputs: dict[str, str]) -> bytes:
+    """`typeset_invoice` for any file in `templates/`."""
+    return _typesetter.submit(_typeset, template, inputs).result()
+
+
+def _typeset(template: str, inputs: dict[str, str]) -> bytes:
     try:
-        return _compile(inputs, all_fonts=False)
+        return _compile(template, inputs, all_fonts=False)
     except TypesettingFailed:  # Typst's own fonts have letters that ours lack, and take megabytes
-        return _compile(inputs, all_fonts=True)
+        return _compile(template, inputs, all_fonts=True)
 
 
-def _compile(inputs: dict[str, str], all_fonts: bool) -> bytes:
+def _compile(template: str, inputs: dict[str, str], all_fonts: bool) -> bytes:
     import typst  # loaded with the first PDF
 
-    invoice, blank = _compilers(all_fonts)
     try:
-        pdf = invoice.compile(sys_inputs=inputs, pdf_standards="a-3b")
+        pdf = _compiler(template, all_fonts).compile(sys_inputs=inputs, pdf_standards="a-3b")
     except typst.TypstError as error:
         raise TypesettingFailed(str(error)) from None
     finally:
-        _empty_cache(blank)
+        _empty_cache(_compiler(None, all_fonts))
         if _malloc_trim is not None:
             _malloc_trim(0)  # glibc would keep the megabytes of the layout
     assert isinstance(pdf, bytes)  # noqa: S101
@@ -55,14 +59,21 @@ def _compile(inputs: dict[str, str], all_fonts: bool) -> bytes:
 
 
 @cache
-def _compilers(all_fonts: bool) -> tuple[typst.Compiler, typst.Compiler]:
-    """One for invoices, and one for blank pages."""
+def _compiler(template: str | None, all_fonts: bool) -> typst.Compiler:
+    """Without a template it is for blank pages."""
+    import typst
+
+    if template is None:
+        return typst.Compiler(root=_FOLDER, font_paths=_fonts(all_fonts))
+    return typst.Compiler(_FOLDER / "templates" / template, root=_FOLDER, font_paths=_fonts(all_fonts))
+
+
+@cache
+def _fonts(all_fonts: bool) -> typst.Fonts:
     import typst
 
     ours = _FOLDER / "fonts"
-    fonts = typst.Fonts(include_system_fonts=False, include_embedded_fonts=all_fonts, font_paths=[ours])
-    invoice = typst.Compiler(_FOLDER / "templates" / "invoice.typ", root=_FOLDER, font_paths=fonts)
-    return invoice, typst.Compiler(root=_FOLDER, font_paths=fonts)
+    return typst.Fonts(include_system_fonts=False, include_embedded_fonts=all_fonts, font_paths=[ours])
 
 
 def _empty_cache(blank: typst.Compiler) -> None:

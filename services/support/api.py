@@ -16,6 +16,7 @@ from services.support.contacts.import_contacts import contact_import_routes
 from services.support.email.api import outbox_routes
 from services.support.inbox.api import message_routes, quarantine_routes
 from services.support.notifications.api import notification_routes
+from services.support.notifications.statement_api import statement_routes
 from services.support.rejections.api import rejection_routes
 from services.support.settings import TOKEN, SupportSettings
 from services.support.setup.api import setup_routes
@@ -71,6 +72,7 @@ def build_api(
         backlog_routes(engine, settings),
         outbox_routes(engine, clock),
         notification_routes(engine, settings, clock),  # before /contacts/{contact}
+        statement_routes(engine),
         contact_routes(engine, clock),
         contact_import_routes(engine, clock),
         staff_routes(engine),

@@ -1,8 +1,7 @@
 // An invoice or credit note on A4, with the Swiss payment part at the foot of its last page. All texts come
 // from invoice_pdf.py; sizes of the payment part are those of the "Style Guide QR-bill" of SIX.
+#import "letterhead.typ": grey, letterhead, margin, running-head, stacked
 #let page-data = json(bytes(sys.inputs.page))
-#let grey = luma(100)
-#let margin = 20mm
 
 #set document(title: page-data.title, description: page-data.title, author: page-data.seller.address.first())
 #set text(font: "Liberation Sans", size: 9.5pt, lang: page-data.language, region: "CH")
@@ -10,12 +9,7 @@
 #set page(
   paper: "a4",
   margin: (x: margin, top: 18mm, bottom: 18mm),
-  header: context if counter(page).get().first() > 1 {
-    set text(8pt, grey)
-    let pages = str(counter(page).final().first())
-    let here = str(counter(page).get().first())
-    [#page-data.title #h(1fr) #page-data.page_of.replace("{page}", here).replace("{pages}", pages)]
-  },
+  header: running-head(page-data),
   background: if page-data.sample != "" {
     rotate(-35deg, text(110pt, luma(235), weight: "bold", page-data.sample))
   },
@@ -26,36 +20,7 @@
   relationship: "alternative", mime-type: "text/xml", description: "Factur-X XML file",
 )
 
-#let stacked(lines) = lines.map(line => [#line]).join(linebreak())
-// Addresses and numbers without blanks break anywhere, instead of running into what stands beside them.
-#let breakable(value) = value.replace(regex("\S{31,}"), word => word.text.clusters().join("\u{200b}"))
-
-// Seller
-#block(height: 32mm, below: 0mm, grid(
-  columns: (1fr, 72mm), column-gutter: 6mm,
-  {
-    let name = page-data.seller.address.first()
-    text(if name.clusters().len() > 40 { 12pt } else { 15pt }, weight: "bold", name)
-    v(2mm, weak: true)
-    text(8.5pt, grey, page-data.seller.address.slice(1).join(" · "))
-  },
-  align(right, text(8.5pt, grey, stacked(page-data.seller.contact.map(breakable)))),
-))
-
-// The customer's address, where the window of a Swiss envelope (C5/6, right) is, and the facts beside it
-#grid(
-  columns: (118mm - margin, 80mm, 0mm),
-  block(width: 90mm, grid(
-    columns: 2, column-gutter: 6mm, row-gutter: 2.1mm,
-    ..page-data.facts.map(((label, value)) => (text(grey, label), breakable(value))).flatten(),
-  )),
-  text(10.5pt, stacked(page-data.customer)),
-  v(31mm),  // at least this high
-)
-#v(3mm)
-
-#heading(level: 1, outlined: false, text(16pt, page-data.title))
-#v(3mm)
+#letterhead(page-data)
 
 #let amount-column = 26mm
 #let with-vat(cells) = if page-data.has_vat { cells } else { (cells.first(), cells.last()) }

@@ -1,0 +1,47 @@
+"""`garant statement`: a customer's month as a PDF."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import click
+
+from cli.commands.options import LANGUAGES, json_option
+from cli.commands.output import print_json
+from cli.commands.typed_values import MONTH
+from shared.api_client import BILLING, quote_path
+
+
+@click.command()
+@click.argument("account")
+@click.option("--month", type=MONTH, help="Default: the last closed month.")
+@click.option(
+    "--output",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="The PDF to write. Default: statement-ACCOUNT-MONTH.pdf, and none with --json.",
+)
+@click.option("--language", type=LANGUAGES, help="Default: the customer's.")
+@json_option
+def statement(
+    account: str, month: str | None, output: Path | None, language: str | None, as_json: bool
+) -> None:
+    """Write a customer's monthly statement.
+
+    It has uptime, outages, response times, the work that used the quota, and credits. That of a month which
+    is not closed is marked as provisional. `garant customer emails` has statements emailed every month.
+    """
+    path = f"/accounts/{quote_path(account)}/statements"
+    provisional = {one["month"]: one["provisional"] for one in BILLING.get(path)}
+    month = month or next((one for one, is_open in provisional.items() if not is_open), None)
+    if month is None:
+        advice = (
+            f"--month {max(provisional)} gives a provisional statement" if provisional else "none has begun"
+        )
+        raise click.ClickException(f"no month of {account} is closed yet; {advice}")
+    if as_json:
+        print_json(BILLING.get(f"{path}/{month}"))
+    if output is not None or not as_json:
+        output = output or Path(re.sub(r"[^\w.-]", "_", f"statement-{account}-{month}.pdf"))
+        output.write_bytes(BILLING.request("GET", f"{path}/{month}/pdf", query={"language": language}).body)
+        click.echo(f"written: {output}{' (provisional)' if provisional.get(month) else ''}", err=as_json)

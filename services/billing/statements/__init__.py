@@ -1,0 +1,1 @@
+"""Monthly statements, and the emails with them and about credits."""

@@ -1,0 +1,67 @@
+"""The routes with an account's statements. The portal has them, too."""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import date
+from typing import Annotated
+
+from fastapi import APIRouter, Path, Query, Response
+from pydantic import BaseModel, Field
+from sqlalchemy import Engine
+
+from services.billing.parties import InvoicingRules
+from services.billing.statements.months import read_account_months
+from services.billing.statements.pdf import render_statement
+from services.billing.statements.sources import Sources
+from services.billing.statements.statement import Statement, gather_statement
+from shared.calendar import local_date
+from shared.database import Clock, read_transaction
+from shared.http import AnyId
+from shared.locale import Language
+
+MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$", examples=["2027-01"])]
+
+
+class ListedStatement(BaseModel):
+    month: str
+    provisional: bool = Field(description="The month is not over, or not closed")
+
+
+def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> APIRouter:
+    """They show nothing that the customer may not see."""
+    routes = APIRouter(prefix="/accounts/{account}/statements", tags=["statements"])
+    # Those who wait for the typesetter must not take all the threads that the consumer needs, too.
+    typesetting = asyncio.Semaphore(1)
+
+    @routes.get("")
+    def list_statements(account: AnyId) -> list[ListedStatement]:
+        """Lists the months in which the account had a subscription, the newest first."""
+        with read_transaction(engine) as connection:
+            known = read_account_months(connection, account)
+        today = local_date(clock(), known.versions.zone)
+        return [
+            ListedStatement(month=f"{one:%Y-%m}", provisional=not known.is_final(one, today))
+            for one in known.until(today)
+        ]
+
+    @routes.get("/{month}")
+    async def show_statement(account: AnyId, month: MonthName) -> Statement:
+        """Shows the figures of a statement. The answer is 503 while it would be incomplete."""
+        first_day = date.fromisoformat(f"{month}-01")
+        return await gather_statement(engine, rules, sources, account, first_day, clock)
+
+    @routes.get("/{month}/pdf", response_class=Response)
+    async def show_statement_pdf(
+        account: AnyId,
+        month: MonthName,
+        language: Annotated[Language | None, Query(description="The customer's if left out")] = None,
+    ) -> Response:
+        """Shows a statement as the customer gets it. The answer is 503 while it would be incomplete."""
+        statement = await show_statement(account, month)
+        async with typesetting:
+            pdf = await asyncio.to_thread(render_statement, statement, language or statement.language)
+        headers = {"Content-Disposition": f'inline; filename="statement-{month}.pdf"'}
+        return Response(pdf, media_type="application/pdf", headers=headers)
+
+    return routes

@@ -1,0 +1,130 @@
+"""The credits on a statement, and what has become of each. Nothing that staff wrote is among it."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import date
+from typing import Any, Literal
+
+from pydantic import BaseModel, Field
+
+from services.billing.api_responses import Money
+from services.billing.credit_balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.invoice_draft import credit_day
+from shared.calendar import local_date, month_of
+from shared.credit_periods import period_dates
+
+Outcome = Literal[
+    "deducted", "settled", "written-off", "open", "to-take-back", "under-review", "claimable", "expired"
+]
+
+
+class CreditPart(BaseModel):
+    """What has become of a part of a credit. The parts of a credit add up to its total."""
+
+    outcome: Outcome
+    amount: Money
+    document: str | None = Field(default=None, description="The invoice that deducted it, or took it back")
+    claim_until: date | None = Field(default=None, description="Null where it can be claimed at any time")
+
+
+class CreditRevision(BaseModel):
+    revision: int
+    booked_on: date
+    amount: Money = Field(description="By how much it changed the credit")
+
+
+class StatementCredit(BaseModel):
+    """A credit as it stands in the ledger when the statement is made."""
+
+    credit: str
+    subscription: str
+    cause: str
+    period: str
+    is_of_month: bool = Field(
+        description="False: it is for other time, and was booked or revised in the month"
+    )
+    currency: str
+    total: Money
+    is_under_review: bool = Field(description="The total is not approved")
+    revisions: list[CreditRevision]
+    parts: list[CreditPart]
+    calculation: dict[str, Any] = Field(default={}, exclude=True)
+
+
+def is_for_month(period: str, month: date, zone: str) -> bool:
+    """Whether a credit is for the month, for its quarter, or for an outage that began in it."""
+    if (dates := period_dates(period)) is not None:
+        return dates[0] <= month < dates[1]
+    return (day := credit_day(period, zone)) is not None and month_of(day) == month
+
+
+def is_under_review(balance: CreditBalance) -> bool:
+    """Whether the amount is not certain yet; that of an unclaimed credit may be held once it is claimed."""
+    return balance.incomplete or balance.held or (balance.held_amount > 0 and balance.claimable > 0)
+
+
+def list_credits(
+    entries: Sequence[LedgerEntry], month: date, today: date, zone: str
+) -> list[StatementCredit]:
+    """The credits for the month, then those that were booked or revised in it."""
+    by_credit = defaultdict[str, list[LedgerEntry]](list)
+    for entry in entries:
+        by_credit[entry.credit].append(entry)
+    credits = []
+    for balance in compute_balances(entries):
+        its = by_credit[balance.credit]
+        revisions = [
+            CreditRevision(
+                revision=one.revision, booked_on=local_date(one.booked_at, zone), amount=one.amount
+            )
+            for one in its
+            if one.revision is not None
+        ]
+        is_of_month = is_for_month(balance.period, month, zone)
+        if is_of_month or any(month_of(one.booked_on) == month for one in revisions):
+            credits.append(
+                StatementCredit(
+                    credit=balance.credit,
+                    subscription=balance.subscription,
+                    cause=balance.cause,
+                    period=balance.period,
+                    is_of_month=is_of_month,
+                    currency=balance.currency,
+                    total=balance.granted,
+                    is_under_review=is_under_review(balance),
+                    revisions=revisions,
+                    parts=[*_used_parts(its), *_parts_left(balance, today)],
+                )
+            )
+    return sorted(credits, key=lambda one: (not one.is_of_month, one.subscription, one.period))
+
+
+def add_calculations(credits: Sequence[StatementCredit], records: Mapping[str, Mapping[str, Any]]) -> None:
+    """Gives each credit the calculation in its last revision."""
+    for one in credits:
+        one.calculation = records[one.credit].get("calculation", {})
+
+
+def _used_parts(entries: Sequence[LedgerEntry]) -> Iterator[CreditPart]:
+    """What a voided invoice deducted cancels out with its reversal."""
+    sums = Counter[tuple[Outcome, str | None]]()
+    for entry in entries:
+        if entry.kind == "write-off":
+            sums["written-off", None] -= entry.amount
+        elif entry.kind != "credit":
+            document = entry.invoice or entry.document
+            sums["deducted" if document else "settled", document] -= entry.amount
+    for (outcome, document), amount in sums.items():
+        if amount:
+            yield CreditPart(outcome=outcome, amount=amount, document=document)
+
+
+def _parts_left(balance: CreditBalance, today: date) -> Iterator[CreditPart]:
+    if balance.claimable:
+        outcome: Outcome = "expired" if balance.is_late(today) else "claimable"
+        yield CreditPart(outcome=outcome, amount=balance.claimable, claim_until=balance.claim_until)
+    if balance.open:
+        outcome = "open" if balance.open > 0 else "to-take-back"
+        yield CreditPart(outcome="under-review" if is_under_review(balance) else outcome, amount=balance.open)

@@ -1,0 +1,70 @@
+"""The months of which an account has statements, and whether billing has all that belongs on each."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from msgspec import Struct
+from sqlalchemy import Connection
+
+from services.billing.accepted_terms import accepted_terms
+from services.billing.awaited_months import is_ever_closed
+from services.billing.closed_months import find_booked_months, list_months
+from services.billing.plans import uptime_promise
+from services.billing.subscription_state import Subscription
+from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
+from shared.calendar import day_start, month_of, next_month
+from shared.terms_versions import TermsVersions
+from shared.time import HOUR
+
+
+class AccountMonths(Struct, frozen=True):
+    """`revisions` has the closed months by subscription and month, and `booked` those of them whose credits
+    are in the ledger."""
+
+    subscriptions: list[Subscription]
+    versions: TermsVersions
+    revisions: dict[tuple[str, date], int]
+    booked: set[tuple[str, date]]
+
+    def in_service(self, month: date) -> list[Subscription]:
+        """The subscriptions that run on any day of the month."""
+        begun = (one for one in self.subscriptions if month_of(one.started.starts_on) <= month)
+        return [one for one in begun if one.runs_on(max(month, one.started.starts_on))]
+
+    def until(self, today: date) -> list[date]:
+        """The months in which any subscription was in service, the present one first."""
+        months, month = [], month_of(min(one.started.starts_on for one in self.subscriptions))
+        while month <= today:
+            months += [month] if self.in_service(month) else []
+            month = next_month(month)
+        return months[::-1]
+
+    def is_final(self, month: date, today: date) -> bool:
+        """Whether the month is over and, where it has a promise of uptime, closed with its credits booked."""
+        return next_month(month) <= today and not any(
+            (one.id, month) not in self.booked and is_ever_closed(one, month, self.versions)
+            for one in self.in_service(month)
+        )
+
+    def closes_at(self, month: date) -> int:
+        """When the terms close the month for the last of the subscriptions (ms)."""
+        promises = (uptime_promise(one, month, self.versions) for one in self.in_service(month))
+        hours = max((one.close_after_hours for one in promises if one is not None), default=0)
+        return day_start(next_month(month), self.versions.zone) + hours * HOUR
+
+
+def read_account_months(connection: Connection, account: str) -> AccountMonths:
+    """Raises NotFound for an account without a subscription."""
+    ids = list_subscription_ids(connection, account=account)
+    pages = list(read_subscription_pages(connection, ids))
+    revisions = {
+        (one.subscription, one.month): one.revision for one in list_months(connection, account, date.min)
+    }
+    months = {month for _, month in revisions}
+    return AccountMonths(
+        [one for page in pages for one in page.values()],
+        accepted_terms(connection),
+        revisions,
+        {one for page in pages for one in find_booked_months(connection, months, list(page))},
+    )

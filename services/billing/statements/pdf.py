@@ -1,0 +1,80 @@
+"""Writes a statement as PDF/A-3."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from msgspec import json, to_builtins
+
+from services.billing.invoice_document import address_of, seller_party
+from services.billing.invoice_pdf import address_lines
+from services.billing.statements.printable import MISSING, printable
+from services.billing.statements.sections import Section, write_sections
+from services.billing.statements.statement import Statement
+from services.billing.statements.wording import statement_locale
+from services.billing.typesetting import TypesettingFailed, typeset
+from shared.errors import InvalidRequest
+from shared.locale import Language, Locale
+from shared.time import MINUTE
+
+MOST_ROWS = 400
+"""Typst lays a document out in memory, and billing has little."""
+
+
+def render_statement(statement: Statement, language: Language) -> bytes:
+    """Raises InvalidRequest where Typst cannot set it."""
+    page = _printable(to_builtins(_page(statement, statement_locale(language))))
+    if MISSING in json.encode(page).decode():
+        page["notes"].append(statement_locale(language).text("missing", sign=MISSING))
+    try:
+        return typeset("statement.typ", {"page": json.encode(page).decode()})
+    except TypesettingFailed as error:
+        raise InvalidRequest(f"the statement of {statement.month} cannot be a PDF: {error}") from None
+
+
+def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
+    """Everything that `templates/statement.typ` prints."""
+    seller = statement.seller and seller_party(statement.seller)
+    month, sections = locale.month(statement.first_day), write_sections(statement, locale)
+    _shorten(sections, locale)
+    facts = {
+        "customer_number": statement.account,
+        "your_reference": statement.customer.reference if statement.customer else "",
+        "as_of": locale.instant(statement.as_of - statement.as_of % MINUTE, statement.zone),
+        "zone": statement.zone,
+    }
+    return {
+        "language": locale.language,
+        "title": locale.text("title_provisional" if statement.provisional else "title", month=month),
+        "page_of": locale.translations["page"],
+        "seller": seller and {"address": address_lines(seller.address), "contact": seller.contact},
+        "customer": address_lines(address_of(statement.customer)) if statement.customer else [],
+        "facts": [(locale.text(key), value) for key, value in facts.items() if value],
+        "notice": locale.text("provisional") if statement.provisional else "",
+        "sections": sections,
+        "notes": [locale.text("no_subjects")] if statement.subjects is None else [],
+    }
+
+
+def _shorten(sections: Sequence[Section], locale: Locale) -> None:
+    """Cuts the middle out of the longest tables until all fit into MOST_ROWS, and says so below each."""
+    parts = [part for section in sections for part in section.parts]
+    if sum(len(one.rows) for one in parts) <= MOST_ROWS:
+        return
+    fitting = (
+        n for n in range(MOST_ROWS, 10, -1) if sum(min(len(one.rows), n) for one in parts) <= MOST_ROWS
+    )
+    most = next(fitting, 10)
+    for part in parts:
+        if (left_out := len(part.rows) - most) > 0:
+            part.rows = [*part.rows[: most // 2], *part.rows[most // 2 + left_out :]]
+            part.notes = [locale.text("left_out", n=locale.number(left_out)), *part.notes]
+
+
+def _printable(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _printable(one) for name, one in value.items()}
+    if isinstance(value, list | tuple):
+        return [_printable(one) for one in value]
+    return printable(value) if isinstance(value, str) else value

@@ -1,0 +1,68 @@
+"""What statements need from other services: the figures from status, and tickets' subjects from support."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from datetime import date
+from urllib.parse import urlencode
+
+from pydantic import ValidationError
+
+from shared.api_client import quote_path, send_request
+from shared.errors import Unavailable
+from shared.figures.account_month import AccountMonth
+from shared.support_client import REFUSED, SupportClient
+from shared.tokens import TokenMissing
+
+_TIMEOUT_S = 10.0
+_TICKETS_AT_ONCE = 50
+
+
+class StatusAway(Unavailable):
+    """The status service gives no figures now, whatever the account."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"A statement needs the figures of the status service, which {reason}.")
+
+
+class Sources:
+    """Asks the status service at `status_url`, whose token `status_token` gives, and `support`."""
+
+    def __init__(self, status_url: str, status_token: Callable[[], str], support: SupportClient) -> None:
+        self._url, self._token, self.support = status_url.rstrip("/"), status_token, support
+
+    async def fetch_figures(self, account: str, month: date) -> AccountMonth:
+        """Raises StatusAway, and Unavailable where the service does not know the account."""
+        url = f"{self._url}/accounts/{quote_path(account)}/months/{month:%Y-%m}"
+        try:
+            headers = {"Authorization": f"Bearer {self._token()}"}
+            answer = await asyncio.to_thread(send_request, "GET", url, None, headers, _TIMEOUT_S)
+        except TokenMissing:
+            raise StatusAway("billing has no token for; set GARANT_BILLING_STATUS_TOKEN") from None
+        except OSError:
+            raise StatusAway("does not answer; see that it runs, and GARANT_BILLING_STATUS_URL") from None
+        if answer.status == 404:
+            raise Unavailable(
+                f"The status service has no figures of {account} yet. Try again in a minute; if this lasts, "
+                "see that it is of this release, and `garant rejection list`."
+            )
+        if answer.status == 503:
+            raise StatusAway("has not caught up with the journal; try again in a minute")
+        if answer.status != 200:
+            advice = "GARANT_BILLING_STATUS_TOKEN" if answer.status in (401, 403) else "its log"
+            raise StatusAway(f"answered {answer.status}; see {advice}")
+        try:
+            return AccountMonth.model_validate_json(answer.body)
+        except ValidationError:
+            raise StatusAway("answered something else; see GARANT_BILLING_STATUS_URL") from None
+
+    async def fetch_subjects(self, account: str, tickets: Sequence[str]) -> dict[str, str]:
+        """The subjects of those of the account's `tickets` that have one. Raises SupportAway."""
+        subjects: dict[str, str] = {}
+        for start in range(0, len(tickets), _TICKETS_AT_ONCE):
+            query = urlencode({"ticket": tickets[start : start + _TICKETS_AT_ONCE]}, doseq=True)
+            path = f"/accounts/{quote_path(account)}/ticket-subjects?{query}"
+            status, answer = await self.support.request("GET", path)
+            subjects |= {} if status in REFUSED else answer
+        return subjects

@@ -1,0 +1,151 @@
+"""Gathers a statement: the status service's figures, the ledger's credits, and who it is from and for.
+
+The two services read Kafka each at its own pace. A statement is made only while both have the same revision
+of the month, so that its uptime and its credits belong together.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from datetime import date
+
+from pydantic import BaseModel, Field, ValidationError
+from sqlalchemy import Connection, Engine, select
+
+from services.billing.credit_ledger import read_entries
+from services.billing.customers import read_customer
+from services.billing.find_credits import read_last_revisions
+from services.billing.parties import Customer, InvoiceBlocked, InvoicingRules, Seller
+from services.billing.seller.store import current_seller
+from services.billing.statements.credits import StatementCredit, add_calculations, is_for_month, list_credits
+from services.billing.statements.months import AccountMonths, read_account_months
+from services.billing.statements.sources import Sources
+from services.billing.tables import quarantine
+from shared.calendar import local_date, month_of
+from shared.database import Clock, read_transaction
+from shared.errors import NotFound, Unavailable
+from shared.figures.account_month import AccountMonth, FirstResponse, SubscriptionMonth
+from shared.figures.fields import Time
+from shared.locale import LANGUAGES, Language
+from shared.support_client import SupportAway
+
+
+class Statement(BaseModel):
+    """A customer's month."""
+
+    account: str
+    month: str
+    provisional: bool = Field(description="The month is not over, or not closed")
+    zone: str
+    as_of: Time
+    language: Language = Field(description="The customer's")
+    subscriptions: list[SubscriptionMonth]
+    responses: list[FirstResponse]
+    subjects: dict[str, str] | None = Field(description="By ticket; null where support did not answer")
+    credits: list[StatementCredit]
+    has_unbooked_credit: bool = Field(description="A credit for the month is in the quarantine")
+    seller: Seller | None = Field(default=None, exclude=True)
+    customer: Customer | None = Field(default=None, exclude=True)
+
+    @property
+    def first_day(self) -> date:
+        return date.fromisoformat(f"{self.month}-01")
+
+    @property
+    def tickets(self) -> list[str]:
+        """Those that it names."""
+        quotas = (quota for one in self.subscriptions for quota in one.quotas)
+        worked_on = {one.ticket for quota in quotas for one in quota.work if one.done_on >= self.first_day}
+        return sorted(worked_on | {one.ticket for one in self.responses})
+
+
+async def gather_statement(
+    engine: Engine, rules: InvoicingRules, sources: Sources, account: str, month: date, clock: Clock
+) -> Statement:
+    """The statement of the month that begins on `month`. Raises NotFound where the account had no
+    subscription then, and Unavailable while the services disagree or status is away."""
+    await asyncio.to_thread(_check_in_service, engine, account, month, clock())
+    figures = await sources.fetch_figures(account, month)
+    statement = await asyncio.to_thread(_add_ledger, engine, rules, figures, month, clock())
+    with suppress(SupportAway):
+        statement.subjects = await sources.fetch_subjects(account, statement.tickets)
+    return statement
+
+
+def _check_in_service(engine: Engine, account: str, month: date, now: int) -> None:
+    with read_transaction(engine) as connection:
+        known = read_account_months(connection, account)
+    today = local_date(now, known.versions.zone)
+    if month > month_of(today) or not known.in_service(month):
+        advice = "no subscription has begun"
+        if months := known.until(today):
+            advice = f"the first is of {months[-1]:%Y-%m}, the last of {months[0]:%Y-%m}"
+        raise NotFound(f"{account} has no statement of {month:%Y-%m}; {advice}")
+
+
+def _add_ledger(
+    engine: Engine, rules: InvoicingRules, figures: AccountMonth, month: date, now: int
+) -> Statement:
+    account, zone = figures.account, figures.zone
+    today = local_date(now, zone)
+    with read_transaction(engine) as connection:
+        known = read_account_months(connection, account)
+        _check_same_revisions(known, figures, month)
+        ids = {one.id for one in known.subscriptions} | {one.subscription for one in figures.subscriptions}
+        entries = [one for one in read_entries(connection, *ids) if one.account == account]
+        credits = list_credits(entries, month, today, zone)
+        add_calculations(credits, read_last_revisions(connection, [one.credit for one in credits]))
+        c = quarantine.c
+        unbooked = connection.scalars(select(c.credit).where(c.account == account, c.resolved_at.is_(None)))
+        has_unbooked = any(is_for_month(one.rpartition("/")[2], month, zone) for one in unbooked.all())
+        seller, customer = _find_seller(connection, rules), _find_customer(connection, account)
+    spoken = [one.started.language[:2] for one in known.in_service(month)]
+    language: Language = next((one for tag in spoken for one in LANGUAGES if one == tag), "en")
+    is_open = any(one.closes_at is not None for one in figures.subscriptions)
+    return Statement(
+        account=account,
+        month=figures.month,
+        provisional=is_open or not known.is_final(month, today),
+        zone=zone,
+        as_of=now,
+        language=(customer.language if customer else None) or language,
+        subscriptions=figures.subscriptions,
+        responses=figures.responses,
+        subjects=None,
+        credits=credits,
+        has_unbooked_credit=has_unbooked,
+        seller=seller,
+        customer=customer,
+    )
+
+
+def _check_same_revisions(known: AccountMonths, figures: AccountMonth, month: date) -> None:
+    theirs = {one.subscription: one.revision for one in figures.subscriptions}
+    for id in sorted({*theirs, *(one.id for one in known.in_service(month))}):
+        ours = known.revisions.get((id, month), 0)
+        if theirs.get(id, -1) < ours:
+            late, advice = "The status service", "`garant rejection list`"
+        elif theirs[id] > ours or (ours and (id, month) not in known.booked):
+            late, advice = "Billing", "System in the console"
+        else:
+            continue
+        raise Unavailable(
+            f"{late} does not have the latest about {id} in {figures.month} yet, so the statement would be "
+            f"incomplete. Try again in a minute; if this lasts, see {advice}."
+        )
+
+
+def _find_seller(connection: Connection, rules: InvoicingRules) -> Seller | None:
+    """A statement is no invoice: it goes without a seller who is missing or has a mistake."""
+    try:
+        return current_seller(connection, rules)
+    except InvoiceBlocked:
+        return None
+
+
+def _find_customer(connection: Connection, account: str) -> Customer | None:
+    try:
+        return read_customer(connection, account)
+    except (NotFound, ValidationError):
+        return None

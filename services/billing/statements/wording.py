@@ -1,0 +1,32 @@
+"""The languages of statements, and a credit in their words."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache
+from typing import Any
+
+from services.billing.invoice_document import describe_credit, invoice_locale
+from services.billing.invoice_draft import InvoiceLine
+from shared.locale import Language, Locale, read_translations
+from shared.money import Amount
+
+
+@cache
+def statement_locale(language: Language) -> Locale:
+    """With the texts of invoices, so that a credit has the same name on both."""
+    own = read_translations("services.billing.statements", "locales", language)
+    return Locale(language, invoice_locale(language).translations | own)
+
+
+def name_credit(
+    credit: str, calculation: Mapping[str, Any], currency: str, locale: Locale, zone: str
+) -> tuple[str, str]:
+    """What the credit with this id is for, and how much of the fee it is, as an invoice says it."""
+    # A correction that leaves the amount as it is makes no revision, so these two may be out of date.
+    calculation = {
+        name: one for name, one in calculation.items() if name not in ("uptime_percent", "down_ms")
+    }
+    _, cause, period = credit.rsplit("/", 2)
+    line = InvoiceLine("deduction", Amount(0), credit=credit, cause=cause, period=period)
+    return describe_credit(line, {"calculation": calculation}, locale, currency, zone)

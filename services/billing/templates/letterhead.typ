@@ -1,0 +1,44 @@
+// What invoices and statements have in common: the head of the first page, and that of the others.
+#let grey = luma(100)
+#let margin = 20mm
+
+#let stacked(lines) = lines.map(line => [#line]).join(linebreak())
+// Addresses and numbers without blanks break anywhere, instead of running into what stands beside them.
+#let breakable(value) = value.replace(regex("\S{31,}"), word => word.text.clusters().join("\u{200b}"))
+
+#let running-head(page-data) = context if counter(page).get().first() > 1 {
+  set text(8pt, grey)
+  let pages = str(counter(page).final().first())
+  let here = str(counter(page).get().first())
+  [#page-data.title #h(1fr) #page-data.page_of.replace("{page}", here).replace("{pages}", pages)]
+}
+
+#let letterhead(page-data) = {
+  if page-data.seller != none {
+    block(height: 32mm, below: 0mm, grid(
+      columns: (1fr, 72mm), column-gutter: 6mm,
+      {
+        let name = page-data.seller.address.first()
+        text(if name.clusters().len() > 40 { 12pt } else { 15pt }, weight: "bold", name)
+        v(2mm, weak: true)
+        text(8.5pt, grey, page-data.seller.address.slice(1).join(" · "))
+      },
+      align(right, text(8.5pt, grey, stacked(page-data.seller.contact.map(breakable)))),
+    ))
+  }
+
+  // The customer's address, where the window of a Swiss envelope (C5/6, right) is, and the facts beside it
+  grid(
+    columns: (118mm - margin, 80mm, 0mm),
+    block(width: 90mm, grid(
+      columns: 2, column-gutter: 6mm, row-gutter: 2.1mm,
+      ..page-data.facts.map(((label, value)) => (text(grey, label), breakable(value))).flatten(),
+    )),
+    text(10.5pt, stacked(page-data.customer)),
+    v(if page-data.customer.len() > 0 { 31mm } else { 18mm }),  // at least this high
+  )
+  v(3mm)
+
+  heading(level: 1, outlined: false, text(16pt, page-data.title))
+  v(3mm)
+}
