@@ -20,6 +20,7 @@ from services.support.notifications.statement_api import statement_routes
 from services.support.rejections.api import rejection_routes
 from services.support.settings import TOKEN, SupportSettings
 from services.support.setup.api import setup_routes
+from services.support.sign_in.api import sign_in_routes
 from services.support.staff import staff_routes
 from services.support.tickets.api import attachment_routes, ticket_routes, worklist_routes
 from services.support.tickets.portal_api import portal_ticket_routes
@@ -48,6 +49,7 @@ _TAGS = [
         "name": "rejections",
         "description": "Events of any topic that had no effect, until staff resolve them.",
     },
+    {"name": "portal", "description": "For the customers' portal, with its own token."},
     {"name": "zammad", "description": "Zammad's webhooks."},
     {"name": "health"},
 ]
@@ -82,5 +84,6 @@ def build_api(
     ):
         api.include_router(routes, dependencies=needs_token)
     add_portal_routes(api, portal_ticket_routes(engine, settings))
+    add_portal_routes(api, sign_in_routes(engine, settings, clock))
     api.include_router(webhook_routes(engine, settings, clock))
     return api

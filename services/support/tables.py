@@ -102,6 +102,29 @@ addresses = Table(
 )
 """The addresses that contacts write from, in lower case. We write to the one whose `place` is 0."""
 
+sign_in_links = Table(
+    "sign_in_links",
+    metadata,
+    Column("digest", String(64), primary_key=True),
+    Column("contact", ForeignKey("contacts.contact"), nullable=False, index=True),
+    Column("address_digest", String(64), nullable=False),
+    Column("created_at", BigInteger, nullable=False, index=True),
+    Column("page", Text, nullable=False),
+    Column("revoked", Boolean, nullable=False),
+)
+"""The unused links to the portal of the last day, by the SHA-256 of their secrets. `address_digest` is that
+of the address that one went to, and `page` where it leads. `revoked`: staff could read it in an email."""
+
+portal_sessions = Table(
+    "portal_sessions",
+    metadata,
+    Column("digest", String(64), primary_key=True),
+    Column("contact", ForeignKey("contacts.contact"), nullable=False, index=True),
+    Column("address_digest", String(64), nullable=False),
+    Column("created_at", BigInteger, nullable=False, index=True),
+)
+"""Who is signed in to the portal, by the SHA-256 of the secret in the cookie."""
+
 subscriptions = Table(
     "subscriptions",
     metadata,

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import re
+
 from fastapi.testclient import TestClient
+from sqlalchemy import delete
 
 from services.console.portal.app import build_app
 from services.console.portal.customer_request import read_session
 from services.console.portal.sessions import Contact, Session
 from services.console.portal.settings import PortalSettings
-from shared.database import wall_clock
+from services.support.email.parse_email import parse_email
+from services.support.tables import outgoing_emails
+from shared.database import wall_clock, write_transaction
 from shared.private_files import home_folder
 from shared.settings import KafkaSettings
 from tests.console.console import OWN
+from tests.waiting import eventually
 
 
 def portal_app(account=None, language="en", clock=wall_clock, **settings):
@@ -30,3 +36,23 @@ def new_portal(account=None, language="en", clock=wall_clock, **settings):
     return TestClient(
         app, settings.get("public_url", "http://127.0.0.1"), follow_redirects=False, headers=OWN
     )
+
+
+def read_link(engine, address):
+    """The link that waits in support's outbox for `address`. It is taken out, as if it had been sent."""
+    c = outgoing_emails.c
+    waiting = delete(outgoing_emails).where(c.recipient == address, c.purpose == "sign-in").returning(c.data)
+
+    def take():
+        with write_transaction(engine) as connection:
+            return connection.scalar(waiting)
+
+    return re.search(r"http\S+", parse_email(eventually(take)).text)[0]
+
+
+def sign_in(portal, engine, address, after="/"):
+    """Asks for a link and uses it; `engine` is support's database. Returns the last answer."""
+    assert portal.post("/sign-in", data={"address": address, "after": after}).status_code == 200
+    answer = portal.post("/sign-in/link", data={"link": read_link(engine, address)})
+    assert answer.status_code == 303
+    return answer

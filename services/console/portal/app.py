@@ -20,7 +20,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from services.console.assets import Assets
 from services.console.browser_security import add_security_headers, is_same_origin
 from services.console.credit_explanations import CreditExplanations
-from services.console.portal import pages
+from services.console.portal import credit_links, pages, sign_in
 from services.console.portal.customer_request import Portal, read_customer
 from services.console.portal.error_pages import add_error_pages
 from services.console.portal.settings import PortalSettings
@@ -62,6 +62,8 @@ def build_app(
     registry = CollectorRegistry()
     register_process_metrics(registry, "portal")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)
+    app.include_router(sign_in.ROUTES)
+    app.include_router(credit_links.ROUTES)  # before /credits/CREDIT
     for routes in _find_pages():
         app.include_router(routes, dependencies=[Depends(read_customer)])
     app.mount("/static", Assets())

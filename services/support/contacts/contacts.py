@@ -8,6 +8,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, delete, insert, select, true, update
 
+from services.support.sign_in.end_access import end_access
 from services.support.tables import addresses, contacts
 from shared.author import current_author
 from shared.database import Clock, lock_name, upsert
@@ -84,6 +85,8 @@ def put_contact(connection: Connection, wanted: Contact, clock: Clock) -> bool:
     connection.execute(delete(addresses).where(replaced))
     for place, address in enumerate(contact.addresses):
         connection.execute(insert(addresses).values(address=address, contact=contact.contact, place=place))
+    if existing is not None:
+        end_access(connection, contact.contact, contact.addresses if existing.removed_at is None else ())
     return existing is None
 
 
@@ -95,9 +98,11 @@ def _former_addresses(connection: Connection, contact: Contact, existing: Row[An
 
 
 def remove_contact(connection: Connection, contact: str, clock: Clock) -> None:
-    """Removes somebody who has left the customer: this person gets no more emails, and can open no more
-    tickets. Earlier tickets and emails stay. Raises NotFound."""
+    """Removes somebody who has left the customer: this person gets no more emails, can open no more
+    tickets, and is signed out of the portal. Earlier tickets and emails stay. Raises NotFound."""
+    lock_name(connection, "contacts")
     get_contact(connection, contact)
+    end_access(connection, contact)
     removed = {"removed_at": clock(), "author": current_author()}
     connection.execute(update(contacts).where(contacts.c.contact == contact).values(removed))
 

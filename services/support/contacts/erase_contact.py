@@ -23,6 +23,7 @@ from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, upda
 from services.support.email.outbox import erase_recipient
 from services.support.inbox.message_queries import get_message
 from services.support.inbox.message_store import lock_inbox
+from services.support.sign_in.end_access import end_access
 from services.support.tables import (
     ERASED,
     addresses,
@@ -121,6 +122,7 @@ def _erase(
     with write_transaction(engine) as connection:
         lock_inbox(connection)
         lock_name(connection, "contacts")
+        end_access(connection, contact)
         its_tickets, its_messages = _tickets_and_messages(connection, contact, its_addresses)
         # Where one was merged into somebody else's, nothing tells any more about whom of the two staff wrote.
         threads = its_tickets | {follow_move(connection, ticket) for ticket in its_tickets}

@@ -19,6 +19,8 @@ from services.support.email.bounces import Bounce, new_return_token
 from services.support.email.compose_email import Email, compose_email
 from services.support.email.parse_email import parse_email
 from services.support.email.smtp_client import Accepted, Deferred, Refused, SmtpResult
+from services.support.sign_in.secret_values import PURPOSE as SIGN_IN
+from services.support.sign_in.secret_values import hide_link_secrets
 from services.support.tables import ERASED, outgoing_emails
 from shared.database import Clock, insert_missing
 from shared.errors import InvalidRequest, NotFound
@@ -58,7 +60,7 @@ class ListedEmail(BaseModel):
 
 
 class EmailWithText(ListedEmail):
-    """An email that we send, with its text; null where it was erased."""
+    """An email that we send, with its text; null where it was erased, or is a link to sign in."""
 
     subject: str | None
     text: str | None
@@ -126,7 +128,7 @@ def get_email(connection: Connection, email: str) -> Row[Any]:
 
 def with_text(row: Row[Any]) -> EmailWithText:
     """The email in a row of `outgoing_emails`, with its text."""
-    parsed = parse_email(row.data[:TEXT_BYTES]) if row.data else None
+    parsed = parse_email(row.data[:TEXT_BYTES]) if row.data and row.purpose != SIGN_IN else None
     values = {
         **row._mapping,
         "subject": parsed and parsed.subject,
@@ -177,7 +179,11 @@ def record_result(connection: Connection, email: DueEmail, result: SmtpResult, n
     if not (isinstance(result, Deferred) and not result.relay_available):
         changes["attempts"] = email.attempts + 1
     # The answer may name the address of a recipient who was erased meanwhile.
-    changes["reason"] = case((_columns.recipient.is_(None), ERASED), else_=changes["reason"])
+    changes["reason"] = case(
+        (_columns.recipient.is_(None), ERASED), else_=hide_link_secrets(str(changes["reason"]))
+    )
+    if "state" in changes and email.id.startswith(f"{SIGN_IN}/"):
+        changes["data"] = None
     connection.execute(
         update(outgoing_emails).where(_columns.id == email.id, _columns.state.in_(states)).values(**changes)
     )
@@ -205,7 +211,7 @@ def record_bounce(connection: Connection, bounce: Bounce, clock: Clock) -> str |
     ).one_or_none()
     if row is None:
         return None
-    report = f"{bounce.status} {bounce.diagnostic}".strip()
+    report = hide_link_secrets(f"{bounce.status} {bounce.diagnostic}".strip())
     changes: dict[str, object] = {"reason": report}
     if not bounce.permanent:
         changes = {"reason": f"delayed: {report}"}

@@ -32,6 +32,7 @@ from services.support.inbox.message_store import (
 from services.support.inbox.received_email import ReceivedEmail, parse_received_email
 from services.support.inbox.threads import find_linked_ticket, link_message
 from services.support.settings import SupportSettings
+from services.support.sign_in.links import find_quoted_links, revoke_links
 from services.support.tables import ERASED
 from services.support.tickets.replies import queue_reply
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
@@ -106,9 +107,23 @@ def _ingest(
         handled = _handle_email(connection, settings, email, number, clock)
         if email.fetched.problem and email.fetched.raw:
             handled = replace(handled, reason=f"{handled.reason}; {email.fetched.problem}")
+    handled = _protect_sign_in_links(connection, email, handled)
     failpoint("support.inbox.deciding")
     store_message(connection, mailbox, number, email, handled, clock)
     return number, handled
+
+
+def _protect_sign_in_links(
+    connection: Connection, email: ReceivedEmail, handled: HandledEmail
+) -> HandledEmail:
+    """Staff read what comes in, so a sign-in link that it quotes is revoked. A copy or an automatic answer is
+    stored without its content instead: it would come again with every link, and nobody could sign in."""
+    if not (quoted := find_quoted_links(connection, email.fetched.raw, email.parsed.text)):
+        return handled
+    if handled.state in ("sent-by-us", "automatic"):
+        return replace(handled, reason=ERASED, erased=True)
+    revoke_links(connection, quoted)
+    return handled
 
 
 def _handle_email(

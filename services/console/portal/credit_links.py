@@ -1,0 +1,53 @@
+"""Passes customers' credit links on to the console, which alone can check their signatures. So their public
+name can point at the portal, and the console need not be reachable from outside."""
+
+from __future__ import annotations
+
+import os
+from typing import Annotated
+
+import structlog
+from fastapi import APIRouter, Path, Request
+from fastapi.responses import Response
+from starlette.exceptions import HTTPException
+
+from services.console.settings import ConsoleSettings
+from shared.api_client import send_request
+from shared.locale import preferred_language
+
+log = structlog.get_logger()
+
+ROUTES = APIRouter(prefix="/credits/shared")
+Link = Annotated[str, Path(pattern=r"^[0-9]{1,20}-[A-Za-z0-9_-]{43}$")]
+"""Nothing else reaches the console, so no address can lead to another of its pages."""
+_TIMEOUT_S = 15.0
+
+
+@ROUTES.get("/{link}")
+def show(request: Request, link: Link) -> Response:
+    """The page that explains a credit without a sign-in."""
+    return _ask_console(request, link)
+
+
+@ROUTES.get("/{link}/explanation")
+def show_explanation(request: Request, link: Link, after: int = 0) -> Response:
+    """The part of the page that takes a moment."""
+    return _ask_console(request, f"{link}/explanation?after={after}")
+
+
+def _ask_console(request: Request, path: str) -> Response:
+    """The console's page. Of the request only the language goes along: no cookie, and no other header."""
+    port = os.environ.get("GARANT_CONSOLE_PORT") or ConsoleSettings.model_fields["port"].default
+    console = request.app.state.portal.settings.console_url or f"http://127.0.0.1:{port}"
+    headers = {"Accept-Language": preferred_language(request.headers.get("accept-language", "")) or "en"}
+    try:
+        answer = send_request("GET", f"{console}/credits/shared/{path}", None, headers, _TIMEOUT_S)
+    except OSError as error:
+        log.warning("portal.console.away", setting="GARANT_PORTAL_CONSOLE_URL", error=type(error).__name__)
+        raise HTTPException(503) from None
+    if answer.status == 404:
+        raise HTTPException(404)
+    if answer.status != 200:
+        log.warning("portal.console.refused", setting="GARANT_PORTAL_CONSOLE_URL", status=answer.status)
+        raise HTTPException(503)
+    return Response(answer.body, media_type=answer.headers["Content-Type"])

@@ -1,0 +1,133 @@
+"""Signing in by an emailed link, signing out, and the choice of a language.
+
+The link's secret follows a `#`, so opening it sends nothing and uses nothing up: a mail scanner may do that.
+A script puts the secret into a form, and only the person's click sends it.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from typing import Annotated
+from urllib.parse import quote, urlencode
+
+import structlog
+from fastapi import APIRouter, Depends, Request
+from fastapi.responses import RedirectResponse, Response
+
+from services.console.portal.customer_request import (
+    LANGUAGE_COOKIE,
+    CustomerContext,
+    CustomerRequest,
+    read_session,
+)
+from services.console.portal.sessions import Session
+from services.console.sessions import cookie_arguments
+from services.console.sign_in import local_path
+from shared.api_client import RequestRefused
+from shared.locale import LANGUAGES
+from shared.time import DAY
+
+log = structlog.get_logger()
+
+ROUTES = APIRouter()
+_LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
+_LONGEST_PAGE = 1_000
+
+
+async def _read_visitor(request: Request) -> CustomerContext:
+    form = await request.form(max_files=0, max_fields=10) if request.method == "POST" else None
+    return CustomerContext(request, None, form)
+
+
+Visitor = Annotated[CustomerContext, Depends(_read_visitor)]
+"""A request of anybody."""
+
+
+@ROUTES.get("/sign-in")
+def show(
+    request: Visitor, session: Annotated[Session | None, Depends(read_session)], after: str = "/"
+) -> Response:
+    """The form for the address. Whoever is signed in goes on: the link may have been used in another tab."""
+    return _show_form(request, after) if session is None else RedirectResponse(_own_page(after), 303)
+
+
+@ROUTES.post("/sign-in")
+def request_link(request: Visitor) -> Response:
+    """Answers the same for every address."""
+    page = _own_page(request.form.values.get("after", "/"))
+    found = request.form.addresses("address")
+    if found and len(found) > 1:
+        request.form.refuse("address", "one_address")
+    if not found or request.form.errors:
+        return _show_form(request, page)
+    request.support.post("/portal/sign-in-links", {"address": found[0].address, "page": page})
+    return request.render("portal/link_sent.html", address=found[0].address, here=_form_address(page))
+
+
+@ROUTES.api_route("/sign-in/link", methods=["GET", "HEAD"])
+def show_link(request: Visitor) -> Response:
+    """Where the link leads."""
+    return request.render("portal/link.html")
+
+
+@ROUTES.post("/sign-in/link")
+def use_link(request: Visitor) -> Response:
+    """Starts a session in this browser, whichever one asked for the link."""
+    secret = _LINK_SECRET.search(request.form.values.get("link", ""))
+    try:
+        started = secret and request.support.post("/portal/sessions", {"secret": secret[0]})
+    except RequestRefused as refusal:
+        if refusal.status != 404:
+            raise
+        started = None
+    if not started:
+        return _show_form(request, "/", is_link_refused=True)
+    with suppress(RequestRefused):  # the link is used up, so the new session must reach the browser
+        if earlier := read_session(request.request):
+            request.support.post("/portal/sessions/end", {"secret": earlier.secret})
+    log.info("portal.signed-in", contact=started["contact"])
+    portal, response = request.portal, RedirectResponse(_own_page(started["page"]), 303)
+    secure = portal.settings.secure
+    response.set_cookie(
+        **cookie_arguments(portal.cookie_name, started["secret"], started["lasts_ms"], secure)
+    )
+    return response
+
+
+@ROUTES.post("/sign-out")
+def sign_out(request: CustomerRequest) -> Response:
+    """Ends the session, also for copies of its cookie."""
+    if request.session is not None:
+        request.support.post("/portal/sessions/end", {"secret": request.session.secret})
+    response = RedirectResponse("/sign-in", 303)
+    response.delete_cookie(request.portal.cookie_name, secure=request.portal.settings.secure, httponly=True)
+    return response
+
+
+@ROUTES.post("/language")
+def choose_language(request: Visitor) -> Response:
+    """Sets the language of this browser. That of the contact's emails stays."""
+    response = RedirectResponse(_own_page(request.form.values.get("after", "/")), 303)
+    if (language := request.form.values.get("language", "")) in LANGUAGES:
+        response.set_cookie(
+            **cookie_arguments(LANGUAGE_COOKIE, language, 365 * DAY, request.portal.settings.secure)
+        )
+    return response
+
+
+def _show_form(request: CustomerContext, after: str, *, is_link_refused: bool = False) -> Response:
+    page, status = _own_page(after), 410 if is_link_refused else None
+    return request.render(
+        "portal/sign_in.html", status, after=page, here=_form_address(page), is_link_refused=is_link_refused
+    )
+
+
+def _form_address(page: str) -> str:
+    return "/sign-in" if page == "/" else f"/sign-in?{urlencode({'after': page})}"
+
+
+def _own_page(address: str) -> str:
+    """`address` if it is a page of the portal, else the first page."""
+    page = quote(local_path(address), safe="/:@?&=%+")
+    return page if len(page) <= _LONGEST_PAGE else "/"

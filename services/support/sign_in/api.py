@@ -1,0 +1,92 @@
+"""The routes by which the portal signs contacts in and out. Secrets are in bodies, which nothing logs."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import structlog
+from fastapi import APIRouter, BackgroundTasks, Response
+from pydantic import BaseModel, Field
+from sqlalchemy import Engine
+from sqlalchemy.exc import SQLAlchemyError
+
+from services.support.accepted_terms import local_zone
+from services.support.api_fields import EmailAddress, RequestBody
+from services.support.settings import SupportSettings
+from services.support.sign_in import links, sessions
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import Conflict
+
+log = structlog.get_logger()
+
+
+class Vendor(BaseModel):
+    """Whose portal it is."""
+
+    name: str
+    address: str = Field(description="The address that customers write to")
+    zone: str
+
+
+class LinkRequest(RequestBody):
+    """What somebody typed, and the page of the portal that the link is to lead to."""
+
+    address: EmailAddress
+    page: Annotated[str, Field(max_length=1_000, pattern=r"^/[!-~]*$")] = "/"
+
+
+class Secret(RequestBody):
+    """The secret of a link or a session."""
+
+    secret: Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,100}$")]
+
+
+def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
+    """The routes, for `add_portal_routes`."""
+    routes = APIRouter(tags=["portal"])
+
+    def send_link(address: str, page: str) -> None:
+        try:
+            with read_transaction(engine) as connection:  # a flood of requests must not hold up writers
+                if links.find_due_contact(connection, address, clock()) is None:
+                    return
+            with write_transaction(engine) as connection:
+                links.send_link(connection, settings, address, page, clock())
+        except SQLAlchemyError as error:  # its message may quote the email
+            log.error("support.sign_in.link_failed", kind=type(error).__name__)
+
+    @routes.get("/vendor")
+    def show_vendor() -> Vendor:
+        """What the portal's pages say of the vendor."""
+        with read_transaction(engine) as connection:
+            return Vendor(
+                name=settings.vendor, address=settings.address, zone=local_zone(connection, settings)
+            )
+
+    @routes.post("/sign-in-links", status_code=202, response_class=Response)
+    def request_link(body: LinkRequest, afterwards: BackgroundTasks) -> None:
+        """Email a sign-in link if the address is a contact's. It is looked up after the answer, so neither
+        the answer nor its time says whether it is."""
+        if not settings.portal_url:
+            raise Conflict("Set GARANT_SUPPORT_PORTAL_URL to the address at which customers find the portal.")
+        afterwards.add_task(send_link, body.address.lower(), body.page)
+
+    @routes.post("/sessions", status_code=201)
+    def start_session(body: Secret) -> sessions.NewSession:
+        """Exchange the secret of a link for that of a session, once."""
+        with write_transaction(engine) as connection:
+            return sessions.start_session(connection, body.secret, clock())
+
+    @routes.post("/sessions/check")
+    def check_session(body: Secret) -> sessions.SignedInContact:
+        """Whose a session is; 404 once it has ended."""
+        with read_transaction(engine) as connection:
+            return sessions.check_session(connection, body.secret, clock())
+
+    @routes.post("/sessions/end", status_code=204, response_class=Response)
+    def end_session(body: Secret) -> None:
+        """Sign out."""
+        with write_transaction(engine) as connection:
+            sessions.end_session(connection, body.secret)
+
+    return routes

@@ -1,0 +1,101 @@
+"""The links by which contacts sign in: each is emailed on request, lasts an hour and works once.
+
+Anybody can ask for a link to any address. So that this neither floods a mailbox nor locks its owner out, a
+request is ignored only while an earlier link to that address is still good, and no request ends another link.
+"""
+
+from __future__ import annotations
+
+import secrets
+from typing import Any
+
+from sqlalchemy import Connection, Row, delete, func, insert, select, update
+
+from services.support.contacts.contacts import Contact, Recipient, find_by_address
+from services.support.email.outbox import queue_email
+from services.support.email.render_email import render_email
+from services.support.email.write_email import write_email
+from services.support.settings import SupportSettings
+from services.support.sign_in.secret_values import LINK_SECRET, PURPOSE, digest_of, new_link_secret
+from services.support.tables import outgoing_emails, sign_in_links
+from shared.database import lock_name
+from shared.time import DAY, HOUR, MINUTE
+
+LINK_MS = HOUR
+_GOOD_MS = LINK_MS - 10 * MINUTE
+"""Until this age a link leaves enough time to use it."""
+_PAUSE_MS = MINUTE
+_UNUSED_A_DAY = 3
+"""After so many unused links in a day, an address gets another only when it has no good one."""
+_UNUSED_IN_ALL = 200
+"""While so many good links are unused, that goes for every address."""
+_SEARCHED_BYTES = 2_000_000
+
+_c = sign_in_links.c
+
+
+def find_due_contact(connection: Connection, address: str, now: int) -> Contact | None:
+    """The contact who has the address (in lower case), if a request gets a link at `now` (ms)."""
+    if (contact := find_by_address(connection, address)) is None:
+        return None
+    its_links = (_c.contact == contact.contact) & (_c.address_digest == digest_of(address))
+    unused, newest = connection.execute(
+        select(func.count(), func.max(_c.created_at)).where(its_links, _c.created_at > now - DAY)
+    ).one()
+    if not unused or now - newest >= _GOOD_MS:
+        return contact
+    if now - newest < _PAUSE_MS or unused >= _UNUSED_A_DAY:
+        return None
+    in_all = connection.execute(select(func.count()).where(_c.created_at > now - _GOOD_MS)).scalar_one()
+    return contact if in_all < _UNUSED_IN_ALL else None
+
+
+def send_link(connection: Connection, settings: SupportSettings, address: str, page: str, now: int) -> None:
+    """Queues an email with a link that leads to the portal's `page`, if one is due."""
+    lock_name(connection, "contacts")
+    if (contact := find_due_contact(connection, address, now)) is None:
+        return
+    _forget_old_links(connection, now)
+    secret, key = new_link_secret(), secrets.token_hex(12)
+    row = {"digest": digest_of(secret), "contact": contact.contact, "address_digest": digest_of(address)}
+    connection.execute(insert(sign_in_links).values(**row, created_at=now, page=page, revoked=False))
+    # Browsers send what follows # to no server, so the secret is in no access log and no Referer.
+    values = {
+        "name": contact.name,
+        "vendor": settings.vendor,
+        "link": f"{settings.portal_url}/sign-in/link#{secret}",
+    }
+    rendered = render_email(PURPOSE, contact.language, values, longest_value=1_000)
+    to = Recipient(address, contact.name, contact.language, contact.contact)
+    # Without the account, a bounce is not on the work list, which strangers could fill otherwise.
+    email = write_email(settings, PURPOSE, key, to, rendered, now)
+    queue_email(connection, f"{PURPOSE}/{key}", PURPOSE, email, contact=contact.contact)
+
+
+def _forget_old_links(connection: Connection, now: int) -> None:
+    """Deletes links that count no more. Expired ones that still wait for the relay are not sent."""
+    connection.execute(delete(sign_in_links).where(_c.created_at <= now - DAY))
+    c = outgoing_emails.c
+    connection.execute(
+        update(outgoing_emails)
+        .where(c.state == "waiting", c.purpose == PURPOSE, c.created_at <= now - LINK_MS)
+        .values(state="cancelled", next_attempt_at=None, data=None, reason="its link has expired")
+    )
+
+
+def use_link(connection: Connection, secret: str, now: int) -> Row[Any] | None:
+    """Deletes the link and returns its row; None where it is unknown, used, revoked or expired."""
+    usable = (_c.digest == digest_of(secret)) & ~_c.revoked & (_c.created_at > now - LINK_MS)
+    return connection.execute(delete(sign_in_links).where(usable).returning(sign_in_links)).one_or_none()
+
+
+def find_quoted_links(connection: Connection, raw: bytes, text: str) -> list[str]:
+    """The digests of our unused links that stand in an email that came in, with the text `text`."""
+    unfolded = raw[:_SEARCHED_BYTES].decode("latin-1").replace("=\r\n", "").replace("=\n", "")
+    digests = [digest_of(one) for one in dict.fromkeys(LINK_SECRET.findall(f"{text} {unfolded}"))][:500]
+    return list(connection.scalars(select(_c.digest).where(_c.digest.in_(digests)))) if digests else []
+
+
+def revoke_links(connection: Connection, digests: list[str]) -> None:
+    """Makes links useless. They still count as unused, or each bounce would allow another email."""
+    connection.execute(update(sign_in_links).where(_c.digest.in_(digests)).values(revoked=True))

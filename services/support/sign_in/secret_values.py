@@ -1,0 +1,26 @@
+"""The secrets of links and sessions. Only their digests are stored."""
+
+from __future__ import annotations
+
+import re
+import secrets
+from hashlib import sha256
+
+PURPOSE = "sign-in"
+"""The purpose of the emails with a link. Their text is shown to nobody, and kept only until it is sent."""
+LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
+"""Letters and digits only, so that it stays recognisable where a mail filter rewrites the link."""
+
+
+def new_link_secret() -> str:
+    return f"signin{secrets.token_hex(20)}"
+
+
+def digest_of(text: str) -> str:
+    """The SHA-256 of a secret or an address."""
+    return sha256(text.encode()).hexdigest()
+
+
+def hide_link_secrets(text: str) -> str:
+    """What a mail server reported, without the link that it may quote."""
+    return LINK_SECRET.sub("[hidden]", text)
