@@ -182,6 +182,8 @@ def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> 
     env = {
         "GARANT_STATUS_SUPPORT_URL": f"http://{HOST}:{settings.support_port}",
         "GARANT_STATUS_PUBLIC_URL": f"http://{HOST}:{settings.status_port}",
+        "GARANT_STATUS_CONSOLE_URL": os.environ.get("GARANT_SUPPORT_CONSOLE_URL")
+        or f"http://{HOST}:{settings.console_port}",
     }
     if settings.probes:
         env["GARANT_STATUS_CONFIG"] = str(_write_status_page(home, settings.probes))

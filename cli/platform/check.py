@@ -13,7 +13,7 @@ from sqlalchemy.exc import ArgumentError, DBAPIError
 
 from cli.local.find_broker import report_waiting
 from cli.platform.check_outside import configured_systems, try_systems
-from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs
+from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
 from services.probe.config import load
 from shared.database import (
     POOL_SIZE,
@@ -80,7 +80,7 @@ def check(
     """
     if location is not None and probe_config is None:
         raise click.UsageError("--location needs --probe-config, the agents' file.")
-    names = [name for name in SERVICE_KINDS if not services or name in services]
+    names = [name for name in SERVICE_KINDS if name in (services or list_services(Secrets(secrets)))]
     inputs = [collect_inputs(name, names, Secrets(secrets), several) for name in names]
     if probe_config is not None:
         _check_probe_config(inputs, probe_config)

@@ -14,6 +14,7 @@ from pydantic import SecretStr
 
 from services.billing import settings as billing
 from services.billing.tables import BILLING_DATABASE
+from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
 from services.sla.settings import SlaSettings
 from services.status import settings as status
@@ -24,7 +25,7 @@ from shared.database import DatabaseConfig
 from shared.errors import OperatorError
 from shared.kafka_permissions import user
 from shared.settings import HomeSettings, KafkaSettings, Settings
-from shared.tokens import Token
+from shared.tokens import PORTAL_TOKEN, Token
 
 
 class SecretMissing(OperatorError):
@@ -52,6 +53,7 @@ SERVICE_KINDS = {
         status.StatusSettings, status.DATABASE, ("incidents",), status.TOKEN, status.SUPPORT_TOKEN
     ),
     "console": ServiceKind(ConsoleSettings),
+    "portal": ServiceKind(PortalSettings, token=PORTAL_TOKEN),
     "probe": ServiceKind(),
 }
 """By the name of the service, in the order of the output."""
@@ -101,6 +103,12 @@ class Secrets(Struct, frozen=True):
             return f"set {setting}"
         path = self.folder / service / key
         return f"put it under the key {key} into the Secret of {service} (looked for {path})"
+
+
+def list_services(secrets: Secrets) -> list[str]:
+    """Returns the services that an installation has: the portal only where it has an address or a token."""
+    has_portal = os.environ.get("GARANT_PORTAL_PUBLIC_URL") or _accepted_token(PORTAL_TOKEN, secrets)
+    return [name for name in SERVICE_KINDS if has_portal or name != "portal"]
 
 
 def collect_inputs(service: str, checked: Sequence[str], secrets: Secrets, several: bool) -> ServiceInputs:
@@ -189,7 +197,8 @@ def _check_tokens(
 ) -> None:
     if kind.token is not None and not _accepted_token(kind.token, secrets):
         where = secrets.where_to_put(inputs.service, "token", kind.token.setting)
-        inputs.mistakes.append(f"no token for its callers: {where}.")
+        purpose = "its calls" if kind.token is PORTAL_TOKEN else "its callers"
+        inputs.mistakes.append(f"no token for {purpose}: {where}.")
     if (other := kind.other_token) is None:
         return
     shown = getattr(settings, f"{other.service}_token").get_secret_value()

@@ -6,7 +6,7 @@
 # `ports` are those of the component `to`; what is outside has its ports in the values (networkPolicy).
 # `pings`: echo requests too, which a policy can only allow by naming no port.
 # `when`: trial, or what the values must name for the connection to exist (mail, httpRoute, monitoring, otlp,
-# archive, console).
+# archive, console, portal).
 connections:
   # Names.
   - {from: any, to: dns}
@@ -29,6 +29,8 @@ connections:
   # The status page's notifications, and emails with invoices.
   - {from: status, to: support, ports: [28084]}
   - {from: billing, to: support, ports: [28084]}
+  # The figures of monthly statements.
+  - {from: billing, to: status, ports: [28088]}
   # The console calls the other services.
   - {from: console, to: kafka, when: console}
   - {from: console, to: sla, ports: [28082], when: console}
@@ -36,6 +38,13 @@ connections:
   - {from: console, to: support, ports: [28084], when: console}
   - {from: console, to: status, ports: [28088], when: console}
   - {from: console, to: identityProvider, when: console.oidc}
+  # The portal's token opens only the routes below /portal.
+  - {from: portal, to: kafka, when: portal}
+  - {from: portal, to: billing, ports: [28083], when: portal}
+  - {from: portal, to: support, ports: [28084], when: portal}
+  - {from: portal, to: status, ports: [28088], when: portal}
+  # It passes customers' credit links on.
+  - {from: portal, to: console, ports: [28085], when: portal.console}
   # Emails.
   - {from: support, to: mail, when: mail}
   # Other connections to the outside.
@@ -47,6 +56,7 @@ connections:
   - {from: gateway, to: support, ports: [28084], when: httpRoute.support}
   - {from: gateway, to: status, ports: [28088], when: httpRoute.statusApi}
   - {from: gateway, to: console, ports: [28085], when: httpRoute.console}
+  - {from: gateway, to: portal, ports: [28086], when: httpRoute.portal}
   # Monitoring.
   - {from: monitoring, to: sla, ports: [28082], when: monitoring}
   - {from: monitoring, to: billing, ports: [28083], when: monitoring}
@@ -54,6 +64,7 @@ connections:
   - {from: monitoring, to: status, ports: [28088], when: monitoring}
   - {from: monitoring, to: probe, ports: [28091], when: monitoring}
   - {from: monitoring, to: console, ports: [28085], when: monitoring.console}
+  - {from: monitoring, to: portal, ports: [28086], when: monitoring.portal}
   - {from: sla, to: otlp, when: otlp}
   - {from: billing, to: otlp, when: otlp}
   - {from: support, to: otlp, when: otlp}

@@ -64,6 +64,7 @@ kafka:
       support: ""
       status: ""
       console: ""
+      portal: ""
       probe: ""
       auditor: ""
       admin: ""
@@ -93,6 +94,7 @@ kafka:
       support: ""
       status: ""
       console: ""
+      portal: ""
       probe: ""
       auditor: ""
       admin: ""
@@ -123,6 +125,8 @@ secrets:
   status: ""
   # -- Secret of the console: `kafka-password`, `session-key` (40 random characters), `oidc-client-secret`.
   console: ""
+  # -- Secret of the portal, if there is one: `kafka-password`, `token`. Billing, support and the status page read its `token`, too.
+  portal: ""
   # -- Secret of the probe agents: `kafka-password`.
   probe: ""
   # -- Secret of `garant-auditor`, who runs `garant verify` and `garant archive write`: `kafka-password`.
@@ -243,6 +247,24 @@ console:
     # -- The console's name there.
     clientId: ""
   # -- Settings such as `GARANT_CONSOLE_SUPPORT_GROUP: helpdesk`.
+  settings: {}
+  extraEnv: []
+  extraIngress: []
+  extraEgress: []
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+  terminationGracePeriodSeconds: 30
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
+portal:
+  replicas: 1
+  # -- Where customers find their own pages, and where emails to them lead: `https://my.example.ch`. Without it a production has no portal; a trial always has one.
+  publicUrl: ""
   settings: {}
   extraEnv: []
   extraIngress: []
@@ -397,6 +419,9 @@ httpRoute:
   # -- The console, for a Gateway that only staff can reach.
   console:
     hostnames: []
+  portal:
+    # -- Host names of the customers' portal, with that of portal.publicUrl.
+    hostnames: []
 
 preflight:
   # -- Whether `garant platform check` looks at settings, secrets, Kafka and databases before each install and upgrade.
@@ -442,6 +467,7 @@ externalSecrets:
     support: ""
     status: ""
     console: ""
+    portal: ""
     probe: ""
     auditor: ""
 

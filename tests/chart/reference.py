@@ -30,6 +30,7 @@ chart; after a change run `.venv/bin/python -m tests.chart.reference`.
   old one has left ([ADR 13](../adr/0013-one-rules-version-at-a-time.md)).
 - Agents use a changed `probe.config` within two minutes, without a restart. A changed `status.config`
   restarts the status page. A changed Secret restarts nothing.
+- A production has a [portal](../operations/install.md#7-the-portal) only with `portal.publicUrl`.
 - A trial creates its passwords and tokens once and keeps them over upgrades.
 - `helm install` from this folder reports a symbolic link: alerts and dashboards are those of
   `deploy/observability`. A package (`helm package deploy/chart`) has the files."""

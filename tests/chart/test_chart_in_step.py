@@ -21,6 +21,7 @@ from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 from cli.local.demo.settings import DemoSettings
 from cli.local.trial import TrialSettings
 from services.billing.settings import BillingSettings
+from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
 from services.probe.config import load as load_probes
 from services.sla.projections.rules_version import RULES_VERSION
@@ -38,6 +39,7 @@ SETTINGS: dict[str, type[BaseSettings]] = {
     "support": SupportSettings,
     "status": StatusSettings,
     "console": ConsoleSettings,
+    "portal": PortalSettings,
 }
 OTHERS: tuple[type[BaseSettings], ...] = (HomeSettings, KafkaSettings, DemoSettings, TrialSettings)
 SETTINGS_PAGE = (ROOT / "docs" / "reference" / "settings.md").read_text()

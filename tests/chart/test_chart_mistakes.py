@@ -66,6 +66,12 @@ MISTAKES = [
     (EVERYTHING, ["console.publicUrl="], "console.publicUrl is empty: set it to where staff find"),
     (TRIAL, ["console.oidc.issuer=https://login.example.ch"], "console.oidc.issuer is set, but a trial"),
     (TRIAL, ["httpRoute.console.hostnames[0]=garant.example.ch"], "nobody has to sign in: set console.oidc"),
+    (PRODUCTION, ["portal.publicUrl=https://my.example.ch"], "Secret with kafka-password, token"),
+    (PRODUCTION, ["secrets.portal=portal"], "without portal.publicUrl there is no portal"),
+    (PRODUCTION, ["portal.publicUrl=https://my.example.ch", "secrets.portal=billing"], "one of its own"),
+    (TRIAL, ["httpRoute.portal.hostnames[0]=my.example.ch"], "but portal.publicUrl is empty"),
+    (EVERYTHING, ["portal.publicUrl=https://you.example.ch"], "does not have you.example.ch"),
+    (EVERYTHING, ["httpRoute.status.hostnames[0]=my.example.ch"], "give the portal a host name of its own"),
     (TRIAL, [r"commonLabels.garant\.ch/trial=no"], "commonLabels has garant.ch/trial, which the chart sets"),
     (TRIAL, ["sla.extraEnv[0].name=GARANT_SLA_INSTANCE"], "sla.extraEnv has GARANT_SLA_INSTANCE"),
 ]  # fmt: skip

@@ -115,7 +115,15 @@ def test_other_rules_are_another_statefulset_that_services_find_too() -> None:
 def test_only_what_has_another_is_protected_from_disruption() -> None:
     assert of_kind(render("production"), "PodDisruptionBudget") == []
     budgets = of_kind(render("everything"), "PodDisruptionBudget")
-    assert {component(one) for one in budgets} == {"sla", "billing", "support", "status", "console", "probe"}
+    assert {component(one) for one in budgets} == {
+        "sla",
+        "billing",
+        "support",
+        "status",
+        "console",
+        "portal",
+        "probe",
+    }
     assert {one["spec"]["maxUnavailable"] for one in budgets} == {1}
 
 

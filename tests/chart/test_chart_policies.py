@@ -24,10 +24,18 @@ ALL_ON = {
     "otlp.console",
     "console",
     "console.oidc",
+    "portal",
+    "portal.console",
+    "httpRoute.portal",
+    "monitoring.portal",
     "mail",
     "archive",
 }
-ON: dict[str, set[str]] = {"trial": {"trial", "mail", "console"}, "production": set(), "everything": ALL_ON}
+ON: dict[str, set[str]] = {
+    "trial": {"trial", "mail", "console", "portal", "portal.console"},
+    "production": set(),
+    "everything": ALL_ON,
+}
 OWN = {
     "kafka": ("trial-kafka", (9092,)),
     "database": ("trial-postgres", (5432,)),
@@ -180,9 +188,10 @@ def test_callers_reach_what_is_published_and_metrics_only() -> None:
         "billing": [28083],
         "support": [28084],
         "console": [28085],
+        "portal": [28086],
     }
     assert "ingress" not in policies("production")["sla"]
-    assert "ingress" not in policies("trial")["console"]
+    assert "ingress" not in policies("trial")["portal"]
 
 
 def test_without_policies_there_are_none() -> None:
@@ -192,7 +201,7 @@ def test_without_policies_there_are_none() -> None:
 def test_the_gateway_is_sent_to_ports_the_services_have() -> None:
     objects = render("everything")
     routes = of_kind(objects, "HTTPRoute")
-    assert len(routes) == 5
+    assert len(routes) == 6
     for route in routes:
         (backend,) = route["spec"]["rules"][0]["backendRefs"]
         service = named(objects, "Service", backend["name"])

@@ -16,6 +16,11 @@ NEWER = (
     "probe.headersSecret",
     "support.mail.provider",
     "support.mail.oauth",
+    "portal",
+    "httpRoute.portal",
+    "secrets.portal",
+    "externalSecrets.keys.portal",
+    "kafka.security.certSecrets.portal",
 )
 """The keys that 0.1.0 does not have."""
 KAFKA_OAUTH = "kafka.security.saslMechanism=OAUTHBEARER,kafka.security.oauth.tokenUrl=https://id.example/t"
@@ -45,12 +50,23 @@ def template(chart, values, more):
 
 
 @pytest.mark.parametrize(
-    "more", ["kafka.prefix=a-", f"{KAFKA_OAUTH},{MAIL_OAUTH},kafka.security.usernames.sla=key"]
+    "more",
+    [
+        "kafka.prefix=a-",
+        f"{KAFKA_OAUTH},{MAIL_OAUTH},kafka.security.usernames.sla=key",
+        "portal.publicUrl=https://my.example.ch,secrets.portal=portal",
+    ],
 )
 def test_a_key_that_is_missing_means_its_default(reused, more):
     answer = template(reused, "production", more)
     assert answer.returncode == 0, answer.stderr
     assert answer.stdout == template(CHART, "production", more).stdout
+
+
+def test_a_trial_gets_its_portal(reused):
+    answer = template(reused, "trial", "kafka.prefix=a-")
+    assert answer.returncode == 0, answer.stderr
+    assert '["run","portal"]' in answer.stdout
 
 
 def test_a_provider_s_relay_is_refused_with_the_old_default_of_no_tls(reused):

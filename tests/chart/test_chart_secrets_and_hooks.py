@@ -54,7 +54,7 @@ def test_a_trial_s_secrets_are_made_up_and_are_what_its_pods_ask_for() -> None:
     objects = render("trial")
     made = {one["metadata"]["name"]: one["stringData"] for one in of_kind(objects, "Secret")}
     tokens = [data["token"] for data in made.values() if "token" in data]
-    assert len(set(tokens)) == len(tokens) == 3
+    assert len(set(tokens)) == len(tokens) == 4
     assert min(map(len, tokens)) >= 40
     postgres = made["garant-trial"]["postgres-password"]
     assert made["garant-billing"]["database-url"] == (
@@ -72,7 +72,7 @@ def test_a_trial_s_secrets_are_made_up_and_are_what_its_pods_ask_for() -> None:
 def test_a_service_logs_in_as_itself_and_sees_its_own_secret_only(values: str) -> None:
     prefix, protocol = ("", "SASL_SSL") if values == "production" else ("eu-", "SSL")
     for name, pod in pods(render(values)):
-        if component(pod) not in ("sla", "billing", "support", "status", "console", "probe"):
+        if component(pod) not in ("sla", "billing", "support", "status", "console", "portal", "probe"):
             continue
         (container,) = pod["spec"]["containers"]
         env = {one["name"]: one.get("value") for one in container["env"]}

@@ -12,6 +12,7 @@ PORTS = {
     "support": [28084],
     "status": [28087, 28088],
     "console": [28085],
+    "portal": [28086],
     "probe": [28091],
     "trial-kafka": [9092],
     "trial-postgres": [5432],
@@ -25,7 +26,7 @@ OUTSIDES = {
     "mail": ("trial-mail", [28025, 28143]),
 }
 """What stands for an outside in a trial."""
-WHEN = ("trial", "mail", "console")
+WHEN = ("trial", "mail", "console", "portal", "portal.console")
 """What is on in a trial; whatever else has to be on is not."""
 ELSEWHERE = ("dns", "webhooks", "targets", "gateway", "monitoring", "otlp", "bucket", "identityProvider")
 

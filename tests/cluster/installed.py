@@ -18,7 +18,7 @@ from tests.cluster.witnessed import Witness
 CHART = DEPLOY.parent / "chart"
 DEMO = "deployment/garant-trial-demo"
 SERVICES = ("sla", "billing", "support", "status", "probe")
-COMPONENTS = (*SERVICES, "console", "trial-kafka", "trial-postgres", "trial-mail", "trial-demo")
+COMPONENTS = (*SERVICES, "console", "portal", "trial-kafka", "trial-postgres", "trial-mail", "trial-demo")
 SUMMARY = "/api/v2/summary.json"
 FETCH = "import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1], timeout=10).read().decode())"
 Check = Callable[[], object]

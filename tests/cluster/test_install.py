@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from tests.cluster.installed import COMPONENTS, SERVICES, Installation
+import json
+
+from tests.cluster.installed import COMPONENTS, FETCH, SERVICES, Installation
+from tests.cluster.portal_pod import ASK, CONFINED
 from tests.cluster.table import Found
 
 MB = 1_000_000
@@ -39,6 +42,11 @@ def test_a_service_s_own_pod_tries_its_outside_systems(trial: Installation) -> N
     said = trial.kube.exec("deployment/garant-support", "garant", "platform", "check", "support")
     assert "ok: support: mail: IMAP: opened INBOX" in said.out
     assert "ok: support: mail: SMTP: " in said.out
+
+
+def test_the_portal_answers_and_its_pod_cannot_use_staff_s_routes(trial: Installation) -> None:
+    assert "<form" in trial.kube.python("deployment/garant-portal", FETCH, "http://127.0.0.1:28086/sign-in")
+    assert json.loads(trial.kube.python("deployment/garant-portal", ASK)) == CONFINED
 
 
 def test_every_service_at_rest_needs_less_than_120_mb(trial: Installation, found: Found) -> None:

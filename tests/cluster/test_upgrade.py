@@ -32,7 +32,10 @@ def _told_while(trial: Installation, fault: str, change: object) -> None:
     said = trial.witness.ask("verify")
     assert said["errors"] == []
     assert said["counts"]["credits"] > 0
-    assert _secrets(trial) == secrets, "a trial keeps its passwords"
+    after = _secrets(trial)
+    kept = after.keys() & secrets.keys()  # a release can bring a component with a Secret of its own
+    assert kept in (after.keys(), secrets.keys())
+    assert all(after[name] == secrets[name] for name in kept), "a trial keeps its passwords"
 
 
 def _secrets(trial: Installation) -> dict[str, object]:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,11 +16,14 @@ import pytest
 
 from cli.local.ports import HOST
 from cli.local.run_state import read_run
+from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.codec import decode_emitted_event
 from shared.events import QuotaWarned, ResponseDue, ResponseMet
 from shared.kafka import read_topic
 from shared.settings import KafkaSettings
+from shared.tokens import PORTAL_TOKEN, read_token
 from shared.topics import DEADLINES, QUOTA
+from tests.cluster.portal_pod import ASK, CONFINED
 from tests.garant_up import GARANT, Garant, garant_in, new_environment, running
 from tests.waiting import eventually
 
@@ -65,6 +70,16 @@ def test_the_demonstration_says_what_its_terms_are_and_its_kafka_cannot_become_e
         eventually(lambda: "has the demo terms" in http.get("/today", timeout=60).text)
         assert "Finish setting up" not in http.get("/today", timeout=60).text
     assert "GARANT_KAFKA_PREFIX" in garant_in({"GARANT_HOME": str(tmp_path)})("up", "--empty", status=1)
+
+
+def test_the_portal_answers_and_its_token_opens_none_of_staff_s_routes(garant: Garant) -> None:
+    home = Path(os.environ["GARANT_HOME"])
+    address = f"http://{HOST}:{os.environ['GARANT_PORTAL_PORT']}/"
+    assert address in home.with_name("home.output").read_text()
+    assert "<form" in httpx.get(f"{address}sign-in", trust_env=False, timeout=60).text
+    as_in_its_pod = {f"GARANT_{one.name.upper()}_URL": one.url for one in (BILLING, SUPPORT, STATUS)}
+    as_in_its_pod["GARANT_PORTAL_TOKEN"] = read_token(PORTAL_TOKEN, home)
+    assert json.loads(subprocess.check_output([sys.executable, "-c", ASK], env=as_in_its_pod)) == CONFINED
 
 
 def test_whoever_runs_a_command_in_another_folder_is_told_so(garant: Garant, tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from sqlalchemy import create_engine, inspect, make_url, text
 
 from cli.local.ports import free_port
 from cli.platform.check import check_databases
-from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs
+from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
 from services.billing.tables import BILLING_DATABASE
 from shared.database import migrate, open_engine
 from tests.databases import KINDS as DATABASES
@@ -36,6 +36,7 @@ def mounted(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Path:
         put(folder, service, "kafka-password", f"{SECRET}-{service}")
         if kind.database is not None:
             put(folder, service, "database-url", f"postgresql://{service}:{SECRET}@db/{service}")
+        if kind.token is not None:
             put(folder, service, "token", f"{SECRET}-token-{service}")
     return folder
 
@@ -68,6 +69,7 @@ def test_on_one_machine_nothing_needs_to_be_set() -> None:
     [
         ("billing", "database-url", "no database for subscriptions, credits"),
         ("support", "token", "no token for its callers"),
+        ("portal", "token", "no token for its calls"),
         ("sla", "kafka-password", "no password for Kafka"),
         ("probe", "kafka-password", "no password for Kafka"),
     ],
@@ -82,6 +84,12 @@ def test_a_secret_that_is_missing_is_one_line_that_names_its_key(
     assert mistakes(mounted, several=True).keys() == {service}
 
 
+def test_an_installation_without_a_portal_is_not_asked_for_its_secrets(mounted: Path) -> None:
+    assert "portal" in list_services(Secrets(mounted))
+    (mounted / "portal" / "token").unlink()
+    assert set(SERVICE_KINDS) - set(list_services(Secrets(mounted))) == {"portal"}
+
+
 def test_a_service_that_is_checked_alone_lacks_the_token_of_the_other(mounted: Path) -> None:
     (mounted / "support" / "token").unlink()
     ((line,),) = mistakes(mounted, "status").values()
@@ -94,7 +102,7 @@ def test_every_secret_missing_is_every_line(clean_environment: pytest.MonkeyPatc
     clean_environment.setenv("GARANT_KAFKA_SECURITY_PROTOCOL", "SASL_SSL")
     found = mistakes(tmp_path / "nothing", several=True)
     assert {service: len(lines) for service, lines in found.items()} == {
-        **{"sla": 1, "console": 1, "probe": 1},
+        **{"sla": 1, "console": 1, "portal": 2, "probe": 1},
         **{"billing": 3, "support": 3, "status": 3},
     }
 

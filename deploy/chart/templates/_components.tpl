@@ -21,6 +21,9 @@ status:
 console:
   args: [run, console]
   ports: {http: 28085}
+portal:
+  args: [run, portal]
+  ports: {http: 28086}
 probe:
   ports: {http: 28091}
 trial-kafka:

@@ -19,6 +19,29 @@ StatefulSet's 52 (its pods carry a label of the name and a hash). */}}
 {{- if or (eq .Values.mode "trial") .Values.console.oidc.issuer }}true{{ end -}}
 {{- end -}}
 
+{{/* Whether there is a portal: in a production only with an address. */}}
+{{- define "garant.portal" -}}
+{{- if or (eq .Values.mode "trial") (.Values.portal).publicUrl }}true{{ end -}}
+{{- end -}}
+
+{{/* Those of the console and the portal that there are, as JSON. */}}
+{{- define "garant.frontEnds" -}}
+{{ list (and (include "garant.console" .) "console") (and (include "garant.portal" .) "portal") | compact | toJson }}
+{{- end -}}
+
+{{/* A component's values as JSON: (dict "root" $ "component" "portal"). `helm upgrade --reuse-values` leaves out the
+portal's defaults, so they are here once more. */}}
+{{- define "garant.valuesOf" -}}
+{{- $values := get .root.Values .component | default dict | deepCopy -}}
+{{- if eq .component "portal" -}}
+{{- $resources := dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" "512Mi") -}}
+{{- range $key, $value := dict "replicas" 1 "terminationGracePeriodSeconds" 30 "resources" $resources -}}
+{{- if not (hasKey $values $key) }}{{ $_ := set $values $key $value }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{ toJson $values }}
+{{- end -}}
+
 {{/* What selects the pods of one component: (dict "root" $ "component" "sla"). */}}
 {{- define "garant.selector" -}}
 app.kubernetes.io/name: garant

@@ -146,7 +146,7 @@ annotations:
 {{ include "garant.kafkaEnv" . }}
 - {name: GARANT_DATABASE_WAIT_S, value: {{ .root.Values.database.waitSeconds | quote }}}
 - {name: GARANT_LOG_LEVEL, value: {{ .root.Values.logLevel | quote }}}
-{{- include "garant.otlpEnv" . }}
+{{- if ne .component "portal" }}{{ include "garant.otlpEnv" . }}{{ end }}
 {{- with .values.extraEnv }}
 {{ toYaml . }}
 {{- end }}

@@ -3,6 +3,9 @@
 - {name: GARANT_BILLING_HOST, value: 0.0.0.0}
 - {name: GARANT_BILLING_SUPPORT_URL, value: "http://{{ include "garant.fullname" .root }}-support:28084"}
 {{ include "garant.secretEnv" (dict "name" "GARANT_BILLING_SUPPORT_TOKEN" "secret" (include "garant.secret" (dict "root" .root "component" "support")) "key" "token") }}
+- {name: GARANT_BILLING_STATUS_URL, value: "http://{{ include "garant.fullname" .root }}-status:28088"}
+{{ include "garant.secretEnv" (dict "name" "GARANT_BILLING_STATUS_TOKEN" "secret" (include "garant.secret" (dict "root" .root "component" "status")) "key" "token") }}
+{{- include "garant.portalTokenEnv" . }}
 {{- if .values.seller }}
 - {name: GARANT_BILLING_SELLER_FILE, value: /etc/garant/billing/seller.yaml}
 {{- end }}
@@ -13,6 +16,10 @@
 {{- if include "garant.console" .root }}
 - {name: GARANT_SUPPORT_CONSOLE_URL, value: {{ include "garant.consoleUrl" .root }}}
 {{- end }}
+{{- if include "garant.portal" .root }}
+- {name: GARANT_SUPPORT_PORTAL_URL, value: {{ include "garant.portalUrl" .root }}}
+{{- end }}
+{{- include "garant.portalTokenEnv" . }}
 {{- if include "garant.trial" .root }}
 - {name: GARANT_SUPPORT_AUTHSERV_ID, value: mail.garant.example}
 - {name: GARANT_SUPPORT_AUTH_RESULTS_BELOW_RECEIVED, value: "true"}
@@ -27,12 +34,17 @@
 - {name: GARANT_STATUS_API_HOST, value: 0.0.0.0}
 - {name: GARANT_STATUS_CONFIG, value: /etc/garant/status/status.yaml}
 - {name: GARANT_STATUS_PUBLIC_URL, value: {{ .values.publicUrl | default "http://127.0.0.1:28087" | quote }}}
+{{- include "garant.behindGatewayEnv" . }}
+{{- include "garant.portalTokenEnv" . }}
+- {name: GARANT_STATUS_SUPPORT_URL, value: "http://{{ include "garant.fullname" .root }}-support:28084"}
+{{ include "garant.secretEnv" (dict "name" "GARANT_STATUS_SUPPORT_TOKEN" "secret" (include "garant.secret" (dict "root" .root "component" "support")) "key" "token") }}
+{{- end -}}
+
+{{- define "garant.behindGatewayEnv" -}}
 {{- if .root.Values.httpRoute.enabled }}
 {{- /* The gateway is a pod at an address that nobody knows before; else all visitors would count as it. */}}
 - {name: FORWARDED_ALLOW_IPS, value: "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"}
 {{- end }}
-- {name: GARANT_STATUS_SUPPORT_URL, value: "http://{{ include "garant.fullname" .root }}-support:28084"}
-{{ include "garant.secretEnv" (dict "name" "GARANT_STATUS_SUPPORT_TOKEN" "secret" (include "garant.secret" (dict "root" .root "component" "support")) "key" "token") }}
 {{- end -}}
 
 {{- define "garant.consoleUrl" -}}
@@ -52,6 +64,9 @@
 {{- else }}
 - {name: GARANT_CONSOLE_LOCAL_SIGN_IN, value: "true"}
 {{- end }}
+{{- if include "garant.portal" .root }}
+- {name: GARANT_CONSOLE_PORTAL_URL, value: {{ include "garant.portalUrl" .root }}}
+{{- end }}
 - {name: GARANT_SLA_URL, value: "http://{{ $full }}-sla:28082"}
 - {name: GARANT_BILLING_URL, value: "http://{{ $full }}-billing:28083"}
 - {name: GARANT_SUPPORT_URL, value: "http://{{ $full }}-support:28084"}
@@ -59,6 +74,32 @@
 {{- range $service := list "billing" "support" "status" }}
 {{ include "garant.secretEnv" (dict "name" (printf "GARANT_%s_TOKEN" (upper $service)) "secret" (include "garant.secret" (dict "root" $.root "component" $service)) "key" "token") }}
 {{- end }}
+{{- end -}}
+
+{{- define "garant.portalUrl" -}}
+{{ (.Values.portal).publicUrl | default "http://127.0.0.1:28086" | quote }}
+{{- end -}}
+
+{{/* For the portal, and for the services that it calls. */}}
+{{- define "garant.portalTokenEnv" -}}
+{{- if include "garant.portal" .root }}
+{{ include "garant.secretEnv" (dict "name" "GARANT_PORTAL_TOKEN" "secret" (include "garant.secret" (dict "root" .root "component" "portal")) "key" "token") }}
+{{- end }}
+{{- end -}}
+
+{{/* It faces the public, so it gets nothing from another service's Secret. */}}
+{{- define "garant.env.portal" -}}
+{{- $full := include "garant.fullname" .root -}}
+- {name: GARANT_PORTAL_HOST, value: 0.0.0.0}
+- {name: GARANT_PORTAL_PUBLIC_URL, value: {{ include "garant.portalUrl" .root }}}
+{{- if include "garant.console" .root }}
+- {name: GARANT_PORTAL_CONSOLE_URL, value: "http://{{ $full }}-console:28085"}
+{{- end }}
+{{- include "garant.portalTokenEnv" . }}
+{{- include "garant.behindGatewayEnv" . }}
+- {name: GARANT_BILLING_URL, value: "http://{{ $full }}-billing:28083"}
+- {name: GARANT_SUPPORT_URL, value: "http://{{ $full }}-support:28084"}
+- {name: GARANT_STATUS_URL, value: "http://{{ $full }}-status:28088"}
 {{- end -}}
 
 {{/* What is public. */}}

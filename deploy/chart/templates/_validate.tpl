@@ -4,6 +4,8 @@
 {{- $production := eq $v.mode "production" -}}
 {{- $services := list "sla" "billing" "support" "status" "probe" -}}
 {{- if $v.console.oidc.issuer }}{{ $services = append $services "console" }}{{ end -}}
+{{- $portal := $v.portal | default dict -}}
+{{- if $portal.publicUrl }}{{ $services = append $services "portal" }}{{ end -}}
 {{- $agents := (include "garant.probeAgents" . | fromYaml).agents -}}
 {{- $known := (include "garant.probeConfig" . | fromYaml).locations | default list -}}
 {{- if $production }}
@@ -55,6 +57,14 @@ externalSecrets.keys.{{ $service }} is empty: set it to what the store calls the
 secrets.{{ $service }} is empty: name the Secret with {{ include "garant.secretKeys" $c }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- range $value, $set := dict "secrets.portal" $v.secrets.portal "externalSecrets.keys.portal" $v.externalSecrets.keys.portal }}
+{{- if and $set (not $portal.publicUrl) }}
+{{ $value }} is set, but without portal.publicUrl there is no portal: set that to where customers find it, for example https://my.example.ch, or remove the secret
+{{- end }}
+{{- end }}
+{{- if and $portal.publicUrl $v.secrets.portal (has $v.secrets.portal (values (omit $v.secrets "portal"))) }}
+secrets.portal names the Secret of another service: the portal faces the public, so create one of its own
 {{- end }}
 {{- if and $v.kafka.topics.apply (hasPrefix "SASL_" $v.kafka.security.protocol) (not $v.secrets.admin) }}
 secrets.admin is empty: topics are created before everything else; set it to an existing Secret with {{ include "garant.kafkaSecretKey" (dict "root" $) }}
@@ -135,6 +145,23 @@ console.publicUrl is empty: set it to where staff find the console; the identity
 {{- if and $v.httpRoute.console.hostnames (not $v.console.oidc.issuer) }}
 httpRoute.console.hostnames is set, but nobody has to sign in: set console.oidc.issuer to your identity provider, or remove it
 {{- end }}
+{{- with $hosts := ($v.httpRoute.portal).hostnames }}
+{{- $host := regexReplaceAll "^https?://|:[0-9]+$" ($portal.publicUrl | default "") "" | lower }}
+{{- $isRouted := false }}
+{{- range $hosts }}{{ if or (eq . $host) (and (hasPrefix "*" .) (hasSuffix (trimPrefix "*" .) $host)) }}{{ $isRouted = true }}{{ end }}{{ end }}
+{{- if not $host }}
+httpRoute.portal.hostnames is set, but portal.publicUrl is empty: set it to where customers find the portal, for example https://my.example.ch
+{{- else if not $isRouted }}
+httpRoute.portal.hostnames does not have {{ $host }}, to which the links in emails lead: add it, or correct portal.publicUrl
+{{- end }}
+{{- range $route := list "status" "billing" "support" "statusApi" "console" }}
+{{- range (get $v.httpRoute $route).hostnames }}
+{{- if has . $hosts }}
+httpRoute.portal.hostnames has {{ . }}, and so has httpRoute.{{ $route }}.hostnames: give the portal a host name of its own
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if and $v.httpRoute.enabled (not $v.httpRoute.parentRefs) }}
 httpRoute.parentRefs is empty: name the Gateway, for example [{name: public, namespace: gateways}]
 {{- end }}
@@ -162,8 +189,8 @@ certManager.gatewaySecret is set, but httpRoute.status.hostnames is empty: the c
 {{- if and $v.certManager.enabled $v.certManager.kafka (ne $v.kafka.security.protocol "SSL") }}
 certManager.kafka is true, but kafka.security.protocol is {{ $v.kafka.security.protocol }}: certificates are only used with SSL; change one of the two
 {{- end }}
-{{- range $component := list "sla" "billing" "support" "status" "console" "probe" }}
-{{- range (get $v $component).extraEnv }}
+{{- range $component := list "sla" "billing" "support" "status" "console" "portal" "probe" }}
+{{- range (get $v $component | default dict).extraEnv }}
 {{- if has .name (list "GARANT_HOME" "GARANT_KAFKA_BOOTSTRAP" "GARANT_SLA_INSTANCE") }}
 {{ $component }}.extraEnv has {{ .name }}, which the chart sets: remove it
 {{- end }}
@@ -179,6 +206,7 @@ certManager.kafka is true, but kafka.security.protocol is {{ $v.kafka.security.p
 {{- if hasPrefix "SASL_" $v.kafka.security.protocol }}{{ $keys = append $keys (include "garant.kafkaSecretKey" .) }}{{ end -}}
 {{- if has .component (list "billing" "support" "status") }}{{ $keys = concat $keys (list "database-url" "token") }}{{ end -}}
 {{- if eq .component "console" }}{{ $keys = concat $keys (list "session-key" "oidc-client-secret") }}{{ end -}}
+{{- if eq .component "portal" }}{{ $keys = append $keys "token" }}{{ end -}}
 {{- if eq .component "support" -}}
 {{- $keys = concat $keys (include "garant.mailSecretKeys" $v.support.mail | fromJsonArray) -}}
 {{- end -}}
@@ -221,8 +249,9 @@ secrets:
   - {value: database.caSecret, name: {{ $v.database.caSecret }}, keys: [{{ $v.database.caKey | quote }}]}
 {{- end }}
 {{- if eq $v.kafka.security.protocol "SSL" }}
+{{- $optional := dict "auditor" (or $v.verify.schedule $v.archive.location) "console" (include "garant.console" .) "portal" (include "garant.portal" .) }}
 {{- range $service, $_ := $v.kafka.security.certSecrets }}
-{{- $used := or $v.verify.schedule $v.archive.location (ne $service "auditor") }}
+{{- $used := dig $service true $optional }}
 {{- if and $used (ternary $v.kafka.topics.apply (not $v.certManager.kafka) (eq $service "admin")) }}
   - {value: kafka.security.certSecrets.{{ $service }}, name: {{ include "garant.kafkaCert" (dict "root" $ "user" $service) }}, keys: [tls.crt, tls.key]}
 {{- end }}

@@ -1,8 +1,8 @@
 {{- /* One at a time is taken away where there is another; a single one may be drained. */}}
 {{- $root := . }}
-{{- range $component := concat (list "sla" "billing" "support" "status") (ternary (list "console") list (not (empty (include "garant.console" $root)))) }}
-{{- if gt (int (get $root.Values $component).replicas) 1 }}
+{{- range $component := concat (list "sla" "billing" "support" "status") (include "garant.frontEnds" $root | fromJsonArray) }}
 {{- $c := dict "root" $root "component" $component }}
+{{- if gt (int (include "garant.valuesOf" $c | fromJson).replicas) 1 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,6 +1,6 @@
 {{- $root := . }}
 {{- $parts := include "garant.components" . | fromYaml }}
-{{- range $component := concat (list "sla" "billing" "support" "status") (ternary (list "console") list (not (empty (include "garant.console" $root)))) }}
+{{- range $component := concat (list "sla" "billing" "support" "status") (include "garant.frontEnds" $root | fromJsonArray) }}
 {{- $c := dict "root" $root "component" $component }}
 ---
 apiVersion: v1

@@ -53,6 +53,7 @@ console:
   publicUrl: https://garant.internal.example.ch
   oidc: {issuer: "https://login.example.ch/realms/staff", clientId: garant}
   settings: {GARANT_CONSOLE_SUPPORT_GROUP: helpdesk}
+portal: {replicas: 2, publicUrl: "https://my.example.ch"}
 probe:
   agents:
     - {location: zurich, zone: ch-zh-1}
@@ -87,11 +88,12 @@ httpRoute:
   support: {hostnames: [desk.internal.example.ch]}
   statusApi: {hostnames: [status-api.internal.example.ch]}
   console: {hostnames: [garant.internal.example.ch]}
+  portal: {hostnames: [my.example.ch]}
 archive: {location: "s3://garant/eu", secret: bucket, extraEnv: [{name: AWS_REGION, value: eu-central-2}]}
 externalSecrets:
   enabled: true
   storeRef: {name: vault}
-  keys: {sla: garant/sla, billing: garant/billing, support: garant/support, status: garant/status, console: garant/console, probe: garant/probe, auditor: garant/auditor}
+  keys: {sla: garant/sla, billing: garant/billing, support: garant/support, status: garant/status, console: garant/console, portal: garant/portal, probe: garant/probe, auditor: garant/auditor}
 certManager:
   enabled: true
   issuerRef: {name: lets-encrypt}

@@ -2,9 +2,11 @@
 {{- define "garant.preflightPod" -}}
 {{- $root := .root -}}
 {{- $services := list "sla" "billing" "support" "status" "probe" -}}
-{{- /* The console can be added later. Where an operator brings its Secret, that is there only after the upgrade. */}}
+{{- /* The console and the portal can be added later. Where an operator brings a Secret, that is there only after the upgrade. */}}
 {{- $isLater := and .before (or $root.Values.externalSecrets.enabled $root.Values.certManager.enabled) }}
-{{- if and (include "garant.console" $root) (not $isLater) }}{{ $services = append $services "console" }}{{ end -}}
+{{- if not $isLater }}{{ $services = concat $services (include "garant.frontEnds" $root | fromJsonArray) }}{{ end -}}
+{{- /* So is the portal's in a trial of an earlier release. */}}
+{{- if and .before (include "garant.trial" $root) }}{{ $services = without $services "portal" }}{{ end -}}
 restartPolicy: Never
 {{ include "garant.hookScheduling" . }}
 securityContext:
@@ -34,7 +36,7 @@ containers:
       - {name: GARANT_STATUS_CONFIG, value: /etc/garant/preflight/status.yaml}
       {{- include "garant.mailEnv" (dict "root" $root "plain" true) | nindent 6 }}
       {{- range $service := $services }}
-      {{- with (get $root.Values $service).settings }}
+      {{- with (get $root.Values $service | default dict).settings }}
       {{- include "garant.settingsEnv" . | nindent 6 }}
       {{- end }}
       {{- end }}
@@ -67,7 +69,9 @@ volumes:
             name: {{ include "garant.secret" (dict "root" $root "component" $service) }}
             optional: true
             items:
+              {{- if ne $service "portal" }}
               - {key: database-url, path: {{ $service }}/database-url}
+              {{- end }}
               - {key: token, path: {{ $service }}/token}
               {{- if eq $service "support" }}
               {{- /* Only what support's own pods get: a password that is left over would win over OAuth. */}}

@@ -11,8 +11,8 @@ metadata:
 spec:
   secretName: {{ $manager.gatewaySecret }}
   dnsNames:
-    {{- range $route := list "status" "billing" "support" "statusApi" "console" }}
-    {{- range (get $root.Values.httpRoute $route).hostnames }}
+    {{- range $route := list "status" "billing" "support" "statusApi" "console" "portal" }}
+    {{- range (get $root.Values.httpRoute $route | default dict).hostnames }}
     - {{ . | quote }}
     {{- end }}
     {{- end }}
@@ -21,7 +21,7 @@ spec:
     {{- toYaml $manager.issuerRef | nindent 4 }}
 {{- end }}
 {{- if and $manager.kafka (eq (include "garant.kafkaProtocol" .) "SSL") }}
-{{- range $service := concat (list "sla" "billing" "support" "status" "probe" "auditor") (ternary (list "console") list (not (empty (include "garant.console" $root)))) }}
+{{- range $service := concat (list "sla" "billing" "support" "status" "probe" "auditor") (include "garant.frontEnds" $root | fromJsonArray) }}
 ---
 # The user on the log is the certificate's common name (docs/how-to/secure-kafka.md).
 apiVersion: cert-manager.io/v1

@@ -1,8 +1,8 @@
 {{- if .Values.httpRoute.enabled }}
 {{- $root := . }}
 {{- $full := include "garant.fullname" . }}
-{{- range $route := list (list "status" "status" 28087) (list "billing" "billing" 28083) (list "support" "support" 28084) (list "statusApi" "status" 28088) (list "console" "console" 28085) }}
-{{- $hostnames := (get $root.Values.httpRoute (index $route 0)).hostnames }}
+{{- range $route := list (list "status" "status" 28087) (list "billing" "billing" 28083) (list "support" "support" 28084) (list "statusApi" "status" 28088) (list "console" "console" 28085) (list "portal" "portal" 28086) }}
+{{- $hostnames := (get $root.Values.httpRoute (index $route 0) | default dict).hostnames }}
 {{- if $hostnames }}
 {{- $component := index $route 1 }}
 ---
@@ -25,6 +25,13 @@ spec:
       # An import answers for minutes, and live updates for ever; some gateways end a response after 15 s.
       timeouts: {request: 0s}
       {{- end }}
+    {{- if eq $component "portal" }}
+    # These are for the cluster: a rule without a backend answers with an error.
+    - matches:
+        {{- range list "/metrics" "/live" "/ready" }}
+        - path: {type: PathPrefix, value: {{ . }}}
+        {{- end }}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

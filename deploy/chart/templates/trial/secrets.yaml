@@ -32,15 +32,17 @@ stringData:
   smtp-password: {{ $mail }}
   {{- end }}
 {{- end }}
-{{- $was := dig "data" dict (lookup "v1" "Secret" .Release.Namespace (printf "%s-console" $full) | default dict) }}
+{{- range $service, $key := dict "console" "session-key" "portal" "token" }}
+{{- $was := dig "data" dict (lookup "v1" "Secret" $root.Release.Namespace (printf "%s-%s" $full $service) | default dict) }}
 ---
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ $full }}-console
+  name: {{ $full }}-{{ $service }}
   labels:
-    {{- include "garant.labels" (dict "root" . "component" "console") | nindent 4 }}
+    {{- include "garant.labels" (dict "root" $root "component" $service) | nindent 4 }}
     garant.ch/trial: "true"
 stringData:
-  session-key: {{ get $was "session-key" | b64dec | default (randAlphaNum 40) }}
+  {{ $key }}: {{ get $was $key | b64dec | default (randAlphaNum 40) }}
+{{- end }}
 {{- end }}

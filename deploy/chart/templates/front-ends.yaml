@@ -1,7 +1,10 @@
-{{- /* The staff's pages. They keep nothing: any instance answers any request. */}}
-{{- if include "garant.console" . }}
-{{- $part := get (include "garant.components" . | fromYaml) "console" }}
-{{- $c := dict "root" . "component" "console" "user" "console" "values" .Values.console }}
+{{- /* The staff's console and the customers' portal. They keep nothing: any instance answers any request. */}}
+{{- $root := . }}
+{{- range $component := include "garant.frontEnds" . | fromJsonArray }}
+{{- $part := get (include "garant.components" $root | fromYaml) $component }}
+{{- $values := include "garant.valuesOf" (dict "root" $root "component" $component) | fromJson }}
+{{- $c := dict "root" $root "component" $component "user" $component "values" $values }}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -9,7 +12,7 @@ metadata:
   labels:
     {{- include "garant.labels" $c | nindent 4 }}
 spec:
-  replicas: {{ .Values.console.replicas }}
+  replicas: {{ $values.replicas }}
   revisionHistoryLimit: 5
   strategy:
     type: RollingUpdate
@@ -26,14 +29,14 @@ spec:
       {{- include "garant.scheduling" $c | nindent 6 }}
       {{- include "garant.spread" $c | nindent 6 }}
       securityContext:
-        {{- include "garant.podSecurity" . | nindent 8 }}
+        {{- include "garant.podSecurity" $root | nindent 8 }}
       containers:
-        - name: console
+        - name: {{ $component }}
           {{- include "garant.container" $c | nindent 10 }}
           args: {{ toJson $part.args }}
           env:
-            {{- include "garant.env.console" $c | nindent 12 }}
-            {{- include "garant.settingsEnv" .Values.console.settings | nindent 12 }}
+            {{- include (printf "garant.env.%s" $component) $c | nindent 12 }}
+            {{- include "garant.settingsEnv" $values.settings | nindent 12 }}
             {{- include "garant.commonEnv" $c | nindent 12 }}
           ports:
             - {name: http, containerPort: {{ $part.ports.http }}}
