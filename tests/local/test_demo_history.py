@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from cli.audit.replay import replay_lines
-from cli.local.demo.probe_history import make_results, plan_outages
+from cli.local.demo.probe_history import make_results, plan_near_miss, plan_outages
 from cli.local.find_broker import find_kafka
 from cli.platform.asyncapi import document
 from shared.api_client import BILLING, STATUS, SUPPORT
@@ -20,7 +20,7 @@ from shared.events import CreditGranted, MonthClosed, SubscriptionStarted
 from shared.kafka import read_topic
 from shared.money import parse_amount
 from shared.settings import KafkaSettings
-from shared.time import HOUR, parse_instant
+from shared.time import HOUR, MINUTE, parse_instant
 from shared.topics import DEAD_LETTERS, REJECTED, TOPICS
 from tests.console.conftest import console_address
 from tests.console.demonstration import check_links_and_searches
@@ -52,6 +52,18 @@ def test_one_server_misses_its_month_and_another_was_down_for_over_a_day(now: st
         ("cloud-geneva", 5 * HOUR),
         ("walser-dispo", 31 * HOUR),
     }
+
+
+@pytest.mark.parametrize(
+    ("now", "minutes"),
+    [("2026-12-23T20:00:00.000Z", 210), ("2027-02-01T23:30:00.000Z", 188), ("2027-03-29T08:00:00.000Z", 209)],
+)
+def test_an_outage_of_yesterday_leaves_13_minutes_of_the_month(now, minutes):
+    """Of 223.2, 201.6 and 222.9 minutes."""
+    near_miss = plan_near_miss(parse_instant(now))
+    assert near_miss.starts_at < near_miss.probed.starts_at
+    assert near_miss.probed.ends_at - near_miss.starts_at == minutes * MINUTE
+    assert plan_near_miss(parse_instant("2027-01-01T20:00:00.000Z")) is None
 
 
 def test_a_new_installation_starts_with_a_history_and_creates_it_once(

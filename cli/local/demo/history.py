@@ -18,9 +18,11 @@ from cli.local.demo.billing_history import Customer, issue_invoices, read_custom
 from cli.local.demo.probe_history import (
     HISTORY_DAYS,
     SERVERS,
+    NearMiss,
     Outage,
     configure_servers,
     make_results,
+    plan_near_miss,
     plan_outages,
 )
 from cli.local.demo.subscription import ACCOUNT, TARGET
@@ -56,12 +58,16 @@ def create_history(now_ms: int) -> None:
         raise DemoFailed("This installation has customers or tickets: a made-up history would mix with them.")
     customers, outages = read_customers(), plan_outages(now_ms)
     kafka, home, port = find_kafka(), home_folder(), LocalSettings().status_port
-    asyncio.run(publish_events(kafka, make_results(now_ms, port, outages), _SOURCE))
+    near_miss = plan_near_miss(now_ms)
+    probed = outages | ({near_miss.target: near_miss.probed} if near_miss else {})
+    asyncio.run(publish_events(kafka, make_results(now_ms, port, probed), _SOURCE))
     began = Instant(now_ms - HISTORY_DAYS * DAY)
     demo_was_up = TargetStateChanged(TARGET, began, "up", began, ())
     asyncio.run(publish_events(kafka, [*configure_servers(port), demo_was_up], _SOURCE))
     _add_names(customers)
     _write_status_page(outages, now_ms)
+    if near_miss is not None:
+        _correct_beginning(near_miss)
 
     # Subscriptions start only now, so that each month is complete when it is computed.
     _wait_for_journal(kafka, now_ms // HOUR * HOUR)
@@ -131,6 +137,16 @@ def _write_status_page(outages: dict[str, Outage], now_ms: int) -> None:
             "ends_at": format_instant(Instant(ends_at)),
         },
     )
+
+
+def _correct_beginning(near_miss: NearMiss) -> None:
+    correction = {
+        "starts_at": format_instant(Instant(near_miss.starts_at)),
+        "ends_at": format_instant(Instant(near_miss.probed.starts_at)),
+        "state": "down",
+        "reason": "The load balancer's log shows that requests failed before the probes did.",
+    }
+    STATUS._replace(author="olga").post(f"/targets/{near_miss.target}/corrections", correction)
 
 
 def _has_components() -> bool:

@@ -1,4 +1,4 @@
-"""The probe results of the demonstration's history: 90 days of three servers, two of which had an outage."""
+"""The probe results of the demonstration's history: 90 days of three servers, each with an outage."""
 
 from __future__ import annotations
 
@@ -9,15 +9,16 @@ from datetime import timedelta
 from msgspec import Struct
 
 from cli.local.ports import HOST
-from shared.calendar import add_months, day_start, local_date, month_of
+from shared.calendar import add_months, day_start, local_date, month_of, next_month
 from shared.database import Clock, wall_clock
 from shared.events import Check, CheckOutcome, Event, ProbeResults, TargetConfigured, TargetDeclared
-from shared.terms import BUILT_IN
+from shared.terms import BUILT_IN, BUILT_IN_UPTIME
 from shared.time import DAY, HOUR, MINUTE, Instant
 
 HISTORY_DAYS = 90
 LOCATIONS = ("zurich", "geneva", "lugano")
 _RTT_US = {"zurich": 2_100, "geneva": 5_400, "lugano": 7_800}
+_NEAR_MISS_LEAVES_MS = 13 * MINUTE
 _LONE_FAILURES = 0.002
 """How often a single location sees a failure, which the quorum of three ignores."""
 
@@ -35,6 +36,15 @@ class Outage(Struct, frozen=True):
 
     starts_at: int
     ends_at: int
+
+
+class NearMiss(Struct, frozen=True):
+    """An outage of this month that leaves little of the error budget. The probes saw `probed`; a person
+    states that it began at `starts_at` (ms) already."""
+
+    target: str
+    probed: Outage
+    starts_at: int
 
 
 SERVERS = (
@@ -58,6 +68,19 @@ def plan_outages(now_ms: int) -> dict[str, Outage]:
         "cloud-geneva": Outage(short, short + 5 * HOUR),
         "walser-dispo": Outage(long, long + 31 * HOUR),
     }
+
+
+def plan_near_miss(now_ms: int) -> NearMiss | None:
+    """It was yesterday. None on the first day of a month: an outage of today would earn a credit under the
+    demonstration's terms."""
+    today, zone = local_date(now_ms, BUILT_IN.zone), BUILT_IN.zone
+    if today.day == 1:
+        return None
+    month_ms = day_start(next_month(month_of(today)), zone) - day_start(month_of(today), zone)
+    allowed_ms = int(month_ms * (100 - BUILT_IN_UPTIME.target_percent) / 100)
+    ends_at = day_start(today, zone) - 8 * HOUR
+    down_ms = (allowed_ms - _NEAR_MISS_LEAVES_MS) // MINUTE * MINUTE
+    return NearMiss("cloud-zurich", Outage(ends_at - 3 * HOUR, ends_at), ends_at - down_ms)
 
 
 def configure_servers(port: int) -> list[TargetConfigured]:
