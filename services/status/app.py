@@ -19,12 +19,14 @@ from sqlalchemy.exc import DBAPIError, OperationalError
 
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
+from services.sla.figures.report_store import ReportStore
 from services.status.api import build_api, only_when
 from services.status.consumer import EventConsumer
 from services.status.event_publisher import EventPublisher
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
 from services.status.figures.follow_journal import follow_journal
+from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
 from services.status.maintenance_api import maintenance_routes
 from services.status.page_cache import PageCache
@@ -128,6 +130,7 @@ async def _run(
     results = LatestResults(kafka, clock, projection.note_declaration)
     views = TargetViews(projection, results, settings.silent_after_ms)
     replica = JournalReplica()
+    report = ReportStore(replica)
     budgets = BudgetBook(replica)
     more_routes = (
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
@@ -138,6 +141,7 @@ async def _run(
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock),
+        report_routes(report, clock),
         account_budget_routes(replica, clock),
         budget_routes(budgets),
     )
@@ -192,6 +196,7 @@ async def _run(
         "figures": follow_journal(replica, kafka, clock),
         "gauges": keep_gauges(consumer, projection, views, replica, clock),
         "budgets": keep_budgets(budgets, replica, clock),
+        "report": keep_report_ready(report, clock),
         "writer": writer.run(partial(heartbeat.beat, "writer")),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }

@@ -1,0 +1,145 @@
+"""`garant report`: uptime, credits, first responses and support hours, by month or by customer."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import click
+
+from cli.commands.options import json_option
+from cli.commands.output import print_json, print_rows
+from cli.commands.typed_values import MONTH
+from shared.api_client import BILLING, STATUS, RequestRefused
+from shared.errors import OperatorError
+from shared.figures.report_csv import CSV_FORMATS, SEVERITIES, write_report_csv
+from shared.format_duration import format_minutes
+from shared.tokens import TokenMissing
+
+Row = dict[str, Any]
+
+
+@click.command()
+@click.option("--from", "first", type=MONTH, help="The first month, such as 2027-01. Default: twelve in all.")
+@click.option("--to", "last", type=MONTH, help="The last month. Default: the last one that has ended.")
+@click.option("--account", help="Report on one customer.")
+@click.option(
+    "--by", type=click.Choice(["month", "customer"]), default="month", show_default=True, help="The rows."
+)
+@json_option
+@click.option("--csv", "as_csv", is_flag=True, help="Print CSV for a spreadsheet instead of a table.")
+@click.option(
+    "--csv-format",
+    type=click.Choice(list(CSV_FORMATS)),
+    help="Print CSV with commas (the default), semicolons, or semicolons and decimal commas.",
+)
+def report(
+    first: str | None,
+    last: str | None,
+    account: str | None,
+    by: str,
+    as_json: bool,
+    as_csv: bool,
+    csv_format: str | None,
+) -> None:
+    """Report uptime, credits, first responses and support hours.
+
+    Unless told, it covers the last twelve months that have ended. Credits are those that were earned, whether
+    billing has deducted them, holds them, or waits for a claim. Customers who need attention come first.
+    """
+    as_csv = as_csv or csv_format is not None
+    if as_json and as_csv:
+        raise click.UsageError("Choose either --json or --csv.")
+    lists_customers = by == "customer" or as_json
+    found = _read_report({"from": first, "to": last, "limit": None if lists_customers else 0}, account)
+    if found["is_updating"]:
+        click.echo("warning: the latest changes are still being added; try again in a minute", err=True)
+    names = _read_names(account) if found["customers"] else {}
+    if as_csv:
+        click.echo(write_report_csv(found, by, names, csv_format or "comma"), nl=False)
+        return
+    found["customers"] = [{**row, "name": names.get(row["account"])} for row in found["customers"]]
+    if as_json:
+        print_json(found)
+    else:
+        _print_report(found, by)
+
+
+def _read_report(query: Row, account: str | None) -> Row:
+    try:
+        return dict(STATUS.get("/report", account=account, **query))
+    except RequestRefused as refusal:
+        if refusal.status == 404 and str(refusal) == "Not Found":
+            raise OperatorError("The status service is too old for reports. Upgrade it.") from None
+        raise
+
+
+def _read_names(account: str | None) -> dict[str, str]:
+    try:
+        return {row["account"]: row["name"] for row in BILLING.get_all("/customers", account=account)}
+    except (RequestRefused, TokenMissing) as problem:
+        click.echo(f"warning: customers' names are missing. {problem}", err=True)
+        return {}
+
+
+def _print_report(found: Row, by: str) -> None:
+    period, total = f"{found['first_month']} to {found['last_month']}", found["total"]
+    if not found["customer_count"]:
+        earliest = found["earliest_month"]
+        advice = "Start one with `garant subscription start`."
+        if earliest:
+            advice = f"For all there is, add --from {earliest} --to {found['present_month']}."
+        click.echo(f"No subscription was in service from {period}. {advice}")
+        return
+    click.echo(f"{found['account'] or 'All customers'}, {period} ({found['zone']})\n")
+    months = [row for row in found["months"] if row["month"] >= found["earliest_month"]]
+    if by == "month":
+        rows = [{**row, "month": row["month"] + "*" * row["is_provisional"]} for row in months]
+    else:
+        rows = found["customers"]
+    head = ("month",) if by == "month" else ("account", "name")
+    columns: dict[str, Any] = _list_columns(total)
+    print_rows([*rows, {**total, "name": "", head[0]: "total"}], (*head, *columns), **columns)
+    if by_severity := total["responses_by_severity"]:
+        click.echo("\nFirst responses")
+        rows = [{"severity": one, **by_severity[one]} for one in SEVERITIES if one in by_severity]
+        print_rows(rows, ("severity", "in_time", "late", "unanswered", "waiting", "in_time_percent"))
+    click.echo("\nCredits are those earned, also where billing holds them or waits for a claim.")
+    if provisional := [row["month"] for row in months if row["is_provisional"]]:
+        click.echo(f"* Not closed yet: {', '.join(provisional)}. Uptime and its credits count once closed.")
+
+
+def _list_columns(total: Row) -> dict[str, Callable[[Row], str]]:
+    """Only those of promises that were made."""
+    columns: dict[str, Callable[[Row], str]] = {}
+    if total["uptime"]["measured_ms"]:
+        columns["uptime"] = lambda row: _percent(row["uptime"]["uptime_percent"])
+        columns["promised"] = lambda row: _percent(row["uptime"]["promised_percent"])
+        columns["lowest"] = lambda row: _percent(row["uptime"]["lowest_percent"])
+        columns["SLA_met"] = lambda row: _share(row["uptime"]["periods_met"], row["uptime"]["periods_missed"])
+    columns["credits_(of_fees)"] = lambda row: ", ".join(map(_credits, row["credits"])) or "-"
+    if total["responses_by_severity"]:
+        columns["responses_in_time"] = lambda row: _responses(row["responses"])
+    if total["quota"]["included_minutes"] or total["quota"]["used_minutes"]:
+        columns["support_hours"] = lambda row: _quota(row["quota"])
+    return columns
+
+
+def _percent(value: str | None) -> str:
+    return "-" if value is None else f"{value}%"
+
+
+def _share(good: int, bad: int) -> str:
+    return f"{good} of {good + bad}" if good or bad else "-"
+
+
+def _credits(one: Row) -> str:
+    return f"{one['currency']} {one['credits']} ({_percent(one['percent_of_fees'])})"
+
+
+def _responses(responses: Row) -> str:
+    return _share(responses["in_time"], responses["late"] + responses["unanswered"])
+
+
+def _quota(quota: Row) -> str:
+    return f"{format_minutes(quota['used_minutes'])} of {format_minutes(quota['included_minutes'])}"

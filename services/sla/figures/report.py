@@ -1,0 +1,109 @@
+"""The report of a period: its total, its months, and its customers by what needs attention."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import date
+from typing import NamedTuple
+
+from services.sla.figures.report_store import ReportStore, StoredAccount, month_number
+from services.sla.figures.report_tally import Tally, figures_of, sum_tallies
+from services.sla.projections.periods import month_name
+from shared.calendar import add_months
+from shared.errors import InvalidRequest, NotFound
+from shared.figures.report import MONTHS_MOST, CustomerReport, MonthReport, Report, ReportFigures
+
+_REFRESH_S = 0.02
+"""How long a request may spend on what has just changed."""
+
+
+class CustomerPage(NamedTuple):
+    """Which customers a report lists: with a `search`, those that have it in their account, and those of
+    `also`. It does not narrow months and total."""
+
+    search: str = ""
+    also: frozenset[str] = frozenset()
+    offset: int = 0
+    limit: int | None = None
+
+
+_EVERYBODY = CustomerPage()
+
+
+def read_report(
+    store: ReportStore,
+    now: int,
+    first: date | None = None,
+    last: date | None = None,
+    account: str | None = None,
+    page: CustomerPage = _EVERYBODY,
+) -> Report:
+    """The report from the month `first` to the month `last`, as of `now` (ms). Raises InvalidRequest,
+    NotFound for an account that has no figures in any month, and Unavailable."""
+    store.refresh(now, _REFRESH_S)
+    stored = store.read()
+    period = _months_of_period(first, last, stored.present)
+    accounts, totals = stored.accounts, stored.totals
+    if account is not None:
+        if account not in accounts:
+            raise NotFound(f"account {account} has no subscription in service yet; check its spelling")
+        accounts, totals = {account: accounts[account]}, accounts[account].months
+    tallies = {month: totals.get(month) or Tally() for month in period}
+    ranked = _rank_accounts(accounts, period, page)
+    return Report(
+        first_month=month_name(period[0]),
+        last_month=month_name(period[-1]),
+        earliest_month=month_name(min(totals)) if totals else None,
+        present_month=month_name(stored.present),
+        account=account,
+        zone=stored.zone,
+        as_of=now,
+        is_updating=stored.is_updating,
+        total=ReportFigures(**figures_of(sum_tallies(tallies.values()))),
+        months=[
+            MonthReport(
+                month=month_name(month),
+                customers=tally.customer_months,
+                is_provisional=month == stored.present or tally.months_open > 0,
+                **figures_of(tally),
+            )
+            for month, tally in tallies.items()
+        ],
+        customer_count=len(ranked),
+        customers=[_customer(name, accounts[name], period) for name in ranked[page.offset :][: page.limit]],
+    )
+
+
+def _months_of_period(first: date | None, last: date | None, present: date) -> list[date]:
+    """Unless told, the twelve months before the present one. No period goes beyond that one."""
+    if first is not None and first > present:
+        raise InvalidRequest(
+            f"{month_name(first)} has not begun; start with {month_name(present)} or earlier"
+        )
+    last = min(last, present) if last else max(add_months(present, -1), first or date.min)
+    first = first or add_months(last, -11)
+    count = month_number(last) - month_number(first) + 1
+    if count < 1:
+        raise InvalidRequest(f"{month_name(last)} is before {month_name(first)}; swap the two months")
+    if count > MONTHS_MOST:
+        raise InvalidRequest(f"a report covers at most {MONTHS_MOST} months; choose a shorter period")
+    return [add_months(first, number) for number in range(count)]
+
+
+def _rank_accounts(
+    accounts: Mapping[str, StoredAccount], period: list[date], page: CustomerPage
+) -> list[str]:
+    """Those with any figure in the period."""
+    start, end, search = month_number(period[0]), month_number(period[-1]) + 1, page.search.casefold()
+    urgencies = {
+        name: urgency
+        for name, (_, first, monthly) in accounts.items()
+        if (not search or search in name.casefold() or name in page.also)
+        and (urgency := sum(monthly[max(start - first, 0) : max(end - first, 0)]))
+    }
+    return sorted(sorted(urgencies), key=urgencies.__getitem__, reverse=True)
+
+
+def _customer(account: str, stored: StoredAccount, period: list[date]) -> CustomerReport:
+    tallies = (tally for month, tally in stored.months.items() if period[0] <= month <= period[-1])
+    return CustomerReport(account=account, **figures_of(sum_tallies(tallies)))

@@ -1,0 +1,143 @@
+"""What one customer adds to each month of the report, read from what the projection has decided."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from datetime import date
+from fractions import Fraction
+
+from services.sla.audit.period_figures import month_of_period
+from services.sla.figures.replica import JournalReplica
+from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
+from services.sla.figures.responses import response_outcome
+from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.history import History
+from services.sla.projections.outages import outage_period
+from services.sla.projections.periods import has_window, month_name
+from services.sla.projections.quota import count_work
+from services.sla.projections.subscriptions import SubscriptionHistory, daily_rate
+from services.sla.projections.uptime import left_out_ms
+from shared import calendar
+from shared.money import round_half_up
+
+_TICKETS_AT_ONCE = 1_000
+
+Months = dict[date, Tally]
+
+
+def tally_account(replica: JournalReplica, account: str, present: date) -> Months:
+    """An account's months up to the `present` one. Raises Unavailable.
+
+    Entries may be applied between its subscriptions, so that a large account keeps nobody waiting. Whoever
+    listens to the replica learns of those, and asks again.
+    """
+    months: Months = defaultdict(lambda: Tally(customer_months=1))
+    with replica.reading() as histories:
+        owned = [
+            (histories[number], list(ids.subscriptions), list(ids.tickets))
+            for number, ids in replica.ids_of(account).items()
+        ]
+    for history, subscriptions, tickets in owned:
+        for name in subscriptions:
+            with replica.reading():
+                subscription = history.subscriptions[name]
+                _add_uptime(months, SubscriptionView(subscription, history.targets, history.terms), present)
+                _add_fees(months, subscription, present)
+                _add_credits(months, subscription, history.terms.zone)
+                _add_quota(months, history, subscription)
+        for start in range(0, len(tickets), _TICKETS_AT_ONCE):
+            with replica.reading():
+                _add_responses(months, history, tickets[start : start + _TICKETS_AT_ONCE])
+    return {month: tally for month, tally in months.items() if month <= present}
+
+
+def _parts_of_months(first: date, end: date) -> Iterator[tuple[date, date, date]]:
+    """Each month that has a date of [first, end), with its first such date and the one after its last."""
+    while first < end:
+        month = calendar.month_of(first)
+        until = min(calendar.next_month(month), end)
+        yield month, first, until
+        first = until
+
+
+def _in_service(subscription: SubscriptionHistory, present: date) -> Iterator[tuple[date, date, date]]:
+    end = min(subscription.ends_on or date.max, calendar.next_month(present))
+    return _parts_of_months(subscription.starts_on, end)
+
+
+def _add_uptime(months: Months, view: SubscriptionView, present: date) -> None:
+    closed = view.subscription.months
+    for month, *_ in _in_service(view.subscription, present):
+        if month not in closed and view.terms_of(month).terms.uptime and has_window(view, month):
+            months[month].months_open += 1
+    for month, revision in closed.items():
+        figures, promise = revision.figures, view.terms_of(month).terms.uptime
+        judged = figures.quarter or figures
+        if promise is None or not judged.window_ms:
+            continue  # its promise, its targets or its service were taken away after it was closed
+        tally = months[month]
+        measured_ms = figures.window_ms - figures.unmeasured_ms - left_out_ms(figures.excluded_ms, promise)
+        add_count(tally.measured_ms, f"{promise.target_percent.normalize():f}", measured_ms)
+        tally.down_ms += figures.down_ms
+        if figures.uptime_percent is not None:
+            add_count(tally.percents, figures.uptime_percent, 1)
+        if figures.quarter or view.quarter_terms(month) is None:
+            tally.periods_met += judged.met is True
+            tally.periods_missed += judged.met is False
+            tally.periods_unmeasured += judged.met is None
+
+
+def _add_fees(months: Months, subscription: SubscriptionHistory, present: date) -> None:
+    """The running sum is rounded, not each month: the months of a term then add up to its price."""
+    exact, counted = Fraction(0), 0
+    for month, day, end in _in_service(subscription, present):
+        while day < end:
+            term_end = calendar.term_of(day, subscription.starts_on, subscription.term_months)[1]
+            until = min(end, term_end, *(each for each in subscription.prices.days if each > day))
+            exact += daily_rate(subscription, day) * (until - day).days
+            day = until
+        total = round_half_up(exact)
+        add_count(months[month].fees, subscription.currency, total - counted)
+        counted = total
+
+
+def _add_credits(months: Months, subscription: SubscriptionHistory, zone: str) -> None:
+    by_period = {
+        **{month_name(month): one for month, one in subscription.uptime_credits.items()},
+        **{calendar.quarter_name(first): one for first, one in (subscription.quarter_credits or {}).items()},
+        **{outage_period(start): one for start, one in subscription.outage_credits.items()},
+    }
+    for period, credit in by_period.items():
+        if credit.total:
+            add_count(months[month_of_period(period, zone)].credits, subscription.currency, credit.total)
+
+
+def _add_quota(months: Months, history: History, subscription: SubscriptionHistory) -> None:
+    for starts_on, year in subscription.quota_years.items():
+        ends_on = calendar.term_of(starts_on, subscription.starts_on, 12)[1]
+        ends_on = min(ends_on, subscription.ends_on or date.max)
+        included = 0
+        for month, _, until in _parts_of_months(starts_on, ends_on):
+            so_far = year.quota_minutes * (until - starts_on).days // (ends_on - starts_on).days
+            months[month].included_minutes += so_far - included
+            included = so_far
+        worked: Counter[date] = Counter()
+        for ticket in (name for name, minutes in year.minutes_by_ticket.items() if minutes):
+            for entry in history.tickets[ticket].work.values():
+                counts_in, minutes = count_work(subscription, entry, history.terms)
+                if counts_in == starts_on and minutes:
+                    worked[calendar.month_of(calendar.local_date(entry.at, history.terms.zone))] += minutes
+        used = 0
+        for month, minutes in sorted(worked.items()):
+            months[month].used_minutes += minutes
+            months[month].years_exceeded += used <= year.quota_minutes < used + minutes
+            used += minutes
+
+
+def _add_responses(months: Months, history: History, tickets: list[str]) -> None:
+    for name in tickets:
+        ticket = history.tickets[name]
+        if (outcome := response_outcome(ticket)) in COUNTED_OUTCOMES:
+            month = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
+            add_count(months[month].responses, f"{ticket.severity} {outcome}", 1)

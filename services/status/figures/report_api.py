@@ -1,0 +1,68 @@
+"""The route of the report, and the task that keeps its figures ready."""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import date
+from typing import Annotated
+
+import structlog
+from fastapi import APIRouter, Query, Response
+
+from services.sla.figures.report import CustomerPage, read_report
+from services.sla.figures.report_store import ReportStore
+from shared.database import Clock
+from shared.errors import Unavailable
+from shared.figures.report import Report
+from shared.http import AnyId
+
+log = structlog.get_logger()
+
+_MONTH = r"^[12][0-9]{3}-(0[1-9]|1[0-2])$"
+_LOOK_EVERY_S = 1.0
+_WORK_S = _PAUSE_S = 0.01
+"""The public page runs in the same process, and gets at least half of the time."""
+_AFTER_FAILURE_S = 60.0
+
+
+def report_routes(store: ReportStore, clock: Clock) -> APIRouter:
+    """For staff alone: the report is about all customers."""
+    routes = APIRouter(tags=["figures"])
+
+    @routes.get("/report", response_model=Report)
+    def show_report(
+        first: Annotated[str | None, Query(alias="from", pattern=_MONTH, examples=["2027-01"])] = None,
+        last: Annotated[str | None, Query(alias="to", pattern=_MONTH, examples=["2027-12"])] = None,
+        account: AnyId | None = None,
+        search: Annotated[str, Query(description="Lists only customers with this in their account")] = "",
+        also: Annotated[list[str] | None, Query(description="Accounts that the search finds, too")] = None,
+        offset: Annotated[int, Query(ge=0)] = 0,
+        limit: Annotated[int | None, Query(ge=0, description="How many customers; all without it")] = None,
+    ) -> Response:
+        """Uptime, credits, first responses and quota, in all, by month and by customer. Unless told, it
+        covers the last twelve months that have ended."""
+        page = CustomerPage(search, frozenset(also or ()), offset, limit)
+        report = read_report(store, clock(), _first_day(first), _first_day(last), account, page)
+        # FastAPI would write it on the event loop, which the public page needs.
+        return Response(report.model_dump_json(), media_type="application/json")
+
+    return routes
+
+
+def _first_day(month: str | None) -> date | None:
+    return None if month is None else date.fromisoformat(f"{month}-01")
+
+
+async def keep_report_ready(store: ReportStore, clock: Clock) -> None:
+    """Runs until it is cancelled. Whatever goes wrong in it leaves the public page alone."""
+    while True:
+        try:
+            while store.has_work(clock()):
+                await asyncio.to_thread(store.refresh, clock(), _WORK_S)
+                await asyncio.sleep(_PAUSE_S)
+        except Unavailable:
+            pass  # the replica says why
+        except Exception as error:
+            log.error("status.report.failed", error=str(error), exc_info=error)
+            await asyncio.sleep(_AFTER_FAILURE_S)
+        await asyncio.sleep(_LOOK_EVERY_S)
