@@ -194,7 +194,7 @@ async def _run(
         "consumer": consumer.run(writer.request_write),
         "results": results.run(),
         "figures": follow_journal(replica, kafka, clock),
-        "gauges": keep_gauges(consumer, projection, views, replica, clock),
+        "gauges": keep_gauges(consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),
         "report": keep_report_ready(report, clock),
         "writer": writer.run(partial(heartbeat.beat, "writer")),

@@ -1,4 +1,4 @@
-"""Keeps the gauges about targets and customers' figures up to date, for Prometheus' alerts.
+"""Keeps the gauges about targets and error budgets up to date, for Prometheus' alerts.
 
 What an instance does not know for sure has no series: the rules then believe another instance, or keep what
 they knew.
@@ -7,11 +7,12 @@ they knew.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from prometheus_client import Gauge
 
-from services.sla.figures.replica import JournalReplica
+from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.budgets import BudgetGroup
 from services.sla.projections.timeline import NEVER, Timeline
 from services.status import metrics
 from services.status.consumer import EventConsumer
@@ -19,6 +20,7 @@ from services.status.history.projection import PageProjection
 from services.status.site import Condition
 from services.status.targets.target_view import TargetViews
 from shared.database import Clock
+from shared.errors import Unavailable
 
 Series = Mapping[tuple[str, ...], float]
 """The values of a gauge, by the values of its labels."""
@@ -31,17 +33,26 @@ async def keep_gauges(
     consumer: EventConsumer,
     projection: PageProjection,
     views: TargetViews,
-    replica: JournalReplica,
+    book: BudgetBook,
     clock: Clock,
 ) -> None:
     """Runs until it is cancelled."""
-    targets: Series = {}
+    shown: dict[Gauge, Series] = {}
+    counted: Sequence[BudgetGroup] | None = None
     while True:
         is_known = consumer.caught_up and not consumer.problems()
         found = await targets_not_up(projection, views, clock()) if is_known else {}
-        targets = _replace_series(metrics.TARGET_SINCE, targets, found)
+        _replace_series(shown, metrics.TARGET_SINCE, found)
         metrics.TARGETS_KNOWN.set(is_known)
-        metrics.FIGURES_AVAILABLE.set(replica.problem is None)
+        try:
+            groups = book.groups()
+        except Unavailable:
+            groups = None
+        if groups is not counted:
+            for gauge, series in budget_series(groups).items():
+                _replace_series(shown, gauge, series)
+        counted = groups
+        metrics.FIGURES_AVAILABLE.set(groups is not None)
         await asyncio.sleep(_EVERY_S)
 
 
@@ -75,10 +86,30 @@ def _in_maintenance(timeline: Timeline, now_ms: int) -> bool:
     )
 
 
-def _replace_series(gauge: Gauge, old: Series, new: Series) -> Series:
+def budget_series(groups: Sequence[BudgetGroup] | None) -> Mapping[Gauge, Series]:
+    """What the gauges say of all budgets, or of None that are known: by cause, never by customer."""
+    counts = dict.fromkeys(() if groups is None else ("under-half", "half", "nine-tenths", "missed"), 0)
+    used: dict[tuple[str, ...], float] = {}
+    credit_at: dict[tuple[str, ...], float] = {}
+    for group in groups or ():
+        budget, percent = group.time_budget, group.time_budget.used_percent
+        band = "nine-tenths" if percent >= 90 else "half" if percent >= 50 else "under-half"
+        counts["missed" if budget.is_missed else band] += len(group.payers)
+        if group.cause is None:
+            continue
+        cause = (group.cause,)
+        if percent >= 50:
+            used[cause] = max(used.get(cause, 0), percent / 100)
+        if group.is_down and budget.earns_credit_at is not None:
+            credit_at[cause] = min(credit_at.get(cause, NEVER), budget.earns_credit_at / 1_000)
+    bands: Series = {(name,): count for name, count in counts.items()}
+    return {metrics.BUDGETS: bands, metrics.BUDGET_USED: used, metrics.OUTAGE_CREDIT_AT: credit_at}
+
+
+def _replace_series(shown: dict[Gauge, Series], gauge: Gauge, new: Series) -> None:
+    old, shown[gauge] = shown.get(gauge, {}), new
     for labels in old.keys() - new.keys():
         gauge.remove(*labels)
     for labels, value in new.items():
         if old.get(labels) != value:
             gauge.labels(*labels).set(value)
-    return new

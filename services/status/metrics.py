@@ -58,6 +58,17 @@ TARGET_SINCE = _gauge(
     *("target", "state"),
 )
 FIGURES_AVAILABLE = _gauge("figures_available", "1 while this instance answers for customers' figures.")
+BUDGETS = _gauge(
+    "budgets", "Subscriptions by their error budget used: under-half, half, nine-tenths, missed.", "used"
+)
+BUDGET_USED = _gauge(
+    "budget_used_ratio",
+    "The most that is used of an error budget because of a target, from half on.",
+    "target",
+)
+OUTAGE_CREDIT_AT = _gauge(
+    "outage_credit_timestamp_seconds", "When a target's outage first earns a credit if it goes on.", "target"
+)
 ALERTS_WAITING_OLDEST = _gauge(
     "alerts_waiting_oldest_seconds",
     "Age of the oldest alert to staff that support or a webhook has not taken; 0 if there is none.",

@@ -1,11 +1,13 @@
-"""What the status service tells Prometheus of targets."""
+"""What the status service tells Prometheus of targets and budgets."""
 
 from __future__ import annotations
 
 import asyncio
 from typing import Any
 
-from services.status.gauges import targets_not_up
+from services.sla.figures.budget_book import BudgetBook
+from services.status import metrics
+from services.status.gauges import budget_series, targets_not_up
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.target_view import TargetViews
 from shared.events import (
@@ -18,18 +20,20 @@ from shared.events import (
     TargetStateChanged,
 )
 from shared.settings import KafkaSettings
+from shared.terms import BUILT_IN_OUTAGE
 from shared.time import DAY, HOUR, MINUTE, Instant
 from shared.topics import PROBE_TARGETS
-from tests.sla.story import instant
+from tests.figures.replicas import replica_of
+from tests.sla.story import Story, instant, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage
 
 NOON = instant("2026-11-10 12:00")
 CHECKS = (Check("icmp", True),)
 
 
-def changed(target: str, state: State, minutes: int = 0) -> TargetStateChanged:
+def changed(target: str, to: State, minutes: int = 0) -> TargetStateChanged:
     at = Instant(NOON + minutes * MINUTE)
-    return TargetStateChanged(target, at, state, at, ())
+    return TargetStateChanged(target, at, to, at, ())
 
 
 def configured(target: str) -> TargetConfigured:
@@ -58,7 +62,7 @@ def test_a_target_is_not_down_within_its_maintenance() -> None:
     starts_at = Instant(NOON + 10 * MINUTE)
     announced = MaintenanceAnnounced("app", "M-1", starts_at, Instant(NOON + HOUR), Instant(NOON - 9 * DAY))
     page = ProjectedPage({"shop": ["app"]}).record(announced, changed("app", "down"))
-    states = [state for minutes in (9, 10, 59, 60) for _, state in exported(page, minutes)]
+    states = [name for minutes in (9, 10, 59, 60) for _, name in exported(page, minutes)]
     assert states == ["down", "maintenance", "maintenance", "down"]
     page.record(MaintenanceCancelled("app", "M-1", Instant(NOON + 20 * MINUTE)))
     assert exported(page, 20) == {("app", "down"): 0}
@@ -77,3 +81,21 @@ def test_a_target_that_is_removed_while_down_has_no_series() -> None:
     assert set(exported(page, 1, zurich=NOON + MINUTE)) == {("app", "down"), ("in-a-file", "down")}
     page.projection.apply(PROBE_TARGETS, 0, 1, b"", (), NOON + MINUTE, b"app")
     assert exported(page, 20, zurich=NOON + 20 * MINUTE) == {}
+
+
+def test_budgets_and_outages_have_a_series_for_each_cause_and_none_for_a_customer() -> None:
+    """Of November's 216 minutes, "app" has used 203, and "db" has been down for 10."""
+    story = Story().at("2026-11-01 00:00")
+    targets = ("app", "app", "db", "db", "mail")
+    story.record(*(started(f"S-{n}", f"A-{n}", [target]) for n, target in enumerate(targets)))
+    story.observe("2026-11-01 00:00", "2026-11-20 12:00", ("2026-11-03 10:00", "2026-11-03 13:23"))
+    story.record(*(state("2026-11-01 00:00", "up", target) for target in ("db", "mail")))
+    story.record(state("2026-11-20 11:50", "down", "db"), observed("2026-11-20 12:00", "mail"))
+    book = BudgetBook(replica_of(story))
+    book.update(story.now)
+    found = budget_series(book.groups())
+    assert found[metrics.BUDGETS] == {("under-half",): 3, ("half",): 0, ("nine-tenths",): 2, ("missed",): 0}
+    assert found[metrics.BUDGET_USED] == {("app",): 0.93}
+    credited_at = instant("2026-11-20 11:50") + BUILT_IN_OUTAGE.longer_than_hours * HOUR + 1
+    assert found[metrics.OUTAGE_CREDIT_AT] == {("db",): credited_at / 1_000}
+    assert not any(budget_series(None).values())
