@@ -44,6 +44,7 @@ app = LazyGroup(
         "Promises": {
             "target": ("cli.commands.target:app", "See targets; announce maintenance, correct downtime."),
             "report": ("cli.commands.report:report", "Report uptime, credits and responses."),
+            "budget": ("cli.commands.budget:budget", "Show the downtime left, and what a breach would cost."),
             "outage": ("cli.outages.command:app", "Import history from a former monitor."),
             "terms": ("cli.commands.terms:app", "Write and publish terms of service."),
             "rejection": ("cli.commands.rejection:app", "View and resolve rejected or unreadable events."),

@@ -8,7 +8,10 @@ from typing import Any
 from msgspec import Struct
 from prometheus_client.parser import text_string_to_metric_families
 
+from services.console.budgets import TIGHT
 from shared.api_client import BILLING, SLA, STATUS, SUPPORT, ServiceClient, send_request
+from shared.errors import OperatorError
+from shared.time import MINUTE
 
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 _TIMEOUT_S = 3.0
@@ -66,4 +69,26 @@ def read_counters() -> dict[str, object]:
     for metric in (*read_metrics(SUPPORT), *read_metrics(BILLING), *read_metrics(STATUS)):
         if metric.name in counted:
             counters.setdefault(counted[metric.name], []).append(metric.value)
-    return {**counters, "system": [read_health(service) for service in SERVICES]}
+    return {
+        **counters,
+        "budgets": _read_tight_budgets(),
+        "system": [read_health(service) for service in SERVICES],
+    }
+
+
+def _read_tight_budgets() -> object:
+    """To the minute: during an outage they change all the time."""
+    try:
+        causes = STATUS._replace(timeout_s=_TIMEOUT_S).get("/budget-causes", **TIGHT, limit=30)
+    except OperatorError:
+        return None
+    return [
+        (
+            one["target"],
+            one["subscriptions"],
+            one["missed"],
+            one["down_since"],
+            (one["left_ms"] or 0) // MINUTE,
+        )
+        for one in causes
+    ]

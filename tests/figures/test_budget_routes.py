@@ -4,43 +4,18 @@ from __future__ import annotations
 
 import pytest
 from fastapi.testclient import TestClient
-from msgspec.structs import replace
 
-from services.sla.figures.budget_book import BudgetBook
-from services.status.figures.budget_api import account_budget_routes, budget_routes
-from shared.errors import NotFound, Unavailable
-from shared.http import answer_errors, new_api
-from tests.figures.replicas import replica_of
-from tests.sla.story import Story, observed, started, state
+from tests.figures.budgets import ServedBudgets, tight_november
 
 
 @pytest.fixture
-def book_and_client():
-    """Of November's 216 minutes, "app" has used 203, and "db" is down since 10 minutes."""
-    story = Story().at("2026-11-01 00:00")
-    story.record(
-        started("S-1", "A-1", ["app"]),
-        started("S-2", "A-2", ["app"], price="2400.00"),
-        replace(started("S-3", "A-2", ["app"]), currency="EUR"),
-        started("S-4", "A-3", ["db"]),
-        started("S-5", "A-4", ["mail"]),
-        started("S-6", "A-5", []),
-    )
-    story.observe("2026-11-01 00:00", "2026-11-20 12:00", ("2026-11-03 10:00", "2026-11-03 13:23"))
-    story.record(*(state("2026-11-01 00:00", "up", target) for target in ("db", "mail")))
-    story.record(state("2026-11-20 11:50", "down", "db"), observed("2026-11-20 12:00", "mail"))
-    replica, api = replica_of(story), new_api("figures")
-    book = BudgetBook(replica)
-    book.update(story.now)
-    api.include_router(budget_routes(book))
-    api.include_router(account_budget_routes(replica, lambda: story.now))
-    answer_errors(api, {NotFound: 404, Unavailable: 503})
-    return book, TestClient(api)
+def served():
+    return ServedBudgets(tight_november())
 
 
 @pytest.fixture
-def client(book_and_client):
-    return book_and_client[1]
+def client(served):
+    return TestClient(served.api)
 
 
 def names(answer):
@@ -60,6 +35,7 @@ def test_budgets_come_in_pages_with_the_tightest_first(client):
         ("target=mail", ["S-5"]),
         ("cause=mail", []),
         ("cause=db", ["S-4"]),
+        ("cause=", ["S-5"]),
         ("used_percent=93", ["S-1", "S-2", "S-3"]),
         ("used_percent=94", []),
         ("used_percent=94&or_down=true", ["S-4"]),
@@ -98,9 +74,8 @@ def test_a_customer_without_a_target_has_no_budget_and_a_stranger_is_not_found(c
     assert client.get("/accounts/A-9/budgets").status_code == 404
 
 
-def test_budgets_that_were_given_up_are_not_served(book_and_client):
-    book, client = book_and_client
-    book.reset()
+def test_budgets_that_were_given_up_are_not_served(served, client):
+    served.book.reset()
     answer = client.get("/budgets")
     assert answer.status_code == 503
     assert "still being computed" in answer.text

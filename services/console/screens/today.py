@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from fastapi.responses import Response
 
+from services.console.budgets import TIGHT, BudgetWording, address_of_cause, read_budgets
 from services.console.rejections import ROLES, read_rejections
 from services.console.screen import Screen
 from services.console.screens.status_page.screen import pick
@@ -24,6 +25,7 @@ from services.console.task import Task as Task
 from services.console.task import get_if_offered
 from shared.api_client import quote_path
 from shared.calendar import local_date
+from shared.figures.budget import BudgetCause
 from shared.time import parse_instant
 
 SCREEN = Screen("today", position=0, shortcut="d")
@@ -45,6 +47,9 @@ def show(request: StaffRequest) -> Response:
             "transfers": partial(_read_transfer_problems, request),
             "finals": partial(_read_final_invoices, request),
             "targets": partial(request.status.get, "/targets", state="down"),
+            "budgets": partial(
+                read_budgets, request.status, BudgetCause, "/budget-causes", **TIGHT, limit=_SHOWN_MOST
+            ),
             "incidents": partial(request.status.get, "/incidents", open=True),
             "rejections": partial(read_rejections, request, _REJECTIONS_MOST + 1),
             "health": lambda: [read_health(service) for service in SERVICES],
@@ -63,20 +68,27 @@ def show(request: StaffRequest) -> Response:
     finals, transfers = found["finals"] or (), found["transfers"] or ()
     rows = (*tickets, *written, *undelivered, *held, *finals, *(one for one in rejections if one["account"]))
     overview, measuring = found["overview"], found["measuring"]
-    is_all_known = not request.away and overview is not None and measuring is not None
+    is_all_known = not request.away and None not in (overview, measuring, found["budgets"])
     unmeasured = find_unmeasured(overview["targets"], measuring) if overview and measuring is not None else []
     blocked = overview["blocked"] if overview else []
     named = (*rows, *transfers, *unmeasured[:_SHOWN_MOST], *blocked)
     request.customers.read_names(one["account"] for one in named if one["account"])
     late = [ticket for ticket in tickets if ticket["sla_status"] == "overdue"]
-    coming = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
+    late.sort(key=lambda ticket: ticket["severity"] != "down")
+    in_time = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
+    coming = [ticket for ticket in in_time if ticket["severity"] != "down"]
+    down, wording = found["targets"] or (), BudgetWording(request)
+    causes = {one.target: one for one in found["budgets"] or ()}
+    down_names = {target["target"] for target in down[:_SHOWN_MOST]}
     groups = {
         "late": [_ticket(request, ticket, "down") for ticket in late],
         "now": [
-            *_targets_down(request, found["targets"] or ()),
+            *(_ticket(request, ticket, "down") for ticket in in_time if ticket["severity"] == "down"),
+            *_targets_down(request, down, causes, wording),
             *_open_incidents(request, found["incidents"] or ()),
             *_services_not_well(request, found["health"]),
         ],
+        "budgets": [_budget(one, wording) for one in causes.values() if one.target not in down_names],
         "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
         "next": [
             *(
@@ -107,6 +119,8 @@ def show(request: StaffRequest) -> Response:
         is_demo=has_demo_terms(found["terms"]),
         is_all_known=is_all_known,
         is_all_up=bool(measuring) and "silent" not in measuring.values(),
+        has_budgets=found["budgets"] is not None,
+        wording=wording,
         most=_SHOWN_MOST,
         today=today,
         rejections=rejections,
@@ -143,11 +157,25 @@ def _ticket(request: StaffRequest, ticket: dict[str, Any], tone: str) -> Task:
     )
 
 
-def _targets_down(request: StaffRequest, targets: Sequence[dict[str, Any]]) -> Iterator[Task]:
+def _targets_down(
+    request: StaffRequest,
+    targets: Sequence[dict[str, Any]],
+    causes: Mapping[str | None, BudgetCause],
+    wording: BudgetWording,
+) -> Iterator[Task]:
     for target in targets:
         since = None if target["since"] is None else parse_instant(target["since"])
         title = request.locale.text("target_down", target=target["name"])
-        yield Task("targets", title, f"/targets/{quote_path(target['target'])}", "", since, "down")
+        cause = causes.get(target["target"])
+        detail = "" if cause is None else wording.cause_detail(cause, with_left=True)
+        yield Task("targets", title, f"/targets/{quote_path(target['target'])}", detail, since, "down")
+
+
+def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:
+    """Nobody can save a budget that is gone, so it does not call for attention."""
+    tone = "" if cause.left_ms is None and cause.down_since is None else wording.tone(cause)
+    title, detail = wording.cause_title(cause), wording.cause_detail(cause)
+    return Task("budgets", title, address_of_cause(cause), detail, tone=tone)
 
 
 def _open_incidents(request: StaffRequest, incidents: Sequence[dict[str, Any]]) -> Iterator[Task]:

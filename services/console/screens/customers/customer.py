@@ -12,11 +12,13 @@ from fastapi.responses import Response
 from msgspec import Struct
 from starlette.exceptions import HTTPException
 
+from services.console.budgets import BudgetWording, read_budgets
 from services.console.screens.customers.address import describe_vat, read_address
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import RequestRefused, quote_path
 from shared.calendar import add_months, local_date, month_of
+from shared.figures.budget import Budget
 from shared.user_input.countries import country_names
 
 _MONTHS = 12
@@ -84,6 +86,9 @@ def show(request: StaffRequest, account: str) -> Response:
             "targets": _rows(request.sla.get, "/targets"),
             "measuring": _rows(request.status.get, "/measuring"),
             "promises": _rows(request.status.get, "/targets", limit=1),
+            "budgets": partial(
+                read_budgets, request.status, Budget, f"/accounts/{quote_path(account)}/budgets"
+            ),
             "address": partial(read_address, request, account),
         }
     )
@@ -112,6 +117,9 @@ def show(request: StaffRequest, account: str) -> Response:
             )
             for one in rows["events"][: -_HISTORY_MOST - 1 : -1]
         ],
+        budgets={one.subscription: one for one in rows["budgets"]},
+        lacks_budgets=found["budgets"] is None and any(one.targets for one in subscriptions),
+        wording=BudgetWording(request),
         credits=rows["credits"],
         invoices=rows["invoices"],
         contacts=rows["contacts"],

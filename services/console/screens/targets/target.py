@@ -9,6 +9,7 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec import Struct
 
+from services.console.budgets import BudgetWording, read_budgets
 from services.console.forms import local_moment
 from services.console.people import Role
 from services.console.screens.targets.check_options import list_options
@@ -20,6 +21,7 @@ from services.sla.audit.outage_import.run import digest_of, preview_correction
 from shared.api_client import RequestRefused, quote_path
 from shared.errors import OperatorError
 from shared.events import State
+from shared.figures.budget import BudgetCause
 from shared.time import format_instant, parse_instant
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")
@@ -37,7 +39,14 @@ class _Review(Struct, frozen=True):
 def show(request: StaffRequest, target: str) -> Response:
     """Everything about a target."""
     details = request.status.get(address_of(target))
-    found = request.call_all({"dependents": partial(request.billing.get, "/dependents", target=target)})
+    found = request.call_all(
+        {
+            "dependents": partial(request.billing.get, "/dependents", target=target),
+            "budgets": partial(
+                read_budgets, request.status, BudgetCause, "/budget-causes", target=target, limit=5
+            ),
+        }
+    )
     dependents = next(iter(found["dependents"] or ()), None)
     request.customers.read_names(one["account"] for one in (dependents or {}).get("subscriptions", ()))
     results = {
@@ -52,6 +61,8 @@ def show(request: StaffRequest, target: str) -> Response:
             one["check"]: lines for one in details["checks"] if (lines := list_options(request.locale, one))
         },
         dependents=dependents,
+        causes=found["budgets"],
+        wording=BudgetWording(request),
         on_page="&".join(f"component={quote_path(one)}" for one in details["components"]),
         months=[(datetime.fromisoformat(f"{one['month']}-01").date(), one) for one in details["months"]],
     )

@@ -1,0 +1,129 @@
+"""Error budgets on Today, on their own screen and on a customer's page. Only the budgets are real here."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+
+import pytest
+from playwright.sync_api import expect
+
+from shared.api_client import STATUS
+from shared.locale import LANGUAGES
+from tests.commands.helper import TOKEN, serve_api
+from tests.console.conftest import find_accessibility_problems, signed_in
+from tests.console.console import new_console, sign_in
+from tests.databases import SetClock
+from tests.figures.budgets import ServedBudgets, tight_november
+from tests.sla.story import state
+from tests.waiting import eventually
+
+SUBSCRIPTION = {
+    "subscription": "S-4",
+    "account": "A-3",
+    "starts_on": "2026-11-01",
+    "ends_on": None,
+    "price": "1200.00",
+    "currency": "CHF",
+    "term": "year",
+    "deployment": "cloud",
+    "targets": ["db"],
+    "coming": [],
+}
+
+
+@pytest.fixture
+def answers():
+    """What the services say beside the budgets, by path."""
+    empty = "quarantine worklist/emails held incidents staff customers rejections subscription-events"
+    return {
+        **{path: [] for path in empty.split()},
+        "ready": {"wrong": []},
+        "worklist/tickets": {"waiting": [], "answered": []},
+        "targets": [
+            {"target": "db", "name": "Database", "state": "down", "since": None, "promised_percent": "99.5"}
+        ],
+        "measuring": {"db": "measured"},
+        "subscriptions": [SUBSCRIPTION],
+    }
+
+
+@pytest.fixture
+def served(answers, clean_environment):
+    served = ServedBudgets(tight_november())
+    for path in answers:
+        served.api.add_api_route(f"/{path}", partial(lambda name: answers[name], path))
+    with serve_api(served.api, "status"):
+        for name in ("SLA", "BILLING", "SUPPORT"):
+            clean_environment.setenv(f"GARANT_{name}_URL", STATUS.url)
+            clean_environment.setenv(f"GARANT_{name}_TOKEN", TOKEN)
+        yield served
+
+
+@pytest.fixture
+def read(served, tmp_path):
+    """The text of a page's content."""
+    console = new_console(tmp_path, SetClock("2026-11-20T11:00:00.000Z"))
+    sign_in(console)
+
+    def read(path):
+        content = console.get(path).text.partition("<main")[2].partition("</main>")[0]
+        return " ".join(re.sub(r"<[^>]*>", " ", content).split())
+
+    return read
+
+
+def ticket(name, severity, status):
+    due = "2026-11-20T11:30:00.000Z" if status != "overdue" else "2026-11-20T10:30:00.000Z"
+    fields = {"ticket": name, "subject": name, "account": "A-1", "severity": severity}
+    return {**fields, "sla_status": status, "due_at": due}
+
+
+def test_today_has_one_line_for_each_cause_and_the_worst_ticket_first(read, answers):
+    waiting = [ticket("Slow", "serious", "at-risk"), ticket("Gone", "down", "on-time")]
+    answers["worklist/tickets"]["waiting"] = waiting
+    assert (
+        "Happening now 2 Gone A-1 · Down due in 30 min "
+        "Database is down 1 customer · 3 h 26 min of error budget left · CHF 3.29 at stake "
+        "Error budgets All error budgets "
+        "app: 13 min of error budget left 2 customers · CHF 9.87 + EUR 3.29 at stake "
+        "Awaiting reply 1 Slow"
+    ) in read("/today")
+
+
+def test_a_customer_s_page_says_when_the_budget_runs_out_and_what_that_costs(read):
+    assert (
+        "Error budget November 2026 · SLA: 99.5% Down now: db. If this goes on, the budget runs out: 15:26. "
+        "The outage has lasted 10 min; beyond 24 h it earns its own credit of CHF 6.58. "
+        "3 h 26 min left of 3 h 36 min A breach would cost CHF 3.29. Used by db (10 min)."
+    ) in read("/customers/A-3")
+
+
+def test_pages_work_while_the_journal_is_read_and_say_what_is_missing(read, served):
+    served.replica.problem = "the journal is still being read"
+    for path in ("/today", "/budgets", "/budgets?cause=app", "/customers/A-3"):
+        assert "Error budgets are currently unavailable" in read(path)
+        assert "unreachable" not in read(path)
+    assert "Database is down" in read("/today")
+
+
+def test_today_follows_an_outage_and_leads_to_its_customers(browser, start_console, served):
+    address, polls = start_console(), []
+    served.api.add_api_route("/metrics", lambda: polls.append(1))
+    with signed_in(browser, address, "Olga", viewport={"width": 360, "height": 740}) as page:
+        assert find_accessibility_problems(page) == []
+        eventually(lambda: len(polls) > 3)  # the console has seen the budgets as they were
+        served.story.record(state("2026-11-20 12:00", "down"))
+        served.story.at("2026-11-20 12:20")
+        served.catch_up()
+        page.get_by_role("link", name="app: SLA breached").click(
+            timeout=30_000
+        )  # before the reload of each minute
+        expect(page.get_by_text("Expected credit: EUR 3.29.")).to_be_visible()
+        assert find_accessibility_problems(page) == []
+        for language in LANGUAGES:
+            page.context.add_cookies([{"name": "garant-language", "value": language, "url": address}])
+            for path in ("/today", "/budgets", "/budgets?target=app", "/customers/A-3"):
+                assert page.goto(path).status == 200
+                assert page.evaluate("document.documentElement.scrollWidth") <= 360, (path, language)
+        assert find_accessibility_problems(page) == []

@@ -1,0 +1,113 @@
+"""What the book computes again, and what budgets say under terms with little or no credit."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+
+import pytest
+
+from services.sla.figures.budget_causes import group_by_cause, sum_stakes
+from shared import events
+from shared.errors import Unavailable
+from shared.terms import Maintenance, PerDay, Tiers
+from shared.time import HOUR, MINUTE
+from tests.figures.budgets import ServedBudgets, tight_november
+from tests.sla.other_terms import promise, subscribed, tiers, uptime
+from tests.sla.story import announced, cancelled, instant, observed, started, state
+
+
+def budgets(served):
+    return {each.subscription: each for group in served.book.groups() for each in group.budgets()}
+
+
+def served_at(now, terms, *outages, before=()):
+    story = subscribed(terms)
+    story.record(*before)
+    story.observe("2026-11-01 00:00", now, *outages)
+    return ServedBudgets(story)
+
+
+def test_hourly_reports_of_targets_that_are_up_compute_nothing():
+    served = served_at("2026-11-10 08:00", promise())
+    groups = served.book.groups()
+    for _ in range(12):
+        story = served.story.at(served.story.now + HOUR)
+        story.record(events.TargetsObserved(("app",), instant(story.now)))
+        served.catch_up()
+    assert served.book.groups() is groups
+
+
+def test_only_the_budgets_of_a_target_that_is_down_follow_the_time():
+    served = ServedBudgets(tight_november())
+    before = budgets(served)
+    served.story.at("2026-11-20 12:01")
+    served.catch_up()
+    assert {name: each.used_ms for name, each in budgets(served).items() if each != before[name]} == {
+        "S-4": 11 * MINUTE
+    }
+
+
+def test_subscriptions_that_differ_in_price_and_anniversary_are_computed_together():
+    story = tight_november()
+    for day in range(1, 29):
+        story.record(started(f"T-{day}", price=f"{day}.00", starts_on=f"2025-02-{day:02}"))
+    assert [len(group.payers) for group in ServedBudgets(story).book.groups()] == [31, 1, 1]
+
+
+def test_a_replica_that_begins_anew_voids_the_budgets():
+    served = ServedBudgets(tight_november())
+    served.replica.restart()
+    with pytest.raises(Unavailable):
+        served.book.groups()
+    served.catch_up()
+    assert len(budgets(served)) == 5
+
+
+def test_a_budget_that_can_still_be_kept_comes_before_one_that_is_gone():
+    served = ServedBudgets(tight_november())
+    story = served.story.at("2026-11-20 18:00")
+    story.record(state(story.now - 1, "up", "db"), observed(story.now), observed(story.now, "mail"))
+    served.catch_up()
+    assert [groups[0].cause for groups in group_by_cause(served.book.groups())] == ["app", "db", None]
+
+
+@pytest.mark.parametrize(
+    ("section", "further"),
+    [
+        (uptime(credit=tiers(("99", "10"))), (432 * MINUTE + 1, 300_00)),
+        (uptime(credit=PerDay(60, Decimal(12))), (HOUR + 1, 50_00)),
+        (uptime(credit=Tiers(())), None),
+    ],
+)
+def test_where_a_breach_alone_earns_nothing_the_first_credit_is_at_stake(section, further):
+    served = served_at("2026-11-10 08:00", promise(section))
+    budget = budgets(served)["S-1"]
+    assert budget.breach_credit == 0
+    assert (budget.next_credit and (budget.next_credit.after_ms, budget.next_credit.credit)) == further
+    assert sum_stakes(served.book.groups())[0].first_credit == (further[1] if further else 0)
+
+
+def test_a_period_that_ends_before_its_budget_cannot_be_breached():
+    served = served_at("2026-11-30 23:00", promise())
+    assert budgets(served)["S-1"].breach_credit == 3_00
+    served.story.at("2026-11-30 23:20")
+    served.catch_up()
+    budget = budgets(served)["S-1"]
+    assert (budget.left_ms, budget.longest_outage_ms, budget.breach_credit) == (2_592_000, None, None)
+
+
+def test_excluded_maintenance_uses_no_budget_until_it_is_over():
+    terms = promise(uptime(maintenance=Maintenance(True, 0, counts_as_up=True)))
+    planned = announced("2026-11-10 07:00", "2026-11-10 09:00")
+    served = served_at("2026-11-10 08:00", terms, ("2026-11-10 07:00", "2026-11-10 09:00"), before=[planned])
+    budget = budgets(served)["S-1"]
+    assert (budget.used_ms, budget.down_targets, budget.is_down) == (0, ["app"], False)
+    assert budget.runs_out_at == instant("2026-11-10 09:43:12")
+
+
+def test_a_subscription_has_the_budget_of_its_days_in_service_and_none_after_them():
+    served = served_at("2026-11-10 08:00", promise(), before=[cancelled("2026-11-11")])
+    assert budgets(served)["S-1"].allowed_ms == 240 * HOUR // 1_000
+    served.story.at("2026-11-11 00:00")
+    served.catch_up()
+    assert budgets(served) == {}
