@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from fastapi.testclient import TestClient
 
+from shared.errors import Unavailable
 from tests.figures.budgets import ServedBudgets, tight_november
 
 
@@ -74,8 +75,11 @@ def test_a_customer_without_a_target_has_no_budget_and_a_stranger_is_not_found(c
     assert client.get("/accounts/A-9/budgets").status_code == 404
 
 
-def test_budgets_that_were_given_up_are_not_served(served, client):
-    served.book.reset()
+def test_budgets_are_not_served_after_an_update_has_broken_off(served, client):
+    served.replica.problem = "Kafka does not answer"
+    with pytest.raises(Unavailable):
+        served.book.update(served.story.now + 1)
+    served.replica.problem = None
     answer = client.get("/budgets")
     assert answer.status_code == 503
     assert "still being computed" in answer.text

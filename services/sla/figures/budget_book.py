@@ -49,6 +49,10 @@ class _Cohort:
         self.overdue_at = NEVER
         """When the next report about one of them is overdue, as far as was known (ms)."""
 
+    @property
+    def due_at(self) -> int:
+        return min(self.until, self.overdue_at)
+
 
 class BudgetBook:
     """One thread calls `update` every few seconds; any thread can ask for `groups`."""
@@ -71,13 +75,19 @@ class BudgetBook:
 
     def update(self, now: int) -> None:
         """Brings the budgets to `now` (ms). It lets others read in between. Raises Unavailable."""
+        try:
+            self._update(now)
+        except Exception:
+            self._generation = None  # what is half done would pass for current, so the next one begins anew
+            raise
+
+    def _update(self, now: int) -> None:
         if self._generation != self._replica.generation:
             with self._replica.reading() as histories:
                 self._groups, self._generation = None, self._replica.generation
                 self._forget()
-                self._unplaced = {
-                    (number, name) for number in histories for name in histories[number].subscriptions
-                }
+                for number, history in histories.items():
+                    self._unplaced.update((number, name) for name in history.subscriptions)
         elif self._groups is not None and not self._unplaced and now < self._next_due:
             return
         histories_now: dict[int, History] = {}
@@ -92,16 +102,14 @@ class BudgetBook:
             time.sleep(0 if is_done else _SLICE_S / 5)  # a lock is not fair to those who wait
         found = [cohort.group for cohort in self._cohorts.values() if cohort.group is not None]
         if self._groups is None or set(found) != set(self._groups):
+            for group in found:
+                _ = group.stakes  # so that no page waits for the sums
             self._groups = sorted(found, key=_tightness)
-
-    def reset(self) -> None:
-        """Gives up all budgets, after an `update` has failed. The next one begins anew."""
-        self._generation = None
 
     def _forget(self) -> None:
         self._cohorts: dict[Hashable, _Cohort] = {}
         self._cohort_of: dict[tuple[int, str], _Cohort] = {}
-        self._by_target: dict[tuple[int, str], list[_Cohort]] = defaultdict(list)
+        self._by_target: dict[tuple[int, str], set[_Cohort]] = defaultdict(set)
         self._silent: dict[int, set[str]] = defaultdict(set)
         """By partition, the targets whose reports are overdue."""
         self._unplaced: set[tuple[int, str]] = set()
@@ -146,9 +154,7 @@ class BudgetBook:
                 subscription = histories[partition].subscriptions[name]
                 self._place(partition, subscription, dates_of(histories[partition], subscription))
                 yield
-            for cohort in [
-                each for each in self._cohorts.values() if min(each.until, each.overdue_at) <= now
-            ]:
+            for cohort in [each for each in self._cohorts.values() if each.due_at <= now]:
                 history = histories[cohort.partition]
                 if cohort.until <= now or not self._watch_reports(cohort, history, now):
                     cohort.payers = cohort.payers or [cohort.members[name] for name in sorted(cohort.members)]
@@ -159,8 +165,7 @@ class BudgetBook:
                 yield
             if not self._unplaced:
                 break
-        due = (min(each.until, each.overdue_at) for each in self._cohorts.values())
-        self._next_due = min(due, default=NEVER)
+        self._next_due = min((each.due_at for each in self._cohorts.values()), default=NEVER)
 
     def _place(self, partition: int, subscription: SubscriptionHistory, dates: tuple[date, date]) -> None:
         name = subscription.subscription
@@ -176,7 +181,7 @@ class BudgetBook:
         if (cohort := self._cohorts.get(key)) is None:
             cohort = self._cohorts[key] = _Cohort(key, partition, dates, all_targets(subscription))
             for target in cohort.targets:
-                self._by_target[partition, target].append(cohort)
+                self._by_target[partition, target].add(cohort)
         cohort.members[name] = payer_between(subscription, *dates)
         cohort.payers, cohort.until = [], 0
         self._cohort_of[partition, name] = cohort

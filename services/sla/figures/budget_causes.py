@@ -20,7 +20,7 @@ def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
 
 def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
     """What groups with the same cause amount to."""
-    time_budgets = [group.time_budget for group in groups]
+    time_budgets = {group.time_budget for group in groups}
     down = [group for group in groups if group.is_down]
     return BudgetCause(
         target=groups[0].cause,

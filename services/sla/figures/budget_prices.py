@@ -26,15 +26,14 @@ class Payer(Struct, frozen=True, gc=False):
     subscription: str
     currency: str
     factor: int
-    rates: Hashable
-    """Equal for payers whose units have the same daily rates."""
+    rates: tuple[Hashable, ...]
+    """Equal for payers whose units have the same daily rates. It begins with the prices if they change."""
     source: SubscriptionHistory
 
     @property
     def unit(self) -> SubscriptionHistory:
-        """Read it within `reading` only."""
-        is_scaled = isinstance(self.rates, tuple) and self.rates[0] is None
-        return replace(self.source, prices=ByDate([date.min], [Amount(1)])) if is_scaled else self.source
+        """The subscription at a price of one hundredth, unless that changes. Read it within `reading`."""
+        return self.source if self.rates[0] else replace(self.source, prices=ByDate([date.min], [Amount(1)]))
 
     def total(self, credits: UnitCredits) -> int:
         """What these credits are at its own price (hundredths). Each is rounded by itself."""

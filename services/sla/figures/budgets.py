@@ -62,7 +62,7 @@ class TimeBudget:
         self.is_missed = present.shortfall is not None
         self.used_percent = self.used_ms * 100 // self.allowed_ms if self.allowed_ms else 100 * self.is_missed
         self.breach = None if self.is_missed else scenarios.first_below(self.promise.target_percent)
-        self.longest_outage_ms = self.breach and scenarios.further_ms(self.breach) - 1
+        self.longest_outage_ms = scenarios.further_ms(self.breach) - 1 if self.breach else None
         missed = present if self.is_missed else self.breach
         self.next_step = missed and scenarios.next_step(missed)
         self.next_step_ms = scenarios.further_ms(self.next_step) if self.next_step else 0
@@ -92,8 +92,9 @@ class TimeBudget:
                 return before_rounding(closing.credits(view)) if closing else ()
 
             own = before_rounding([outage_credit(view, self._credited)] if self._credited else [])
-            closings = self.present, self.breach, self.next_step
-            self.credits[payer.rates] = Credits(*map(earned, closings), own)  # type: ignore[call-arg]
+            self.credits[payer.rates] = Credits(
+                earned(self.present), earned(self.breach), earned(self.next_step), own
+            )
 
 
 class BudgetGroup:

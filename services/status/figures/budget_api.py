@@ -105,7 +105,6 @@ async def keep_budgets(book: BudgetBook, replica: JournalReplica, clock: Clock) 
                 await asyncio.to_thread(book.update, clock())
         except Exception as error:
             log.error("status.budgets.failed", error=str(error), exc_info=error)
-            book.reset()
             await asyncio.sleep(_AFTER_FAILURE_S)
             continue
         # With thousands of servers down at once, half of the time is left to the public page.
