@@ -77,6 +77,7 @@ class SubscriptionMonth(Figures):
     plan: str | None
     terms: str = Field(description="The version that applies")
     targets: list[str]
+    states: dict[str, State] = Field(default={}, description="Those of its targets now; in this month only")
     revision: int = Field(description="That of the closed month; 0 while it is open, or if it never closes")
     closes_at: Time | None = Field(description="Null where it is closed, or never closes")
     uptime: Uptime | None = Field(description="Null without a target or an uptime promise")

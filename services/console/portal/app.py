@@ -20,6 +20,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from services.console.assets import Assets
 from services.console.browser_security import add_security_headers, is_same_origin
 from services.console.credit_explanations import CreditExplanations
+from services.console.evidence_files import EvidenceFiles
 from services.console.portal import credit_links, pages, sign_in
 from services.console.portal.customer_request import Portal, read_customer
 from services.console.portal.error_pages import add_error_pages
@@ -59,6 +60,7 @@ def build_app(
     # A redirect to the address without its last slash would be built from the request's Host.
     app = FastAPI(title="Garant portal", openapi_url=None, lifespan=lifespan, redirect_slashes=False)
     app.state.portal, app.state.kafka, app.state.explanations = portal, kafka, CreditExplanations(kafka)
+    app.state.evidence = EvidenceFiles(kafka)
     registry = CollectorRegistry()
     register_process_metrics(registry, "portal")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.responses import response_outcome
+from services.sla.figures.target_states import present_states
 from services.sla.projections.availability import (
     SubscriptionView,
     availability_between,
@@ -118,6 +119,7 @@ def _subscription_month(
         plan=version.plan,
         terms=version.version,
         targets=list(dict.fromkeys(name for *_, names in target_periods(view, start, end) for name in names)),
+        states=present_states(view, start, end, now),
         revision=closed.revision if closed else 0,
         closes_at=None if closed or promise is None else closes_at(view, month),
         uptime=uptime,

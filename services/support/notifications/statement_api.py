@@ -8,6 +8,7 @@ from fastapi import APIRouter, Query
 from sqlalchemy import Engine, select
 
 from services.support.tables import tickets
+from services.support.tickets.customer_thread import read_own_subjects
 from shared.database import read_transaction
 from shared.http import AnyId
 
@@ -21,8 +22,8 @@ def statement_routes(engine: Engine) -> APIRouter:
         """The subjects of those of the tickets that belong to the account and have one. `ticket` may be
         repeated."""
         c = tickets.c
-        query = select(c.ticket, c.subject).where(c.account == account, c.ticket.in_(ticket), c.subject != "")
+        query = select(tickets).where(c.account == account, c.ticket.in_(ticket))
         with read_transaction(engine) as connection:
-            return dict(connection.execute(query).all())
+            return read_own_subjects(connection, account, connection.execute(query).all())
 
     return routes

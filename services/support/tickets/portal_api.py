@@ -6,6 +6,7 @@ ticket is answered like one that does not exist, and so is one that was withdraw
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
@@ -16,9 +17,10 @@ from services.support.api_fields import Time
 from services.support.email.attachments import Attachment, download_attachment
 from services.support.email.outbox import get_email, with_text
 from services.support.inbox.message_queries import get_message, read_raw_message, with_files
+from services.support.inbox.threads import ticket_ids_in
 from services.support.settings import SupportSettings
 from services.support.tables import tickets
-from services.support.tickets.customer_thread import SharedEmail, find_foreign_pasts, list_shared_emails
+from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.translations import severity_keywords
 from shared.database import read_transaction
@@ -27,6 +29,8 @@ from shared.http import AnyId
 from shared.locale import LANGUAGES
 from shared.paging import PageByNumber
 
+_FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)
+"""What we put below a reply: that one can answer the email."""
 _EMAILS_MOST = 50
 """How many emails of a ticket are read: a machine may write thousands."""
 
@@ -67,6 +71,7 @@ class OwnEmail(BaseModel):
 
 class OwnThread(OwnTicket):
     closed_at: Time | None
+    tag: str | None = Field(description="What leads an email here from its subject; null: only a reply does")
     emails: list[OwnEmail] = Field(description="The oldest first")
     left_out: int = Field(description="How many earlier ones there are")
     write_to: HowToWrite
@@ -112,6 +117,7 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings) -> APIRouter
             shared = list_shared_emails(connection, settings, row)
             values = _describe_tickets(connection, account, [row])[0] | {
                 "emails": [_read_email(connection, one) for one in shared[-_EMAILS_MOST:]],
+                "tag": f"[{row.ticket}]" if ticket_ids_in(f"[{row.ticket}]") else None,
                 "left_out": len(shared[:-_EMAILS_MOST]),
                 "write_to": write_to,
             }
@@ -145,12 +151,10 @@ def _get_own_ticket(connection: Connection, account: str, ticket: str) -> Row[An
 
 
 def _describe_tickets(connection: Connection, account: str, rows: list[Row[Any]]) -> list[dict[str, Any]]:
-    pasts = find_foreign_pasts(connection, account, rows)
+    subjects = read_own_subjects(connection, account, rows)
     described = []
     for row in rows:
-        values = dict(row._mapping)
-        if any(one.received_at == row.received_at for one in pasts.get(row.ticket, ())):
-            values["subject"] = None
+        values = {**row._mapping, "subject": subjects.get(row.ticket)}
         if row.response == "at-risk":  # a warning for staff: the promise is not broken
             values["response"] = "waiting"
         if row.covered is False:
@@ -167,7 +171,7 @@ def _read_email(connection: Connection, shared: SharedEmail) -> OwnEmail:
         author = None if shared.is_ours else received.sender_name or received.sender
     else:
         sent = with_text(get_email(connection, str(shared.key)))
-        text, attachments = sent.text, sent.attachments
+        text, attachments = _FOOTER.sub("", sent.text or ""), sent.attachments
     return OwnEmail(
         id=shared.id,
         at=shared.at,

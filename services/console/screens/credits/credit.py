@@ -49,7 +49,7 @@ def _render(request: RequestContext, record: dict[str, Any]) -> Response:
 def _history(record: dict[str, Any]) -> list[dict[str, Any]]:
     """What happened to a credit, in order: its ledger entries, its releases and its claim."""
     entries = [
-        {**one, "kind": _name_entry(one), "at": one["booked_at"]}
+        {**one, "kind": name_entry(one), "at": one["booked_at"]}
         | ({"note": None} if one["kind"] == "write-off" else {})  # billing's own words, in English
         for one in record["entries"]
     ]
@@ -66,7 +66,8 @@ def _history(record: dict[str, Any]) -> list[dict[str, Any]]:
     return sorted([*entries, *releases, *claims], key=itemgetter("at"))
 
 
-def _name_entry(entry: dict[str, Any]) -> str:
+def name_entry(entry: dict[str, Any]) -> str:
+    """What a ledger entry did, as the texts of a credit's history call it."""
     is_less = entry["amount"].startswith("-")
     if entry["kind"] == "credit" and entry["revision"] > 1:
         return "lowered" if is_less else "raised"

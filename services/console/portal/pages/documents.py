@@ -1,0 +1,80 @@
+"""A customer's invoices, credit notes and statements, and their PDFs."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import date, timedelta
+from threading import Lock
+
+from fastapi import APIRouter
+from fastapi.responses import Response
+from starlette.exceptions import HTTPException
+
+from services.console.portal.customer_request import CustomerContext, CustomerRequest
+from services.console.portal.pages.lists import read_page
+from services.console.portal.pages.month import MonthName
+from shared.api_client import RequestRefused
+
+ROUTES = APIRouter()
+
+_TYPESETTING_S = 30.0
+_PDFS_AT_A_TIME = 3
+"""Of one account. Each is typeset anew, by the service that also issues everybody's invoices."""
+_typesetting, _lock = Counter[str](), Lock()
+
+
+@ROUTES.get("/invoices")
+def show_invoices(request: CustomerRequest, after: str = "") -> Response:
+    return request.render(
+        "invoices.html",
+        **read_page(request, "invoices", after),
+        day_before=lambda day: str(date.fromisoformat(day) - timedelta(days=1)),
+    )
+
+
+@ROUTES.get("/invoices/{number}.pdf")
+def download_invoice(request: CustomerRequest, number: str) -> Response:
+    return _download(request, number, request.own("invoices", number, "pdf"))
+
+
+@ROUTES.get("/statements")
+def show_statements(request: CustomerRequest) -> Response:
+    try:
+        found = request.billing.get(request.own("statements"))
+    except RequestRefused as refusal:
+        if refusal.status != 404:  # which is the answer for an account without a subscription
+            raise
+        found = []
+    statements = [{**one, "first_day": date.fromisoformat(f"{one['month']}-01")} for one in found]
+    return request.render("statements.html", statements=statements)
+
+
+@ROUTES.get("/statements/{month}.pdf")
+def download_statement(request: CustomerRequest, month: MonthName) -> Response:
+    address = request.own("statements", month, "pdf")
+    return _download(request, f"{request.account}-{month}", address, language=request.locale.language)
+
+
+def _download(request: CustomerContext, name: str, address: str, **query: str) -> Response:
+    with _taking_turn(request.account):
+        pdf = request.billing.request("GET", address, query=query, timeout_s=_TYPESETTING_S)
+    safe_name = re.sub(r"[^A-Za-z0-9_-]+", "-", name)
+    disposition = f'attachment; filename="{safe_name}.pdf"'
+    return Response(pdf.body, media_type="application/pdf", headers={"Content-Disposition": disposition})
+
+
+@contextmanager
+def _taking_turn(account: str) -> Iterator[None]:
+    """Raises HTTPException where the account waits for enough PDFs already."""
+    with _lock:
+        if _typesetting[account] >= _PDFS_AT_A_TIME:
+            raise HTTPException(503)
+        _typesetting[account] += 1
+    try:
+        yield
+    finally:
+        with _lock:
+            _typesetting[account] -= 1

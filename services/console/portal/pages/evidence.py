@@ -1,0 +1,33 @@
+"""The replay file of a customer's own history. It is made in the background, and kept for a while."""
+
+from __future__ import annotations
+
+from fastapi import APIRouter
+from fastapi.responses import Response
+
+from services.console.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
+from services.console.portal.customer_request import CustomerContext, CustomerRequest
+
+ROUTES = APIRouter(prefix="/evidence")
+
+_WAIT_S = 5.0
+"""How long a request waits for the file. The browser asks again."""
+
+
+@ROUTES.get("")
+def show(request: CustomerRequest) -> Response:
+    is_asked_again = "hx-request" in request.request.headers
+    return request.render("evidence.html", task=_prepare(request, _WAIT_S if is_asked_again else 0))
+
+
+@ROUTES.get("/file")
+def download(request: CustomerRequest) -> Response:
+    evidence = _prepare(request, _WAIT_S).evidence
+    return request.redirect("/evidence") if evidence is None else evidence_download(request.account, evidence)
+
+
+def _prepare(request: CustomerContext, wait_s: float) -> EvidenceTask:
+    """Nothing that the customer sends is in the task's key, so they cannot have more than one file made."""
+    files: EvidenceFiles = request.request.app.state.evidence
+    credits = request.billing.get_all(request.own("credits"))
+    return files.prepare(request.account, tuple((one["credit"], one["granted"]) for one in credits), wait_s)

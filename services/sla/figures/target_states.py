@@ -1,0 +1,21 @@
+"""The state in which a subscription's targets are at this instant, as its uptime counts them."""
+
+from __future__ import annotations
+
+from services.sla.projections.availability import SubscriptionView, target_periods
+from services.sla.projections.timeline import TimelineState, spans_between
+from shared.events import State
+
+_STATES: dict[TimelineState, State] = {TimelineState.UP: "up", TimelineState.DOWN: "down"}
+
+
+def present_states(view: SubscriptionView, start: int, end: int, now: int) -> dict[str, State]:
+    """By target, in the last millisecond before `now`; nothing unless that is within [start, end)."""
+    if not start < now <= end:
+        return {}
+    return {
+        name: _STATES.get(state, "unmeasured")
+        for *_, names in target_periods(view, now - 1, now)
+        for name in names
+        for *_, state in spans_between(view.timeline(name), now - 1, now, view.bridge_ms)
+    }

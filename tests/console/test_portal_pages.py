@@ -1,0 +1,252 @@
+"""The portal's pages over real billing, support and figures; those that need a browser in a real one."""
+
+import os
+import re
+from contextlib import contextmanager
+
+import pytest
+from playwright.sync_api import expect
+from sqlalchemy import event
+
+from services.billing.claims.record import list_claims
+from shared.api_client import send_request
+from shared.locale import LANGUAGES
+from tests.billing.helper import DEFAULT_LIMITS, credit
+from tests.commands.helper import garant, serve_api
+from tests.console.conftest import find_accessibility_problems
+from tests.console.console import form_token, new_console, sign_in
+from tests.console.portal import new_portal, portal_app
+from tests.console.portal_services import CLAIMABLE, EXPIRED, FOREIGN, SUBJECT, portal_services, publish_story
+from tests.console.test_invoices import others_away
+from tests.sla.story import instant
+
+pytestmark = pytest.mark.usefixtures("kafka")  # it cannot start once the browser runs
+
+LISTS = ("/tickets", "/credits", "/invoices", "/statements")
+PAGES = ("/", "/months/2026-11", *LISTS, "/tickets/T-000001")
+
+
+@pytest.fixture(scope="module")
+def services(tmp_path_factory):
+    with portal_services(tmp_path_factory.mktemp("portal")) as running:
+        yield running
+
+
+@pytest.fixture
+def read(services):
+    """`read(path, account)`: the words of a page."""
+    portals = {}
+
+    def read_page(path, account="A-1", status=200):
+        if account not in portals:
+            portals[account] = new_portal(account, clock=services.clock)
+        answer = portals[account].get(path)
+        assert answer.status_code == status
+        return " ".join(re.sub(r"<[^>]*>", " ", answer.text.partition("<main")[2]).split())
+
+    return read_page
+
+
+@contextmanager
+def browsing(browser, services):
+    """The browser of Anna of A-1. It fails where a script does, or the policy forbids something."""
+    with serve_api(portal_app("A-1", clock=services.clock), "portal"):
+        context, complaints = browser.new_context(base_url=os.environ["GARANT_PORTAL_URL"]), []
+        page = context.new_page()
+        page.on("pageerror", lambda error: complaints.append(str(error)))
+        page.on("console", lambda one: "Policy" in one.text and complaints.append(one.text))
+        yield page
+        context.close()
+    assert [one for one in complaints if "Transition was" not in one] == []
+
+
+def test_this_month_is_breached_only_where_it_can_no_longer_be_met(read):
+    monthly, quarterly = read("/").split("Subscription S-3")
+
+    assert "Within the allowance app Down db Up Uptime so far 99.229% Promised 99.5%" in monthly
+    assert "can still be met" in monthly
+    assert "1 h 03 min left of 3 h 43 min" in monthly
+    assert "a credit of at least CHF 29.03" in monthly
+    assert "You can claim a credit of" in monthly
+    assert "SLA breached" in quarterly
+    assert "Downtime allowed this quarter Exceeded: 4 h of 2 h 12 min" in quarterly
+    assert "Awaiting our response" in quarterly
+
+
+def test_an_earlier_month_has_its_corrections_work_responses_and_credits(read):
+    words = read("/months/2026-11")
+
+    assert "10 Nov 2026, 10:00 – 15:00 Corrected manually app 5 h" in words
+    assert "1 h 35 min used of 10 h Checkout &lt;b&gt;fails" in words
+    assert "1 of 1 in time" in words
+    assert "Uptime in November 2026" in words
+    assert "Assessed per quarter" in words
+    assert "Uptime in October" not in words
+    assert "allowed" not in words
+    for month in ("2026-09", "2027-01", "2026-13", "current"):
+        read(f"/months/{month}", status=404)
+
+
+@pytest.mark.parametrize(
+    ("account", "words"),
+    [
+        ("basic", "Plan: Basic db Up This subscription has no uptime promise. Outages 3 Dec"),
+        ("ended", "Your subscription has ended"),
+        ("new", "Your subscription starts on 1 Jan 2027"),
+        ("nobody", "No subscription yet"),
+    ],
+)
+def test_a_customer_without_figures_is_told_why(read, account, words):
+    assert words in read("/", account)
+    assert "unavailable" not in " ".join(read(path, account) for path in ("/", *LISTS))
+
+
+@pytest.mark.parametrize(
+    ("service", "left", "gone"),
+    [("STATUS", "You can claim", "Uptime so far"), ("BILLING", "Uptime so far", "You can claim")],
+)
+def test_the_overview_does_without_a_service(read, monkeypatch, service, left, gone):
+    with others_away() as away:
+        monkeypatch.setenv(f"GARANT_{service}_URL", away["GARANT_SLA_URL"])
+        words = read("/")
+        read("/credits", status=503 if service == "BILLING" else 200)
+
+    assert ("unavailable" in words, left in words, gone in words) == (True, True, False)
+
+
+def test_files_are_downloads_of_their_own_account_only(services):
+    own, other = (new_portal(account, clock=services.clock) for account in ("A-1", "B-1"))
+    file = re.search(r'"(/tickets/T-000001/files/[^"]+)"', own.get("/tickets/T-000001").text)[1]
+    invoice = re.search(r'"(/invoices/[^"]+)"', own.get("/invoices").text)[1]
+
+    for path, begins in ((file, b"anna@"), (invoice, b"%PDF"), ("/statements/2026-11.pdf", b"%PDF")):
+        answer = own.get(path)
+        assert answer.content.startswith(begins)
+        assert answer.headers["Content-Disposition"].startswith("attachment")
+    assert [other.get(path).status_code for path in (file, invoice)] == [404, 404]
+
+
+def test_another_accounts_credit_is_not_explained(services):
+    portal = new_portal("A-1", clock=services.clock)
+    portal.app.state.explanations = None  # whatever touches it fails
+
+    assert {portal.get(f"/credits/{FOREIGN}{part}").status_code for part in ("", "/explanation")} == {404}
+
+
+def test_no_page_reads_through_a_table_of_all_customers(services, read):
+    scans = set()
+
+    def explain(_connection, cursor, statement, parameters, *_):
+        if statement.startswith("SELECT"):
+            plan = cursor.connection.execute(f"EXPLAIN QUERY PLAN {statement}", parameters)
+            scans.update(row[3].split()[1] for row in plan if row[3].startswith("SCAN"))
+
+    engines = services.billing.engine, services.inbox.engine
+    for engine in engines:
+        event.listen(engine, "before_cursor_execute", explain)
+    for path in PAGES:
+        read(path)
+    for engine in engines:
+        event.remove(engine, "before_cursor_execute", explain)
+
+    assert scans <= {"CONSTANT", "terms_records"}
+
+
+def test_every_page_is_accessible_and_fits_a_phone_in_each_language(browser, services):
+    with browsing(browser, services) as page:
+        for path in PAGES:
+            page.set_viewport_size({"width": 1200, "height": 800})
+            page.goto(path)
+            schemes = ("light", "dark") if path in ("/", "/tickets/T-000001") else ("light",)
+            for scheme in schemes:
+                page.emulate_media(color_scheme=scheme)
+                assert find_accessibility_problems(page) == [], (path, scheme)
+        expect(page.get_by_role("heading", level=1)).to_have_text(SUBJECT)
+        page.set_viewport_size({"width": 360, "height": 740})
+        for language in LANGUAGES:
+            page.context.add_cookies(
+                [
+                    {
+                        "name": "garant-portal-language",
+                        "value": language,
+                        "url": os.environ["GARANT_PORTAL_URL"],
+                    }
+                ]
+            )
+            for path in PAGES:
+                page.goto(path)
+                width, tag = page.evaluate(
+                    "[document.documentElement.scrollWidth, document.documentElement.lang]"
+                )
+                assert (width <= 360, tag[:2]) == (True, language), path
+
+
+def test_this_month_refreshes_in_place(browser, services, monkeypatch):
+    with browsing(browser, services) as page:
+        page.clock.install()
+        page.goto("/")
+        page.get_by_role("button", name="Other months").click()
+        page.evaluate("scrollTo(0, 200)")
+        monkeypatch.setattr(services.clock, "now", instant("2026-12-15 10:30"))
+        page.clock.fast_forward(31_000)
+
+        expect(page.get_by_text("33 min left of")).to_be_visible()
+        expect(page.locator("#months").get_by_role("link", name="October 2026")).to_be_visible()
+        assert page.evaluate("scrollY") == 200
+
+
+def test_a_credit_is_explained_claimed_once_and_proved_by_the_evidence(browser, services, topics, tmp_path):
+    publish_story(topics, services.story)
+    with browsing(browser, services) as page:
+        page.goto(f"/credits/{CLAIMABLE}")
+        expect(page.get_by_text("Verified.")).to_be_visible(timeout=90_000)
+        for scheme in ("light", "dark"):
+            page.emulate_media(color_scheme=scheme)
+            assert find_accessibility_problems(page) == []
+        page.set_viewport_size({"width": 360, "height": 740})
+        assert page.evaluate("document.documentElement.scrollWidth") <= 360
+        page.get_by_role("button", name="Claim CHF 30.00").dblclick()
+        expect(page.get_by_text("Claimed on 15 Dec 2026")).to_be_visible()
+        expect(page.get_by_text("will be deducted from your next")).to_be_visible()
+
+        page.get_by_role("link", name="Evidence file").click()
+        with page.expect_download(timeout=90_000) as download:
+            page.get_by_role("link", name="Download the file").click(timeout=90_000)
+        assert find_accessibility_problems(page) == []
+        download.value.save_as(tmp_path / "evidence.jsonl")
+
+    assert re.search(rf"{CLAIMABLE}.*30\.00", garant("replay", str(tmp_path / "evidence.jsonl"), "--credits"))
+    assert [one.author for one in services.billing.read(list_claims, "S-1")] == ["contact/eva"]
+
+
+@pytest.fixture
+def unexplained(services, monkeypatch):
+    """The explanations of this test never come."""
+    monkeypatch.setattr("services.console.credit_explanations.explain_progressively", lambda *_: ())
+
+
+@pytest.mark.usefixtures("unexplained")
+def test_a_late_claim_says_what_to_do_and_staff_see_who_claimed_in_time(services, read, tmp_path):
+    portal = new_portal("A-1", clock=services.clock)
+    form = {"form": form_token(portal.get("/credits").text)}
+    assert portal.post(f"/credits/{EXPIRED}/claim", data=form).status_code == 303
+    assert "was 30 Nov 2026. If you asked for it in time" in read(f"/credits/{EXPIRED}")
+
+    token = {"Authorization": f"Bearer {os.environ['GARANT_PORTAL_TOKEN']}"}
+    address = f"{os.environ['GARANT_BILLING_URL']}/portal/accounts/B-1/credits/{FOREIGN}/claim"
+    assert send_request("POST", address, {"contact": "C-2"}, token).status == 200
+    console = new_console(tmp_path, services.clock)
+    sign_in(console)
+    assert "Carla (customer, in the portal)" in console.get(f"/credits/{FOREIGN}").text
+
+
+@pytest.mark.usefixtures("unexplained")
+def test_a_held_credit_is_being_reviewed_and_shows_its_revisions(services, read):
+    of_basic = {"subscription": "S-4", "account": "basic", "period": "2026-10", "rule": "none"}
+    services.billing.book(credit("900000.00", **of_basic), DEFAULT_LIMITS)
+    services.billing.book(credit("-100000.00", total="800000.00", revision=2, **of_basic), DEFAULT_LIMITS)
+
+    words = read("/credits/S-4/uptime/2026-10", "basic")
+    assert "Being reviewed" in words
+    assert "CHF 100,000.00 removed after recalculation" in words
+    assert "limit" not in words
