@@ -6,12 +6,12 @@ from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
-from services.console.page_context import PageContext
 from services.console.page_renderer import read_locale
 from shared.api_client import RequestRefused, ServiceClient
 from shared.credit_periods import is_quarter, period_dates
 from shared.figures.budget import Budget, BudgetCause
 from shared.format_duration import format_downtime
+from shared.locale import Language
 from shared.money import format_amount
 from shared.time import MINUTE
 
@@ -40,8 +40,8 @@ def address_of_cause(cause: BudgetCause) -> str:
 class BudgetWording:
     """Budgets in the language of a page, whichever screen it belongs to."""
 
-    def __init__(self, page: PageContext) -> None:
-        self._page, self._locale = page, read_locale(page.locale.language, "budgets")
+    def __init__(self, language: Language) -> None:
+        self._locale = read_locale(language, "budgets")
         self.text = self._locale.text
 
     def time(self, ms: int) -> str:
@@ -97,7 +97,7 @@ class BudgetWording:
         key = "in_maintenance" if budget.is_in_maintenance else "down_now"
         yield self.text(key, targets=self._locale.listing(budget.down_targets))
         if budget.runs_out_at is not None:
-            yield self.text("runs_out_then", time=self._recent(budget.runs_out_at))
+            yield self.text("runs_out_in", time=self.time(budget.runs_out_at - budget.as_of))
         if (outage := budget.outage) and outage.earns_credit_at and outage.credit:
             yield self.text(
                 "outage_has_earned" if outage.earns_credit_at <= budget.as_of else "outage_will_earn",
@@ -129,6 +129,3 @@ class BudgetWording:
 
     def _sums(self, amounts: Sequence[tuple[int, str]]) -> str:
         return " + ".join(self.money(amount, currency) for amount, currency in amounts if amount)
-
-    def _recent(self, instant: int) -> str:
-        return self._locale.recent(instant, self._page.now, self._page.zone)

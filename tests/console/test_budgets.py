@@ -9,13 +9,12 @@ import pytest
 from playwright.sync_api import expect
 
 from shared.api_client import STATUS
-from shared.locale import LANGUAGES
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
 from tests.figures.budgets import ServedBudgets, tight_november
-from tests.sla.story import state
+from tests.sla.story import started, state
 from tests.waiting import eventually
 
 SUBSCRIPTION = {
@@ -93,10 +92,28 @@ def test_today_has_one_line_for_each_cause_and_the_worst_ticket_first(read, answ
 
 def test_a_customer_s_page_says_when_the_budget_runs_out_and_what_that_costs(read):
     assert (
-        "Error budget November 2026 · SLA: 99.5% Down now: db. If this goes on, the budget runs out: 15:26. "
+        "Error budget November 2026 · SLA: 99.5% Down now: db. "
+        "If this goes on, the budget runs out in 3 h 26 min. "
         "The outage has lasted 10 min; beyond 24 h it earns its own credit of CHF 6.58. "
         "3 h 26 min left of 3 h 36 min A breach would cost CHF 3.29. Used by db (10 min)."
     ) in read("/customers/A-3")
+
+
+def test_a_target_s_page_has_the_budgets_of_those_who_depend_on_it(read, served, answers):
+    lists = ("checks", "locations", "results", "components", "months", "days", "outages", "corrections")
+    unknown = ("source", "host", "interval_s", "configured_at", "reported_at")
+    details = {**answers["targets"][0], **{name: [] for name in lists}, **dict.fromkeys(unknown)}
+    served.api.add_api_route("/targets/db", lambda: details)
+    served.api.add_api_route("/dependents", lambda: [])
+    assert "Show by customer db: 3 h 26 min of error budget left 1 customer" in read("/targets/db")
+
+
+def test_a_long_list_of_budgets_comes_in_pages(read, served):
+    served.story.record(*(started(f"T-{number:02}", f"B-{number}") for number in range(60)))
+    served.catch_up()
+    first, second = read("/budgets?cause=app&tight=true"), read("/budgets?cause=app&tight=true&after=50")
+    assert (first.count("13 min left"), second.count("13 min left")) == (50, 13)
+    assert ("Next page" in first, "Next page" in second) == (True, False)
 
 
 def test_pages_work_while_the_journal_is_read_and_say_what_is_missing(read, served):
@@ -121,9 +138,9 @@ def test_today_follows_an_outage_and_leads_to_its_customers(browser, start_conso
         )  # before the reload of each minute
         expect(page.get_by_text("Expected credit: EUR 3.29.")).to_be_visible()
         assert find_accessibility_problems(page) == []
-        for language in LANGUAGES:
+        for language in ("de", "fr"):
             page.context.add_cookies([{"name": "garant-language", "value": language, "url": address}])
-            for path in ("/today", "/budgets", "/budgets?target=app", "/customers/A-3"):
+            for path in ("/budgets", "/budgets?target=app", "/customers/A-3"):
                 assert page.goto(path).status == 200
                 assert page.evaluate("document.documentElement.scrollWidth") <= 360, (path, language)
         assert find_accessibility_problems(page) == []

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from collections.abc import Callable
+from functools import partial
+from typing import Annotated, Any
 from urllib.parse import urlencode
 
 from fastapi import Query
 from fastapi.responses import Response
 
-from services.console.budgets import BudgetWording, address_of_cause, read_budgets
+from services.console.budgets import TIGHT, BudgetWording, address_of_cause, read_budgets
 from services.console.screen import Screen
 from services.console.staff_request import StaffRequest
 from shared.figures.budget import Budget, BudgetCause
@@ -23,30 +25,34 @@ def show(
     request: StaffRequest,
     cause: str | None = None,
     target: str | None = None,
+    tight: bool = False,
     after: Annotated[int, Query(ge=0)] = 0,
 ) -> Response:
-    """A line for each cause; or the budgets of one `cause`, or of those who depend on a `target`."""
+    """A line for each cause; or the budgets of one `cause`, or of those who depend on a `target`. `tight`
+    leaves out those that Today does not count."""
     chosen = {name: value for name, value in (("cause", cause), ("target", target)) if value is not None}
+    query = {**chosen, **TIGHT} if tight else chosen
     page = {"after": after, "limit": _SHOWN_MOST + 1}
-    found = request.call_all(
-        {
-            "causes": lambda: read_budgets(request.status, BudgetCause, "/budget-causes", **(chosen or page)),
-            "budgets": lambda: (
-                read_budgets(request.status, Budget, "/budgets", **chosen, **page) if chosen else []
-            ),
-        }
-    )
+    calls: dict[str, Callable[[], Any]] = {
+        "causes": partial(
+            read_budgets, request.status, BudgetCause, "/budget-causes", **(query if chosen else page)
+        )
+    }
+    if chosen:
+        calls["budgets"] = partial(read_budgets, request.status, Budget, "/budgets", **query, **page)
+    found = request.call_all(calls)
     rows = found["budgets" if chosen else "causes"]
-    request.customers.read_names(one.account for one in found["budgets"] or ())
-    more = {**chosen, "after": after + _SHOWN_MOST} if len(rows or ()) > _SHOWN_MOST else {}
+    request.customers.read_names(one.account for one in found.get("budgets") or ())
+    first = {**chosen, "tight": "true"} if tight else chosen
     return request.render(
         "list.html" if chosen else "causes.html",
         rows=rows and rows[:_SHOWN_MOST],
         causes=found["causes"] or (),
         target=cause or target,
-        more=urlencode(more),
-        first=f"?{urlencode(chosen)}" if chosen else "",
+        more=urlencode({**first, "after": after + _SHOWN_MOST}) if len(rows or ()) > _SHOWN_MOST else "",
+        first=f"?{urlencode(first)}",
+        whole=f"/budgets?{urlencode(chosen)}" if tight else "",
         is_first_page=not after,
-        wording=BudgetWording(request),
+        wording=BudgetWording(request.locale.language),
         address_of_cause=address_of_cause,
     )

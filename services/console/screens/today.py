@@ -77,7 +77,7 @@ def show(request: StaffRequest) -> Response:
     late.sort(key=lambda ticket: ticket["severity"] != "down")
     in_time = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
     coming = [ticket for ticket in in_time if ticket["severity"] != "down"]
-    down, wording = found["targets"] or (), BudgetWording(request)
+    down, wording = found["targets"] or (), BudgetWording(request.locale.language)
     causes = {one.target: one for one in found["budgets"] or ()}
     down_names = {target["target"] for target in down[:_SHOWN_MOST]}
     groups = {
@@ -175,7 +175,7 @@ def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:
     """Nobody can save a budget that is gone, so it does not call for attention."""
     tone = "" if cause.left_ms is None and cause.down_since is None else wording.tone(cause)
     title, detail = wording.cause_title(cause), wording.cause_detail(cause)
-    return Task("budgets", title, address_of_cause(cause), detail, tone=tone)
+    return Task("budgets", title, f"{address_of_cause(cause)}&tight=true", detail, tone=tone)
 
 
 def _open_incidents(request: StaffRequest, incidents: Sequence[dict[str, Any]]) -> Iterator[Task]:

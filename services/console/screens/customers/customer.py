@@ -119,7 +119,7 @@ def show(request: StaffRequest, account: str) -> Response:
         ],
         budgets={one.subscription: one for one in rows["budgets"]},
         lacks_budgets=found["budgets"] is None and any(one.targets for one in subscriptions),
-        wording=BudgetWording(request),
+        wording=BudgetWording(request.locale.language),
         credits=rows["credits"],
         invoices=rows["invoices"],
         contacts=rows["contacts"],

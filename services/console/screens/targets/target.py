@@ -62,7 +62,7 @@ def show(request: StaffRequest, target: str) -> Response:
         },
         dependents=dependents,
         causes=found["budgets"],
-        wording=BudgetWording(request),
+        wording=BudgetWording(request.locale.language),
         on_page="&".join(f"component={quote_path(one)}" for one in details["components"]),
         months=[(datetime.fromisoformat(f"{one['month']}-01").date(), one) for one in details["months"]],
     )
