@@ -3,7 +3,7 @@
 rule_files: [garant.yaml]
 evaluation_interval: 1m
 # promtool takes groups in any order; what is recorded has to be there for the alerts of the same instant.
-group_eval_order: [garant-recorded, garant-sla, garant-probes, garant-staff, garant-services]
+group_eval_order: [garant-recorded, garant-promises, garant-sla, garant-probes, garant-staff, garant-services]
 tests:
   - name: GarantProjectionBehind
     interval: 1m
@@ -18,6 +18,129 @@ tests:
       - expr: *firing
         eval_time: 10m
         exp_samples: [{labels: '{alertname="GarantProjectionBehind",namespace="bad"}', value: 1}]
+
+  - name: GarantTargetDown, once for several instances, and not in maintenance
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_target_state_since_timestamp_seconds{namespace="bad",instance="a",target="app",state="down"}', values: '_x3 120x5 stale'}
+      - {series: 'garant_status_target_state_since_timestamp_seconds{namespace="bad",instance="b",target="app",state="down"}', values: '_x3 120x5 stale'}
+      - {series: 'garant_status_targets_known{namespace="bad",instance="a"}', values: '1x20'}
+      - {series: 'garant_status_targets_known{namespace="bad",instance="b"}', values: '1x20'}
+      - {series: 'garant_status_target_state_since_timestamp_seconds{namespace="good",target="app",state="maintenance"}', values: '0x20'}
+      - {series: 'garant_status_target_state_since_timestamp_seconds{namespace="good",target="db",state="unmeasured"}', values: '0x20'}
+      - {series: 'garant_status_targets_known{namespace="good"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 2m, exp_samples: []}
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="GarantTargetDown",namespace="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+
+  - name: GarantTargetDown, lasts for an hour in which no instance is up to date
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_target_state_since_timestamp_seconds{namespace="bad",target="app",state="down"}', values: '_ 60x3 stale'}
+      - {series: 'garant_status_targets_known{namespace="bad"}', values: '1x4 0x3 stale'}
+      - {series: 'garant_status_target_state_since_timestamp_seconds{namespace="good",instance="a",target="app",state="down"}', values: '_ 60x3 stale'}
+      - {series: 'garant_status_targets_known{namespace="good",instance="a"}', values: '1x4 0x70'}
+      - {series: 'garant_status_targets_known{namespace="good",instance="b"}', values: '1x75'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 0m, exp_samples: []}
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="GarantTargetDown",namespace="bad"}', value: 1}]
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="GarantTargetDown",namespace="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 70m, exp_samples: []}
+
+  - name: GarantOutageNearingCredit
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_outage_credit_timestamp_seconds{namespace="bad",target="app"}', values: '2400x45 stale'}
+      - {series: 'garant_status_figures_available{namespace="bad"}', values: '1x20 0x3 1x40'}
+      - {series: 'garant_status_outage_credit_timestamp_seconds{namespace="good",target="app"}', values: '14400x60'}
+      - {series: 'garant_status_figures_available{namespace="good"}', values: '1x60'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: [{labels: '{alertname="GarantOutageNearingCredit",namespace="bad"}', value: 1}]
+      - expr: *firing
+        eval_time: 44m
+        exp_samples: [{labels: '{alertname="GarantOutageNearingCredit",namespace="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 48m, exp_samples: []}
+
+  - name: GarantBudgetHalfUsed, through a restart
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_budget_used_ratio{namespace="bad",target="app"}', values: '_x2 0.5x2 stale _x2 0.89x2 stale'}
+      - {series: 'garant_status_figures_available{namespace="bad"}', values: '1x4 0x2 1x10'}
+      - {series: 'garant_status_figures_available{namespace="good"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="GarantBudgetHalfUsed",namespace="bad"}', value: 1}]
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="GarantBudgetHalfUsed",namespace="bad"}', value: 1}]
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: [{labels: '{alertname="GarantBudgetHalfUsed",namespace="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 13m, exp_samples: []}
+
+  - name: GarantBudgetNearlyUsed, in place of the other
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_budget_used_ratio{namespace="bad",target="app"}', values: '_x2 0.9x2 1.4x2 stale'}
+      - {series: 'garant_status_figures_available{namespace="bad"}', values: '1x20'}
+      - {series: 'garant_status_figures_available{namespace="good"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="GarantBudgetNearlyUsed",namespace="bad"}', value: 1}]
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="GarantBudgetNearlyUsed",namespace="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+
+  - name: GarantUrgentTicket
+    interval: 1m
+    input_series:
+      - {series: 'garant_support_tickets_highest_severity_waiting{namespace="bad",instance="a"}', values: '0 0 1 1 0'}
+      - {series: 'garant_support_tickets_highest_severity_waiting{namespace="bad",instance="b"}', values: '0 0 1 1 0'}
+      - {series: 'garant_support_tickets_highest_severity_waiting{namespace="good"}', values: '0x5'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="GarantUrgentTicket",namespace="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+
+  - name: GarantFiguresUnavailable
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_figures_available{namespace="bad",instance="a"}', values: '0x30'}
+      - {series: 'garant_status_figures_available{namespace="bad",instance="b"}', values: '1x30'}
+      - {series: 'garant_status_figures_available{namespace="good",instance="a"}', values: '0x10 1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="GarantFiguresUnavailable",namespace="bad"}', value: 1}]
+
+  - name: GarantStaffAlertsWaiting
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_alerts_waiting_oldest_seconds{namespace="bad"}', values: '0+60x30'}
+      - {series: 'garant_status_alerts_waiting_oldest_seconds{namespace="good"}', values: '0+60x10 0x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: []}
+      - expr: *firing
+        eval_time: 22m
+        exp_samples: [{labels: '{alertname="GarantStaffAlertsWaiting",namespace="bad"}', value: 1}]
 
   - name: GarantProjectionStuck, events wait
     interval: 1m

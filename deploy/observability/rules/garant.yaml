@@ -33,12 +33,82 @@ groups:
         expr: >-
           max by (namespace, kind) (garant_support_rejections)
           or max by (namespace, kind) (garant:rejections:max) and on (namespace) max_over_time(garant_support_rejections[1h])
+      # The same for these three, while no instance of the status service is up to date.
+      - record: garant:target_down_since:min
+        expr: >-
+          min by (namespace, target) (garant_status_target_state_since_timestamp_seconds{state="down"})
+          or (garant:target_down_since:min unless on (namespace) garant_status_targets_known == 1)
+          and on (namespace) max_over_time(garant_status_targets_known[1h]) == 1
+      - record: garant:budget_used:max
+        expr: >-
+          max by (namespace, target) (garant_status_budget_used_ratio)
+          or (garant:budget_used:max unless on (namespace) garant_status_figures_available == 1)
+          and on (namespace) max_over_time(garant_status_figures_available[1h]) == 1
+      - record: garant:outage_credit_at:min
+        expr: >-
+          min by (namespace, target) (garant_status_outage_credit_timestamp_seconds)
+          or (garant:outage_credit_at:min unless on (namespace) garant_status_figures_available == 1)
+          and on (namespace) max_over_time(garant_status_figures_available[1h]) == 1
       - record: garant:dead_letters:increase1h
         expr: >-
           label_replace(sum by (namespace) (increase(garant_sla_dead_letters_total[1h])), "component", "sla", "", "")
           or label_replace(sum by (namespace) (increase(garant_billing_credit_records_total{result="dead"}[1h])) + sum by (namespace) (increase(garant_billing_warning_records_total{result="dead"}[1h])), "component", "billing", "", "")
           or label_replace(sum by (namespace) (increase(garant_support_records_total{result="dead"}[1h])), "component", "support", "", "")
           or label_replace(sum by (namespace) (increase(garant_status_records_total{result="unusable"}[1h])), "component", "status", "", "")
+
+  - name: garant-promises
+    rules:
+      - alert: GarantTargetDown
+        expr: time() - garant:target_down_since:min
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.target }} is down."
+          description: Its locations agree, and no maintenance is announced. It has been down for {{ $value | humanizeDuration }}.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantTargetDown.md
+      - alert: GarantOutageNearingCredit
+        expr: garant:outage_credit_at:min - time() < 1800
+        labels: {severity: page}
+        annotations:
+          summary: "The outage of {{ $labels.target }} {{ if gt $value 0.0 }}earns a credit in {{ $value | humanizeDuration }}{{ else }}has earned a credit{{ end }}."
+          description: It is about as long as the terms allow a single outage to be.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantOutageNearingCredit.md
+      - alert: GarantBudgetHalfUsed
+        expr: garant:budget_used:max >= 0.5 < 0.9
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.target }} has used {{ $value | humanizePercentage }} of an error budget."
+          description: At least one customer has half of the period's downtime left, or less.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantBudgetHalfUsed.md
+      - alert: GarantBudgetNearlyUsed
+        expr: garant:budget_used:max >= 0.9
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.target }} has used {{ $value | humanizePercentage }} of an error budget."
+          description: At least one customer has a tenth of the period's downtime left, or less. Above 100% the promise is broken.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantBudgetNearlyUsed.md
+      - alert: GarantUrgentTicket
+        expr: max by (namespace) (garant_support_tickets_highest_severity_waiting) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Tickets of the highest severity without a response: {{ $value }}."
+          description: A customer says that they cannot work.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantUrgentTicket.md
+      - alert: GarantFiguresUnavailable
+        expr: max by (namespace, instance) (garant_status_figures_available) == 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has no figures for customers."
+          description: Budgets, reports, statements and the portal's figures are missing there, and it warns of no budget.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantFiguresUnavailable.md
+      - alert: GarantStaffAlertsWaiting
+        expr: max by (namespace) (garant_status_alerts_waiting_oldest_seconds) > 900
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: An alert to staff has waited for {{ $value | humanizeDuration }}.
+          description: Support or a webhook does not take it. Whoever relies on that email or chat is not told.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantStaffAlertsWaiting.md
 
   - name: garant-sla
     rules:
