@@ -13,6 +13,7 @@ from bench import (
     billing_rest,
     disk,
     explain,
+    figures,
     intake,
     invoice_day,
     latency,
@@ -127,6 +128,10 @@ def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield from explain.measure(settings, min(chosen.years, explain.YEARS), chosen.customers)
 
 
+def _figures(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield alone(figures.measure_report, chosen.customers)
+
+
 def _billing_rest(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield from billing_rest.measure(settings, chosen.customers)
 
@@ -152,6 +157,7 @@ PARTS = {
     "support": Part(_support, (support.rows,), ("tickets",)),
     "intake": Part(_intake, (intake.rows,), ("emails",)),
     "tickets": Part(_tickets, (tickets.rows,)),
+    "figures": Part(_figures, (figures.rows,), ("customers",)),
     "status": Part(
         _status,
         (status.rows, status_render.rows, status_web.rows, status_latency.rows),

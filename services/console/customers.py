@@ -42,12 +42,17 @@ class Customers:
     def search(self, text: str, after: str = "", limit: int = 8) -> list[dict[str, Any]]:
         """The first `limit` customers after the account `after` that have `text` in their name, account,
         subscriptions or people. They are rows of support's /accounts, whose names are then known."""
-        found = self._call("/customers", search=text, limit=_FOUND_MOST) if text else []
+        found, _ = self.find_by_name(text)
         rows: list[dict[str, Any]] = self._support.get(
             "/accounts", search=text, also=found, after=after, limit=limit
         )
         self.read_names(row["account"] for row in rows)
         return rows
+
+    def find_by_name(self, text: str) -> tuple[list[str], bool]:
+        """The accounts of the companies that billing finds by `text`, and whether there may be more."""
+        found = self._call("/customers", search=text, limit=_FOUND_MOST) if text else []
+        return found, len(found) == _FOUND_MOST
 
     def find_account(self, typed: str) -> str | None:
         """The account that somebody typed, or that of the only customer whom `search` finds by it."""

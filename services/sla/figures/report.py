@@ -97,9 +97,9 @@ def _rank_accounts(
     start, end, search = month_number(period[0]), month_number(period[-1]) + 1, page.search.casefold()
     urgencies = {
         name: urgency
-        for name, (_, first, monthly) in accounts.items()
+        for name, stored in accounts.items()
         if (not search or search in name.casefold() or name in page.also)
-        and (urgency := sum(monthly[max(start - first, 0) : max(end - first, 0)]))
+        and (urgency := stored.urgency(start, end))
     }
     return sorted(sorted(urgencies), key=urgencies.__getitem__, reverse=True)
 

@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Sequence
 from datetime import date
+from itertools import accumulate
 from typing import NamedTuple
 
 import msgspec
@@ -28,16 +29,25 @@ def month_number(month: date) -> int:
 
 
 class StoredAccount(NamedTuple):
-    """An account's months. They are bytes, which take a tenth of the memory and are seldom needed."""
+    """An account's months. They are bytes, which take far less memory, since few are ever shown."""
 
     encoded: bytes
     first: int
-    """The `month_number` of the first urgency."""
-    urgencies: tuple[int, ...]
+    """The `month_number` of its first month."""
+    urgency_before: tuple[int, ...]
+    """The running sum of `_urgency` before each month from that one on, and after its last."""
 
     @property
     def months(self) -> Months:
         return _decoder.decode(self.encoded)
+
+    def urgency(self, start: int, end: int) -> int:
+        """How much the months numbered [start, end) need attention; 0 if they have no figures."""
+        _, first, sums = self
+        start, end = start - first, end - first
+        if end <= 0 or start >= len(sums):
+            return 0
+        return sums[end if end < len(sums) else -1] - (sums[start] if start > 0 else 0)
 
 
 class StoredReport(NamedTuple):
@@ -139,7 +149,8 @@ class ReportStore:
 def _store_account(months: Months) -> StoredAccount:
     urgencies = {month_number(month): _urgency(tally) for month, tally in months.items()}
     numbers = range(min(urgencies), max(urgencies) + 1)
-    return StoredAccount(msgspec.json.encode(months), numbers[0], tuple(urgencies.get(n, 0) for n in numbers))
+    sums = accumulate((urgencies.get(number, 0) for number in numbers), initial=0)
+    return StoredAccount(msgspec.json.encode(months), numbers[0], tuple(sums))
 
 
 def _urgency(tally: Tally) -> int:

@@ -20,11 +20,11 @@ from shared.errors import InvalidRequest, NotFound, Unavailable
 from shared.money import parse_amount
 from shared.terms import BUILT_IN
 from shared.time import DAY
+from tests.figures.reported_story import Reported
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.sla.projections.test_sla_properties import lines_of
-from tests.sla.reported_story import Reported
 from tests.sla.story import Story, cancelled, changed, close_month, corrected, november, started, terms_with
 from tests.sla.support_story import answered, logged, opened, subscribed, withdrawn
 
@@ -239,6 +239,8 @@ def test_customers_who_need_attention_come_first_and_a_search_leaves_the_total_a
     assert listed() == ["A-1", "late", "Calm"]
     assert listed("2026-12") == ["A-1", "Calm", "late"]
     assert listed("2026-01", "2026-10") == []
+    reported.story.record(cancelled("2026-12-01", "S-late", "late"))
+    assert listed("2026-12") == ["A-1", "Calm"]
     assert listed(offset=1, limit=1) == ["late"]
     assert listed(search="cAL", also=frozenset({"late"})) == ["late", "Calm"]
     assert reported.report(search="calm").total == reported.report().total

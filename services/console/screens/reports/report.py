@@ -1,0 +1,134 @@
+"""The report's page, and its download."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from typing import Annotated
+from urllib.parse import urlencode
+
+from fastapi import Depends, Query
+from fastapi.responses import Response
+
+from services.console.screen import Screen
+from services.console.screens.reports.charts import draw_charts
+from services.console.screens.reports.periods import first_day, list_months, list_usual_periods
+from services.console.staff_request import RequestContext, StaffRequest
+from shared.api_client import RequestRefused
+from shared.figures.report import Report
+from shared.figures.report_csv import CSV_FORMATS, write_report_csv
+from shared.tokens import TokenMissing
+from shared.user_input.dates import read_month
+from shared.user_input.errors import UnreadableValue
+
+SCREEN = Screen("reports", position=4, shortcut="o")
+
+_SHOWN_MOST = 25
+
+
+def _read_scope(
+    first: Annotated[str, Query(alias="from")] = "",
+    last: Annotated[str, Query(alias="to")] = "",
+    account: str = "",
+) -> dict[str, str]:
+    """What the report is about, as the status service takes it. It refuses what is no month."""
+    months = [_read_month(first), _read_month(last)]
+    if all(months):
+        months.sort()
+    return {
+        name: value
+        for name, value in zip(("from", "to", "account"), (*months, account), strict=True)
+        if value
+    }
+
+
+def _read_month(typed: str) -> str:
+    with suppress(UnreadableValue):
+        return f"{read_month(typed):%Y-%m}"
+    return typed
+
+
+Scope = Annotated[dict[str, str], Depends(_read_scope)]
+
+
+@SCREEN.get()
+def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> Response:
+    """The figures of a period, of all customers or of one."""
+    search, offset = q.strip()[:200], max(offset, 0)
+    named, is_cut = request.customers.find_by_name(search)
+    try:
+        found = request.status.get(
+            "/report", **scope, search=search or None, also=named, offset=offset, limit=_SHOWN_MOST
+        )
+    except RequestRefused as refusal:
+        if refusal.status not in (404, 422):
+            raise
+        if refusal.status == 422:
+            return request.render("refused.html", 422, problem="period")
+        is_unknown_route = str(refusal) == "Not Found"
+        return request.render("refused.html", problem="service" if is_unknown_route else "customer")
+    report = Report.model_validate(found)
+    request.customers.read_names(one.account for one in report.customers)
+    months = [one for one in report.months if one.month >= (report.earliest_month or "")]
+    listed = {**scope, "q": search} if search else scope
+    has_more = offset + _SHOWN_MOST < report.customer_count
+
+    def name_month(month: str) -> str:
+        return request.locale.month(first_day(month))
+
+    def address(**changed: str | None) -> str:
+        query = {name: value for name, value in {**scope, **changed}.items() if value}
+        return f"/reports?{urlencode(query)}".removesuffix("?")
+
+    return request.render(
+        "report.html",
+        report=report,
+        months=months,
+        charts=draw_charts(request.locale, months, report.total),
+        severities={
+            one: request.locale.text(f"severity_{one}") for one in report.total.responses_by_severity
+        },
+        provisional=[name_month(one.month) for one in months if one.is_provisional],
+        month_name=name_month,
+        choices=list_months(report),
+        periods=list_usual_periods(first_day(report.present_month)),
+        address=address,
+        scope=scope,
+        search=search,
+        is_cut=is_cut,
+        offset=offset,
+        more=urlencode({**listed, "offset": offset + _SHOWN_MOST}) + "#customers" if has_more else "",
+        first_page=f"?{urlencode(listed)}#customers",
+        csv_formats=CSV_FORMATS,
+        csv_format=_guess_csv_format(request),
+    )
+
+
+@SCREEN.get("/csv")
+def download(request: StaffRequest, scope: Scope, by: str = "month", csv_format: str = "") -> Response:
+    """The whole report for a spreadsheet, a row for each month or each customer."""
+    by = "customer" if by == "customer" else "month"
+    found = request.status.get("/report", **scope, limit=None if by == "customer" else 0)
+    if found["is_updating"]:  # a file cannot say so
+        return request.render("refused.html", 503, problem="updating")
+    names = _read_names(request, scope.get("account")) if by == "customer" else {}
+    chosen = csv_format if csv_format in CSV_FORMATS else _guess_csv_format(request)
+    whose = re.sub(r"[^A-Za-z0-9._-]", "_", scope.get("account", f"by-{by}"))
+    name = f"report-{whose}-{found['first_month']}-to-{found['last_month']}.csv"
+    headers = {"Content-Disposition": f'attachment; filename="{name}"'}
+    return Response(write_report_csv(found, by, names, chosen), media_type="text/csv", headers=headers)
+
+
+def _read_names(request: RequestContext, account: str | None) -> dict[str, str]:
+    try:
+        return {row["account"]: row["name"] for row in request.billing.get_all("/customers", account=account)}
+    except (RequestRefused, TokenMissing):
+        return {}  # a file with ids is better than none
+
+
+def _guess_csv_format(request: RequestContext) -> str:
+    """What spreadsheets expect in the region of the browser's first language."""
+    tag = re.split("[,;]", request.request.headers.get("accept-language", ""))[0].strip().lower()
+    if tag.endswith(("-ch", "-li")):
+        return "semicolon"
+    return "decimal-comma" if tag.startswith(("de", "fr", "it")) else "comma"
