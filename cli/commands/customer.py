@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from cli.commands.options import LANGUAGES, json_option
+from cli.commands.options import LANGUAGES, author_option, json_option
 from cli.commands.output import print_fields, print_json, print_rows
 from cli.commands.typed_values import ADDRESS, COUNTRY
 from shared.api_client import BILLING, SUPPORT, quote_path
@@ -51,13 +51,39 @@ def show_customer(account: str, as_json: bool) -> None:
         print_fields({name: value or None for name, value in details.items()})
 
 
+@app.command("emails")
+@click.option("--statements", type=click.Choice(["on", "off"]), help="The statement after each month.")
+@click.option(
+    "--credits",
+    type=click.Choice(["on", "off"]),
+    help="An email when a credit is approved or revised, or has to be claimed.",
+)
+@author_option
+@json_option
+def switch_emails(author: str, as_json: bool, **wanted: str | None) -> None:
+    """Show or switch the emails to all customers.
+
+    They go to the contacts who want notifications. Nothing is sent for months that ended before an email was
+    switched on; switching it off drops those that are still queued.
+    """
+    changes = {kind: state == "on" for kind, state in wanted.items() if state is not None}
+    billing = BILLING._replace(author=author)
+    switches = billing.put("/customer-emails", changes) if changes else billing.get("/customer-emails")
+    if as_json:
+        print_json(switches)
+        return
+    rows = [{"email": kind, **switch} for kind, switch in switches.items()]
+    columns = ("email", "state", "waiting", "changed_at", "author")
+    print_rows(rows, columns, state=lambda row: "on" if row["on"] else "off")
+
+
 @app.command("forget")
 @click.argument("account")
 def forget_customer(account: str) -> None:
     """Erase the billing details of an account.
 
-    The emails with its invoices are erased, too. Issued invoices keep the address that is on them, and the
-    outbox says when each email was sent.
+    The emails with its invoices and statements are erased, too. Issued invoices keep the address that is on
+    them, and the outbox says when each email was sent.
     """
     BILLING.request("DELETE", f"/customers/{quote_path(account)}")
     SUPPORT.delete(f"/accounts/{quote_path(account)}/invoice-emails")

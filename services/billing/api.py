@@ -41,6 +41,7 @@ from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.restore_api import restore_routes
 from services.billing.seller.api import seller_routes
 from services.billing.settings import TOKEN
+from services.billing.statements.emails.api import customer_email_routes
 from services.billing.subscription_state import apply_event
 from services.billing.subscriptions import (
     check_account,
@@ -106,6 +107,7 @@ def build_api(
         credit_routes(engine, clock, rules.zone),
         claim_routes(engine, clock, rules.zone),
         customer_routes(engine, clock),
+        customer_email_routes(engine, clock),
         taken_id_routes(engine),
         vat_routes(engine, rules, clock),
         review_routes(engine, clock, credits_only=rules.credits_only),

@@ -40,6 +40,7 @@ from services.billing.rounds import run_round
 from services.billing.settings import STATUS_TOKEN, SUPPORT_TOKEN, TOKEN, BillingSettings
 from services.billing.startup_gate import StartupGate
 from services.billing.statements.api import statement_routes
+from services.billing.statements.emails.sender import send_customer_emails
 from services.billing.statements.sources import Sources
 from services.billing.tables import (
     BILLING_DATABASE,
@@ -152,6 +153,9 @@ async def _run(
         "terms": terms.run(),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
         "invoices": _issue_invoices(current, gate, engine, clock, partial(heartbeat.beat, "invoices")),
+        "customer emails": send_customer_emails(
+            engine, current, sources, gate, clock, partial(heartbeat.beat, "customer emails")
+        ),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }
     if settings.email_invoices:

@@ -14,6 +14,7 @@ from typing import Any
 from sqlalchemy import Connection, insert, select
 
 from services.billing.credit_balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
+from services.billing.statements.emails.switches import queue_credits
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.codec import decode_billing_event
 from shared.database import Clock
@@ -34,6 +35,7 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
 
 def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
     """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
+    queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
     deductible = [one for one in balances if not (one.held or one.incomplete or one.is_unclaimed)]
     if not deductible:
         return
@@ -56,6 +58,7 @@ def publish_all_approved(connection: Connection, balances: Sequence[CreditBalanc
             earlier.append(event)
             events.append((event, {"subscription": event.subscription}))
     CREDIT_OUTBOX.add_all(connection, events, clock)
+    queue_credits(connection, [event for event, _ in events], (), clock)
 
 
 def _read_approved(

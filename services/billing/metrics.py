@@ -52,6 +52,10 @@ CLAIMABLE_AMOUNT = _gauge(
 WRITTEN_OFF_AMOUNT = _gauge(
     "garant_billing_written_off_hundredths", "The sum of what was written off of credits.", "currency"
 )
+CUSTOMER_EMAILS_OLDEST = _gauge(
+    "garant_billing_customer_emails_oldest_seconds",
+    "How long the oldest email with a statement or about a credit has been due.",
+)
 UNSETTLED = _gauge(
     "garant_billing_unsettled",
     "Credits that no coming invoice settles, and invoices of terms that no longer begin.",

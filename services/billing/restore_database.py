@@ -31,6 +31,7 @@ from services.billing.restore_tables import unbooked_events
 from services.billing.restore_transfers import restore_transfers
 from services.billing.restored_events import book_restored_events
 from services.billing.settings import BillingSettings
+from services.billing.statements.emails.switches import skip_after_restore
 from services.billing.subscriptions import find_held_subscriptions
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, positions, subscriptions, terms_records
 from shared.cloudevents import Origin
@@ -70,6 +71,7 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSett
     except DatabaseBehind:
         of_subscriptions, of_credits = _read_own_events(kafka, engine)
         with write_transaction(engine) as connection:
+            skip_after_restore(connection, clock())
             restore_subscription_events(connection, of_subscriptions, settings.rules)
             lost = restore_credit_events(connection, of_credits, settings.rules)
             ask_for_confirmation(connection, settings.rules, clock())
@@ -92,6 +94,7 @@ def restore_database(
     with write_transaction(engine) as connection:
         settings = settings.in_zone(accepted_terms(connection).zone)
         rules = settings.rules
+        skip_after_restore(connection, clock())
         restored = [
             f"{restore_subscription_events(connection, of_subscriptions, rules)} events restored from Kafka",
             f"{restore_credit_events(connection, of_credits, rules)} events restored from Kafka",

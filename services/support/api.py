@@ -74,7 +74,7 @@ def build_api(
         backlog_routes(engine, settings),
         outbox_routes(engine, clock),
         notification_routes(engine, settings, clock),  # before /contacts/{contact}
-        statement_routes(engine),
+        statement_routes(engine, settings, clock),
         contact_routes(engine, clock),
         contact_import_routes(engine, clock),
         staff_routes(engine),

@@ -452,6 +452,16 @@ notifications = Table(
 """What customers or staff have to be told of, with the event (JSON) that caused it. Its emails are written
 not before `next_attempt_at`; `reason` says why it still waits, or why it was cancelled."""
 
+announced_credits = Table(
+    "announced_credits",
+    metadata,
+    Column("credit", String(500), primary_key=True),
+    Column("revision", Integer, nullable=False),
+    Column("total", BigInteger),
+    Column("must_be_claimed", Boolean, nullable=False),
+)
+"""What the last email about each credit said. `total` is in hundredths; NULL: it named no amount."""
+
 rejections = Table(
     "rejections",
     metadata,

@@ -95,6 +95,14 @@ def _serve_figures(replica, clock):
 
 
 @contextmanager
+def closed_port():
+    """The URL of a port that is ours, and refuses connections."""
+    with socket.socket() as held:
+        held.bind(("127.0.0.1", 0))
+        yield f"http://127.0.0.1:{held.getsockname()[1]}"
+
+
+@contextmanager
 def statement_services(billing, folder):
     replica = JournalReplica()
     with ExitStack() as stack:

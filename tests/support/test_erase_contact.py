@@ -342,6 +342,7 @@ NOT_PERSONAL = {
     "subscriptions": "subscription account language plan",
     "plan_changes": "subscription account plan",
     "notifications": "notification kind account ticket event state reason",
+    "announced_credits": "credit",
     "terms": "version document",
     "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",
     "rejection_offsets": "topic digest",

@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
+from services.console.pdf_response import pass_on_pdf
 from services.console.people import Role
 from services.console.screen import Match, Screen
 from services.console.screens.credits.screen import read_reason
@@ -25,8 +26,6 @@ _SHOWN_MOST = 50
 _DRAFTS_MOST = 25
 """Each is calculated when it is shown."""
 _DAYS_AHEAD = 31
-_PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'; object-src 'self'; frame-ancestors 'none'"
-"""What Chrome's viewer needs."""
 
 
 @SCREEN.get()
@@ -232,12 +231,7 @@ def show_invoice(request: StaffRequest, number: str) -> Response:
 @SCREEN.get("/{number}/pdf")
 def show_pdf(request: StaffRequest, number: str) -> Response:
     """An invoice or credit note as the customer gets it."""
-    pdf = request.billing.request("GET", f"{_path(number)}/pdf")
-    headers = {
-        "Content-Disposition": pdf.headers["Content-Disposition"],
-        "Content-Security-Policy": _PDF_POLICY,
-    }
-    return Response(pdf.body, media_type="application/pdf", headers=headers)
+    return pass_on_pdf(request.billing.request("GET", f"{_path(number)}/pdf"))
 
 
 @SCREEN.post("/{number}/void", Role.BILLING)

@@ -8,6 +8,7 @@ from functools import partial
 from fastapi.responses import Response
 from msgspec import Struct
 
+from services.console.customer_emails_page import read_switches, save_customer_emails, show_customer_emails
 from services.console.people import Role
 from services.console.screen import Match, Screen
 from services.console.seller_page import save_seller, show_seller
@@ -19,6 +20,8 @@ from shared.user_input.words import matches
 SCREEN = Screen("system", position=8, shortcut="y")
 SCREEN.get("/seller")(show_seller)
 SCREEN.post("/seller", Role.BILLING)(save_seller)
+SCREEN.get("/emails")(show_customer_emails)
+SCREEN.post("/emails", Role.BILLING)(save_customer_emails)
 
 _RUNBOOKS = "https://github.com/garant/garant/blob/main/docs/operations/runbooks"
 _MAILBOX_GUIDE = "https://github.com/garant/garant/blob/main/docs/how-to/mailbox.md"
@@ -112,6 +115,7 @@ def show(request: StaffRequest) -> Response:
         services=services,
         agents=sorted(agents, key=lambda one: one.location),
         is_well=is_well,
+        emails=None if health["billing"].state == "away" else read_switches(request),
         runbooks=_RUNBOOKS,
         dashboards=request.console.settings.dashboards_url,
     )
@@ -169,7 +173,7 @@ def _problems(request: RequestContext, health: ServiceHealth, metrics: Sequence[
 @SCREEN.search
 def find_service(request: RequestContext, text: str) -> Iterator[Match]:
     """The services by name, and the pages of settings."""
-    for page in ("seller", "mailbox"):
+    for page in ("seller", "mailbox", "emails"):
         if matches(text, request.locale.text(page)):
             yield Match(request.locale.text(page), f"/system/{page}")
     for service in SERVICES:

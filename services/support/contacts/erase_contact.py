@@ -20,7 +20,7 @@ import structlog
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, update
 
-from services.support.email.outbox import erase_recipient
+from services.support.email.outbox import erase_recipient, erase_statements
 from services.support.inbox.message_queries import get_message
 from services.support.inbox.message_store import lock_inbox
 from services.support.sign_in.end_access import end_access
@@ -137,6 +137,7 @@ def _erase(
         for ticket in sorted(_tickets_of(connection, naming)):
             remove_people(connection, ticket, its_addresses)
         _empty_notes(connection, threads)
+        erase_statements(connection, _accounts_with_subjects(connection, its_tickets))
         erased = ErasedContact(
             contact=contact,
             addresses=connection.execute(delete(addresses).where(addresses.c.contact == contact)).rowcount,
@@ -238,6 +239,15 @@ def _empty_notes(connection: Connection, threads: Iterable[str]) -> None:
         its_notes = select(notes.c.note).where(notes.c.ticket.in_(some))
         connection.execute(delete(note_attachments).where(note_attachments.c.note.in_(its_notes)))
         connection.execute(update(notes).where(notes.c.ticket.in_(some)).values(text=None))
+
+
+def _accounts_with_subjects(connection: Connection, its_tickets: Iterable[str]) -> set[str]:
+    c = tickets.c
+    return {
+        account
+        for some in _batches(its_tickets)
+        for account in connection.scalars(select(c.account).where(c.ticket.in_(some), c.subject.is_not(None)))
+    }
 
 
 def _empty_subjects(connection: Connection, its_tickets: Iterable[str]) -> int:

@@ -245,6 +245,18 @@ def erase_recipient(connection: Connection, contact: str) -> int:
     return connection.execute(erased).rowcount
 
 
+def erase_statements(connection: Connection, accounts: Collection[str]) -> None:
+    """Erase the text of the emails with statements to the accounts, whoever got them: a statement has the
+    customer's address, and the subjects of everybody's tickets. Those that wait are not sent."""
+    theirs = _columns.account.in_(accounts), _columns.purpose == "statement", _columns.data.is_not(None)
+    connection.execute(
+        update(outgoing_emails)
+        .where(*theirs, _columns.state == "waiting")
+        .values(state="cancelled", next_attempt_at=None, reason=ERASED)
+    )
+    connection.execute(update(outgoing_emails).where(*theirs).values(data=None))
+
+
 def resend_email(connection: Connection, email: str, clock: Clock) -> None:
     """Send a refused or bounced email again, because staff say so. Raises NotFound, and InvalidRequest if it
     is in another state, or if its text was erased."""

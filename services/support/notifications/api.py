@@ -11,6 +11,7 @@ from sqlalchemy import Engine
 
 from services.support.api_fields import ID
 from services.support.contacts.erase_contact import erase_emails
+from services.support.email.outbox import erase_statements
 from services.support.notifications.invoice_emails import (
     invoice_recipient,
     list_deliveries,
@@ -67,9 +68,10 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
     @routes.delete("/accounts/{account}/invoice-emails")
     def erase_invoices(account: Annotated[str, Path(pattern=ID)]) -> ErasedEmails:
         """Erase address and text of every email with an invoice to an account; those that wait are not sent.
-        What stays says when each was sent."""
+        What stays says when each was sent. The text of its statements is erased, too."""
         contact = invoice_recipient(account)
         with write_transaction(engine) as connection:
+            erase_statements(connection, [account])
             return ErasedEmails(contact=contact, emails=erase_emails(connection, contact))
 
     @routes.get("/notifications/pending")

@@ -7,13 +7,16 @@ from typing import Annotated
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine, select
 
+from services.support.notifications.customer_emails import queue_credit_emails, queue_statement_emails
+from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import read_own_subjects
-from shared.database import read_transaction
+from shared.customer_emails import CreditEmail, QueuedEmails, StatementEmail
+from shared.database import Clock, read_transaction, write_transaction
 from shared.http import AnyId
 
 
-def statement_routes(engine: Engine) -> APIRouter:
+def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
     """The routes."""
     routes = APIRouter(tags=["notifications"])
 
@@ -25,5 +28,17 @@ def statement_routes(engine: Engine) -> APIRouter:
         query = select(tickets).where(c.account == account, c.ticket.in_(ticket))
         with read_transaction(engine) as connection:
             return read_own_subjects(connection, account, connection.execute(query).all())
+
+    @routes.post("/statement-emails")
+    def queue_statement(body: StatementEmail) -> QueuedEmails:
+        """Email a statement to the contacts who read its language. Each gets that of a month once."""
+        with write_transaction(engine) as connection:
+            return queue_statement_emails(connection, settings, body, clock())
+
+    @routes.post("/credit-emails")
+    def queue_credits(body: CreditEmail) -> QueuedEmails:
+        """Email an account's contacts what is new about its credits."""
+        with write_transaction(engine) as connection:
+            return queue_credit_emails(connection, settings, body, clock())
 
     return routes

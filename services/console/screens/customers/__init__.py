@@ -7,6 +7,7 @@ from services.console.screens.customers import (
     customer_list,
     import_customers,
     quotas,
+    statements,
     subscriptions,
 )
 from services.console.screens.customers.screen import SCREEN
@@ -19,5 +20,6 @@ __all__ = [
     "customer_list",
     "import_customers",
     "quotas",
+    "statements",
     "subscriptions",
 ]

@@ -80,6 +80,7 @@ def show(request: StaffRequest, account: str) -> Response:
             "invoices": _rows(
                 billing.get, "/invoices", account=account, newest_first=True, limit=_SHOWN_MOST
             ),
+            "statements": _rows(billing.get, f"/accounts/{quote_path(account)}/statements"),
             "contacts": _rows(support.get, "/contacts", account=account),
             "quotas": _rows(support.get, f"/accounts/{quote_path(account)}/quotas"),
             "tickets": _rows(support.get, "/tickets", account=account, limit=_SHOWN_MOST),
@@ -122,6 +123,10 @@ def show(request: StaffRequest, account: str) -> Response:
         wording=BudgetWording(request.locale.language),
         credits=rows["credits"],
         invoices=rows["invoices"],
+        statements=[
+            one | {"name": request.locale.month(date.fromisoformat(f"{one['month']}-01"))}
+            for one in rows["statements"][: _MONTHS + 1]
+        ],
         contacts=rows["contacts"],
         tickets=rows["tickets"],
         measuring=found["measuring"],

@@ -1,0 +1,1 @@
+"""The emails with statements and about credits."""

@@ -1,0 +1,126 @@
+"""Emails an account when credits are approved, revised, or wait to be claimed.
+
+The queue only names the credits. The email has them as they stand when it is written, and support leaves out
+what it has told before.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from datetime import date
+from typing import Any
+
+from sqlalchemy import Connection, Engine, Row, delete, select, update
+
+from services.billing.credit_balances import CreditBalance, compute_balances
+from services.billing.credit_ledger import read_entries
+from services.billing.find_credits import credit_subscription
+from services.billing.invoice_draft import credit_day
+from services.billing.statements.credits import is_under_review
+from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
+from services.billing.statements.emails.switches import find_switched_on
+from services.billing.statements.emails.tables import credit_queue
+from services.billing.statements.wording import name_credit, statement_locale
+from services.billing.subscription_state import Subscription
+from services.billing.subscriptions import read_subscriptions
+from shared.calendar import day_start, local_date, next_month
+from shared.credit_periods import period_dates
+from shared.customer_emails import MOST_CREDITS, AnnouncedCredit, CreditEmail
+from shared.database import Clock, read_transaction, write_transaction
+from shared.locale import LANGUAGES
+from shared.support_client import SupportClient
+from shared.time import parse_instant
+
+_c = credit_queue.c
+
+
+async def send_next_credits(engine: Engine, zone: str, support: SupportClient, clock: Clock) -> bool:
+    """Hands the credits of the next account to support. Returns False where none is due. Raises
+    SupportAway."""
+    rows = await asyncio.to_thread(_take_next, engine, clock())
+    if not rows:
+        return False
+    email = await asyncio.to_thread(_write_email, engine, rows, zone, clock())
+    if email.credits:
+        await hand_over(support, "/credit-emails", email.account, email)
+    await asyncio.to_thread(_remove, engine, rows)
+    return True
+
+
+def _take_next(engine: Engine, now: int) -> Sequence[Row[Any]]:
+    """Two instances may take the same rows: support writes one email all the same."""
+    with read_transaction(engine) as connection:
+        due = select(_c.account).where(_c.next_attempt_at <= now).order_by(_c.next_attempt_at).limit(1)
+        its = select(credit_queue).where(_c.account == due.correlate(None).scalar_subquery())
+        rows = connection.execute(its.order_by(_c.sequence).limit(MOST_CREDITS)).all()
+    if rows:
+        with write_transaction(engine) as connection:
+            of_account = update(credit_queue).filter_by(account=rows[0].account)
+            connection.execute(of_account.values(next_attempt_at=now + ATTEMPT_MS))
+    return rows
+
+
+def _remove(engine: Engine, rows: Sequence[Row[Any]]) -> None:
+    with write_transaction(engine) as connection:
+        connection.execute(delete(credit_queue).where(_c.sequence.in_([one.sequence for one in rows])))
+
+
+def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int) -> CreditEmail:
+    before = {one.credit: one.approved_before for one in reversed(rows)}
+    today = local_date(now, zone)
+    with read_transaction(engine) as connection:
+        subscriptions = read_subscriptions(connection, list({credit_subscription(one) for one in before}))
+        credits = [
+            _announce(one, subscriptions[one.subscription], before[one.credit], zone)
+            for one in _without_history(connection, list(subscriptions), zone)
+            if one.credit in before
+            and one.account == subscriptions[one.subscription].started.account
+            and _is_worth_telling(one, today)
+        ]
+    return CreditEmail(account=rows[0].account, credits=credits)
+
+
+def _without_history(connection: Connection, subscriptions: Sequence[str], zone: str) -> list[CreditBalance]:
+    """The credits but those for time before their subscription was entered, and for months that ended before
+    the emails were switched on."""
+    switch = find_switched_on(connection, "credits")
+    if switch is None:
+        return []
+    entered_at, recent = read_entered_at(connection, subscriptions), []
+    for balance in compute_balances(read_entries(connection, *subscriptions)):
+        if (first_day := credit_day(balance.period, zone)) is None:
+            continue
+        dates = period_dates(balance.period)
+        ends_at = day_start(dates[1] if dates else next_month(first_day), zone)
+        arose_at = ends_at - 1 if dates else parse_instant(balance.period)
+        if ends_at > switch.done_until and arose_at >= entered_at[balance.subscription]:
+            recent.append(balance)
+    return recent
+
+
+def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
+    """A held credit that must be claimed is: its last day does not wait for the release."""
+    is_lost = balance.status_on(today) == "expired" or 0 < balance.granted == balance.written_off
+    return not (balance.incomplete or balance.held or is_lost)
+
+
+def _announce(balance: CreditBalance, subscription: Subscription, before: int, zone: str) -> AnnouncedCredit:
+    outcome = "open" if balance.open > 0 else "to-take-back" if balance.open < 0 else "settled"
+    if outcome == "open" and subscription.ends_on is not None:
+        outcome = "forfeits" if balance.forfeits else "ending"
+    return AnnouncedCredit(
+        credit=balance.credit,
+        subscription=balance.subscription,
+        revision=max(balance.revisions),
+        names={
+            one: name_credit(balance.credit, {}, balance.currency, statement_locale(one), zone)[0]
+            for one in LANGUAGES
+        },
+        currency=balance.currency,
+        total=None if is_under_review(balance) else balance.granted,
+        approved_before=before,
+        must_be_claimed=balance.is_unclaimed,
+        claim_until=balance.claim_until,
+        outcome=outcome,
+    )

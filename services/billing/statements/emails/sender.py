@@ -1,0 +1,94 @@
+"""The task that hands both emails to support, one at a time, and leaves time for billing's other work."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+
+import structlog
+from sqlalchemy import Engine, func, select
+from sqlalchemy.exc import SQLAlchemyError
+
+from services.billing import metrics
+from services.billing.parties import InvoicingRules
+from services.billing.settings import BillingSettings
+from services.billing.startup_gate import StartupGate
+from services.billing.statements.emails.credits import send_next_credits
+from services.billing.statements.emails.handover import OutboxBusy
+from services.billing.statements.emails.statements import (
+    find_ended_month,
+    queue_ended_months,
+    send_next_statement,
+)
+from services.billing.statements.emails.switches import read_switches
+from services.billing.statements.emails.tables import credit_queue, statement_queue
+from services.billing.statements.sources import Sources, StatusAway
+from shared.database import Clock, read_transaction
+from shared.errors import Unavailable
+from shared.support_client import SupportAway
+from shared.time import SECOND
+
+log = structlog.get_logger()
+
+_ROUND_S = 60.0
+_LONGEST_REST_S = 2.0
+_OLDEST = select(
+    *(select(func.min(one.c.due_at)).scalar_subquery() for one in (statement_queue, credit_queue))
+)
+
+
+async def send_customer_emails(
+    engine: Engine,
+    current: Callable[[], BillingSettings],
+    sources: Sources,
+    gate: StartupGate,
+    clock: Clock,
+    beat: Callable[[], None],
+) -> None:
+    """Runs until it is cancelled or the database fails. Several instances may run at once."""
+    await gate.wait(beat)
+    while True:
+        beat()
+        if not await send_due_emails(engine, current().rules, sources, clock, beat):
+            await asyncio.sleep(min(current().issue_every_s, _ROUND_S))
+
+
+async def send_due_emails(
+    engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock, beat: Callable[[], None]
+) -> bool:
+    """One round. Returns whether the next should follow at once. Raises what the database raises."""
+    if not await asyncio.to_thread(_look_for_work, engine, rules.zone, clock()):
+        return False
+    ends_at = time.monotonic() + _ROUND_S
+    while (began_at := time.monotonic()) < ends_at:
+        beat()
+        try:
+            if not (
+                await send_next_credits(engine, rules.zone, sources.support, clock)
+                or await send_next_statement(engine, rules, sources, clock)
+            ):
+                return False
+        except (SupportAway, StatusAway) as error:
+            say = log.info if isinstance(error, OutboxBusy) else log.warning
+            say("billing.customer-emails.waiting", reason=str(error))
+            return False
+        except Unavailable as error:
+            log.warning("billing.customer-emails.put-off", reason=str(error))
+        except SQLAlchemyError:
+            raise
+        except Exception as error:  # one customer's email must not stop everybody's invoices
+            log.error("billing.customer-emails.failed", exc_info=error)
+        await asyncio.sleep(min(time.monotonic() - began_at, _LONGEST_REST_S))
+    return True
+
+
+def _look_for_work(engine: Engine, zone: str, now: int) -> bool:
+    """Queues the statements of a month that has ended, and returns whether any email may be due."""
+    with read_transaction(engine) as connection:
+        has_ended = find_ended_month(read_switches(connection).get("statements"), zone, now) is not None
+        oldest = min((one for one in connection.execute(_OLDEST).one() if one is not None), default=now + 1)
+    metrics.CUSTOMER_EMAILS_OLDEST.set(max(now - oldest, 0) // SECOND)
+    if has_ended:
+        queue_ended_months(engine, zone, now)
+    return has_ended or oldest <= now

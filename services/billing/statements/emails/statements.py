@@ -1,0 +1,145 @@
+"""Emails each account its statement, once a month.
+
+All accounts are queued when a month has ended, and only then, so a month that is restated or read again is
+not sent again. Each waits in the queue until its month is closed and its credits are booked.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from base64 import b64encode
+from datetime import date
+from typing import Any
+from urllib.parse import urlencode
+
+import structlog
+from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
+
+from services.billing.parties import InvoicingRules
+from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
+from services.billing.statements.emails.switches import find_switched_on, lock_switches
+from services.billing.statements.emails.tables import email_switches, statement_queue
+from services.billing.statements.months import AccountMonths, read_account_months
+from services.billing.statements.pdf import render_statement
+from services.billing.statements.sources import Sources
+from services.billing.statements.statement import gather_statement
+from services.billing.tables import import_holds, invoice_starts, subscriptions
+from shared.calendar import day_start, local_date, month_of, next_month
+from shared.customer_emails import StatementEmail
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import Unavailable
+from shared.locale import LANGUAGES, Language
+from shared.support_client import REFUSED, SupportClient
+from shared.time import DAY, HOUR, MINUTE
+
+log = structlog.get_logger()
+
+_AFTER_END_MS = HOUR
+"""A month without a promise of uptime is never closed; this is for its last tickets to arrive."""
+_GIVE_UP_MS = 45 * DAY
+_LONGEST_PAUSE_MS = 6 * HOUR
+_c = statement_queue.c
+
+
+def find_ended_month(switch: Row[Any] | None, zone: str, now: int) -> tuple[date, int] | None:
+    """The first month that has ended and is not queued yet, and when it ended (ms)."""
+    if switch is None or not switch.is_on:
+        return None
+    month = month_of(local_date(switch.done_until, zone))
+    ends_at = day_start(next_month(month), zone)
+    return (month, ends_at) if ends_at <= now else None
+
+
+def queue_ended_months(engine: Engine, zone: str, now: int) -> None:
+    with write_transaction(engine) as connection:
+        lock_switches(connection)
+        while ended := find_ended_month(find_switched_on(connection, "statements"), zone, now):
+            month, ends_at = ended
+            due_at = literal(ends_at + _AFTER_END_MS, _c.due_at.type)
+            rows = select(subscriptions.c.account, literal(month), due_at, due_at.label("next"))
+            # After a change of the time zone, a month may end twice.
+            new = subscriptions.c.account.not_in(select(_c.account).where(_c.month == month))
+            rows = rows.where(new).group_by(subscriptions.c.account)
+            connection.execute(insert(statement_queue).from_select(list(_c), rows))
+            connection.execute(update(email_switches).filter_by(kind="statements").values(done_until=ends_at))
+
+
+async def send_next_statement(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> bool:
+    """Hands the next statement that is due to support, or puts it off. Returns False where none is due.
+    Raises SupportAway and Unavailable."""
+    taken = await asyncio.to_thread(_take_next, engine, clock())
+    if taken is None:
+        return False
+    account, month, is_ready = taken
+    if not is_ready:
+        return True
+    if languages := await _fetch_languages(sources.support, account):
+        statement = await gather_statement(engine, rules, sources, account, month, clock)
+        if statement.provisional or statement.subjects is None:
+            raise Unavailable(f"the statement of {account} for {statement.month} is not complete yet")
+        for language in languages:
+            pdf = b64encode(await asyncio.to_thread(render_statement, statement, language))
+            email = StatementEmail(account=account, month=month, language=language, pdf=pdf)
+            await hand_over(sources.support, "/statement-emails", account, email)
+    await asyncio.to_thread(_remove, engine, account, month)
+    return True
+
+
+def _take_next(engine: Engine, now: int) -> tuple[str, date, bool] | None:
+    """The account and month, and whether that statement is to be sent now."""
+    with read_transaction(engine) as connection:
+        due = select(statement_queue).where(_c.next_attempt_at <= now).order_by(_c.next_attempt_at)
+        row = connection.execute(due.limit(1)).first()
+        if row is None:
+            return None
+        known = read_account_months(connection, row.account)
+        is_wanted = _was_customer(connection, known, row.month)
+    due_at = max(row.due_at, known.closes_at(row.month))
+    if not is_wanted or now > due_at + _GIVE_UP_MS:
+        if is_wanted:
+            log.error("billing.statement-email.given-up", account=row.account, month=f"{row.month:%Y-%m}")
+        _remove(engine, row.account, row.month)
+        return row.account, row.month, False
+    is_ready = known.is_final(row.month, local_date(now, known.versions.zone))
+    pause = min(max((now - due_at) // 4, ATTEMPT_MS if is_ready else MINUTE), _LONGEST_PAUSE_MS)
+    next_attempt_at = now + pause if is_ready else max(now, due_at) + pause
+    with write_transaction(engine) as connection:
+        unchanged = update(statement_queue).filter_by(**row._asdict())  # or another instance has it
+        is_ours = connection.execute(
+            unchanged.values(due_at=due_at, next_attempt_at=next_attempt_at)
+        ).rowcount
+    return row.account, row.month, is_ready and bool(is_ours)
+
+
+def _was_customer(connection: Connection, known: AccountMonths, month: date) -> bool:
+    """Whether any subscription in service was here before the month ended. One that came from another
+    system must have been here from the month's first day, or from its own."""
+    in_service, zone = known.in_service(month), known.versions.zone
+    ids = [one.id for one in in_service]
+    entered_at = read_entered_at(connection, ids)
+    marks = (
+        select(one.c.subscription).where(one.c.subscription.in_(ids))
+        for one in (import_holds, invoice_starts)
+    )
+    moved_in = set(connection.scalars(union(*marks)))
+    return any(
+        entered_on <= max(month, one.started.starts_on)
+        if one.id in moved_in
+        else entered_on < next_month(month)
+        for one in in_service
+        for entered_on in [local_date(entered_at[one.id], zone)]
+    )
+
+
+async def _fetch_languages(support: SupportClient, account: str) -> list[Language]:
+    """Those of the contacts who get the statement."""
+    status, contacts = await support.request("GET", f"/contacts?{urlencode({'account': account})}")
+    if status in REFUSED:  # no contact can have such an account
+        return []
+    read = {one["language"] for one in contacts if one["notifications"] and one["addresses"]}
+    return [one for one in LANGUAGES if one in read]
+
+
+def _remove(engine: Engine, account: str, month: date) -> None:
+    with write_transaction(engine) as connection:
+        connection.execute(delete(statement_queue).filter_by(account=account, month=month))

@@ -1,0 +1,20 @@
+"""A customer's monthly statements."""
+
+from __future__ import annotations
+
+from fastapi.responses import Response
+
+from services.console.pdf_response import pass_on_pdf
+from services.console.screens.customers.screen import SCREEN
+from services.console.staff_request import StaffRequest
+from shared.api_client import quote_path
+
+_TIMEOUT_S = 30.0
+"""Billing asks two other services, and others' documents may be typeset first."""
+
+
+@SCREEN.get("/{account}/statements/{month}.pdf")
+def show_statement(request: StaffRequest, account: str, month: str) -> Response:
+    """The statement as the customer gets it."""
+    path = f"/accounts/{quote_path(account)}/statements/{quote_path(month)}/pdf"
+    return pass_on_pdf(request.billing.request("GET", path, timeout_s=_TIMEOUT_S))

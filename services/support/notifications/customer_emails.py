@@ -1,0 +1,141 @@
+"""Emails with statements and about credits, which billing asks for. They go to the contacts who want
+notifications, and billing may ask any number of times: what was told is not told again."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import structlog
+from sqlalchemy import Connection, Row, func, select
+
+from services.support.contacts.contacts import Contact, Recipient, list_notified_contacts
+from services.support.email.compose_email import AttachedFile, HeaderInjection
+from services.support.email.outbox import queue_email
+from services.support.email.render_email import render_email
+from services.support.email.write_email import write_email
+from services.support.notifications.pending_notifications import make_id
+from services.support.settings import SupportSettings
+from services.support.tables import announced_credits, outgoing_emails
+from services.support.translations import email_locale
+from shared.customer_emails import AnnouncedCredit, CreditEmail, QueuedEmails, StatementEmail
+from shared.database import lock_name, upsert
+from shared.email_address import InvalidAddress
+from shared.locale import Locale
+from shared.money import format_amount
+
+log = structlog.get_logger()
+
+MOST_WAITING = 50
+"""The outbox is a queue: a warning about a deadline must not wait behind a month's statements."""
+_BUSY = QueuedEmails(queued=0, is_busy=True)
+
+
+def queue_statement_emails(
+    connection: Connection, settings: SupportSettings, statement: StatementEmail, now: int
+) -> QueuedEmails:
+    """Queues them in the caller's transaction."""
+    if _is_busy(connection, now):
+        return _BUSY
+    lock_name(connection, "contacts")  # nobody may be erased while an email to them is written
+    month = f"{statement.month:%Y-%m}"
+    values = {"month": email_locale(statement.language).month(statement.month)}
+    file = AttachedFile(f"statement-{month}.pdf", statement.pdf)
+    queued = [
+        _queue(connection, settings, "statement", month, contact, values, now, (file,))
+        for contact in list_notified_contacts(connection, statement.account)
+        if contact.language == statement.language
+    ]
+    return QueuedEmails(queued=sum(queued))
+
+
+def queue_credit_emails(
+    connection: Connection, settings: SupportSettings, email: CreditEmail, now: int
+) -> QueuedEmails:
+    """Queues one for each contact in the caller's transaction, unless nothing is new."""
+    if _is_busy(connection, now):
+        return _BUSY
+    lock_name(connection, "contacts")
+    c = announced_credits.c
+    rows = connection.execute(
+        select(announced_credits).where(c.credit.in_([one.credit for one in email.credits]))
+    )
+    told = {row.credit: row for row in rows}
+    news = [one for one in email.credits if _is_news(one, told.get(one.credit))]
+    contacts = list_notified_contacts(connection, email.account)
+    if not news or not contacts:
+        return QueuedEmails(queued=0)
+    for one in news:
+        upsert(connection, announced_credits, one.model_dump(include=set(c.keys())))
+    key = make_id(" ".join(f"{one.credit}/{one.revision}/{one.must_be_claimed}/{one.total}" for one in news))
+    queued = 0
+    for contact in contacts:
+        locale = email_locale(contact.language)
+        last_days = [
+            one.claim_until for one in news if one.must_be_claimed and one.claim_until and one.total != 0
+        ]
+        values = {
+            "credits": [_credit_values(one, told.get(one.credit), locale) for one in news],
+            "claim_until": locale.day(min(last_days)) if last_days else "",
+        }
+        queued += _queue(connection, settings, "credit", key, contact, values, now)
+    return QueuedEmails(queued=queued)
+
+
+def _is_news(credit: AnnouncedCredit, told: Row[Any] | None) -> bool:
+    if told is None:
+        return credit.total != credit.approved_before
+    if credit.revision < told.revision:  # billing was restored, and books its credits again
+        return False
+    was_claimed = told.must_be_claimed and not credit.must_be_claimed and credit.total != 0
+    return bool(was_claimed or credit.total != told.total)
+
+
+def _credit_values(credit: AnnouncedCredit, told: Row[Any] | None, locale: Locale) -> dict[str, Any]:
+    def money(amount: int | None) -> str:
+        return "" if amount is None else locale.money(format_amount(amount), credit.currency)
+
+    before = credit.approved_before if told is None else told.total
+    return {
+        "name": credit.names[locale.language],
+        "subscription": credit.subscription,
+        "total": money(credit.total),
+        "before": money(before) if before and credit.total not in (before, None) else "",
+        "is_withdrawn": credit.total == 0,
+        "must_be_claimed": credit.must_be_claimed and credit.total != 0,
+        "claim_until": locale.day(credit.claim_until) if credit.claim_until else "",
+        "outcome": credit.outcome,
+    }
+
+
+def _is_busy(connection: Connection, now: int) -> bool:
+    c = outgoing_emails.c
+    due = c.state == "waiting", c.next_attempt_at <= now, c.purpose.in_(("statement", "credit"))
+    return connection.execute(select(func.count()).where(*due)).scalar_one() >= MOST_WAITING
+
+
+def _queue(
+    connection: Connection,
+    settings: SupportSettings,
+    purpose: str,
+    key: str,
+    contact: Contact,
+    values: Mapping[str, Any],
+    now: int,
+    files: tuple[AttachedFile, ...] = (),
+) -> bool:
+    """Whether the email is new, and can be sent to that address."""
+    id = f"{purpose}/{key}/{make_id(contact.contact)}"
+    about_us = {"vendor": settings.vendor, "product": settings.product, "support_address": settings.address}
+    rendered = render_email(
+        purpose,
+        contact.language,
+        {"name": contact.name, "portal_url": settings.portal_url, **about_us, **values},
+    )
+    to = Recipient(contact.addresses[0], contact.name, contact.language, contact.contact)
+    email = write_email(settings, purpose, id, to, rendered, now, attachments=files)
+    try:
+        return queue_email(connection, id, purpose, email, contact=contact.contact, account=contact.account)
+    except (InvalidAddress, HeaderInjection) as error:
+        log.error("notification.invalid_address", email=id, contact=contact.contact, error=str(error))
+        return False

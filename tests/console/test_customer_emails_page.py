@@ -1,0 +1,28 @@
+"""The emails to customers are switched in the console and on the command line, and System shows how."""
+
+from services.billing.api import build_api
+from services.billing.tables import BILLING_DATABASE
+from tests.billing.helper import RULES
+from tests.commands.helper import TOKEN, garant, garant_json, serve_api
+from tests.console.console import form_token, new_console, sign_in
+from tests.databases import migrated_database
+from tests.status.helper import clock
+
+
+def test_the_page_and_the_command_set_the_same_switches(tmp_path, clean_environment):
+    with (
+        migrated_database("sqlite", tmp_path, BILLING_DATABASE) as engine,
+        serve_api(build_api(engine, RULES, TOKEN, clock(), list, list), "billing"),
+    ):
+        browser = new_console(tmp_path, clock())
+        sign_in(browser, "bruno")
+        form = {"form": form_token(browser.get("/system/emails").text), "credits": "on"}
+        browser.post("/system/emails", data=form)
+        switches = garant_json("customer emails")
+        assert (switches["statements"]["on"], switches["credits"]["on"]) == (False, True)
+        assert switches["statements"]["author"] == "bruno"
+
+        garant("customer emails --statements on --credits off")
+        page = browser.get("/system").text
+        assert "Monthly statements: on" in page
+        assert "Credits: off" in page
