@@ -20,7 +20,8 @@ class CreditTotals:
         self._projection = projection
         self._results = Results()
         self._corrections: list[DowntimeCorrected] = []
-        self._rejected = 0
+        self.rejections: list[str] = []
+        """Why events were rejected."""
 
     def apply(self, offset: int, data: bytes, decoded: DecodedEntry | None) -> None:
         """Applies the next entry, like `SlaProjection.apply`."""
@@ -28,7 +29,8 @@ class CreditTotals:
         emitted, is_accepted = apply_entry(self._projection, offset, data, entry)
         for event in emitted:
             self._results.add(event)
-            self._rejected += isinstance(event, EventRejected)
+            if isinstance(event, EventRejected):
+                self.rejections.append(f"event {offset + 1}: {event.reason}")
         if is_accepted and entry is not None and isinstance(entry.event, DowntimeCorrected):
             self._corrections.append(entry.event)
 
@@ -49,8 +51,6 @@ class CreditTotals:
             if corrections := [one for one in self._corrections if one.imported is imported]:
                 yield f"\n{heading}"
                 yield from _columns((one.target, one.state, _span(one, zone)) for one in corrections)
-        if self._rejected:
-            yield f"\nEvents that were rejected and do not count: {self._rejected}. Replay without --credits."
 
 
 def describe_credits(credits: Sequence[Credit]) -> Iterator[str]:

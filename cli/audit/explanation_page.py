@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from itertools import groupby
@@ -104,11 +105,24 @@ def _states(console: Console, found: Explanation) -> None:
         style = {"down": "red", "up": "green"}.get(period.state, "yellow")
         times = (format_local_time(at, found.zone) for at in (period.starts_at, period.ends_at))
         length = format_duration(period.ends_at - period.starts_at)
-        table.add_row(period.target, Text(period.state, style), *times, length)
+        state = "\n".join([period.state, *_sources(found, period)])
+        table.add_row(period.target, Text(state, style), *times, length)
     _show(console, table)
     if (left := len(found.target_periods) - len(shown)) > 0:
         _lines(console, [f"and {left} more (--json shows all)"])
     _lines(console, (_reason(period, found.zone) for period in shown if period.because))
+
+
+def _sources(found: Explanation, period: TargetPeriod) -> Iterator[str]:
+    """Marks a state that no probe has decided."""
+    stated_ms: Counter[str] = Counter()
+    for one in found.stated_times:
+        if one.target == period.target:
+            stated_ms[one.source] += max(
+                min(one.ends_at, period.ends_at) - max(one.starts_at, period.starts_at), 0
+            )
+    for source, ms in (+stated_ms).items():
+        yield f"({source})" if ms == period.ends_at - period.starts_at else f"(partly {source})"
 
 
 def _reason(period: TargetPeriod, zone: str) -> str:

@@ -119,6 +119,11 @@ def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_t
             totals = CreditTotals(projection)
             for offset, (entry, decoded) in enumerate(_entries(progress.count(lines))):
                 totals.apply(offset, entry, decoded)
+            if totals.rejections:  # no total without them could be trusted
+                raise InvalidLine(
+                    f"{totals.rejections[0]}. If this file is evidence, it was changed: use the original. "
+                    "Without --credits, all events are printed, also the rejections."
+                )
             out.write(totals.describe().encode())
         else:
             out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines)))

@@ -23,6 +23,7 @@ from starlette.middleware.gzip import GZipMiddleware
 from services.console.assets import Assets
 from services.console.browser_security import BrowserSecurity
 from services.console.credit_explanations import CreditExplanations
+from services.console.evidence_files import EvidenceFiles
 from services.console.live_updates import LiveUpdates
 from services.console.palette import search_screens
 from services.console.screen import RoleMissing, SignInNeeded, find_screens
@@ -82,6 +83,7 @@ def build_app(
     app.state.console, app.state.live = console, live
     app.state.kafka = kafka
     app.state.explanations, app.state.comparisons = CreditExplanations(kafka), TermsComparisons(kafka)
+    app.state.evidence = EvidenceFiles(kafka)
     registry = CollectorRegistry()
     register_process_metrics(registry, "console")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)

@@ -180,6 +180,29 @@ def test_a_correction_is_shown_with_its_reason_its_author_and_the_revision_it_ca
     assert "the outage when it was credited" in page(CORRECTED)
 
 
+def test_corrected_time_is_marked_also_where_it_has_only_shortened_the_outage() -> None:
+    def stated(start: str, end: str, state: State, imported: bool = False) -> DowntimeCorrected:
+        span = parse_instant(f"2026-10-{start}:00:00.000Z"), parse_instant(f"2026-10-{end}:00:00.000Z")
+        at = parse_instant("2026-11-02T00:00:00.000Z")
+        return DowntimeCorrected("shop", *span, state, "", "anna", at, imported)
+
+    shortened = october_with_outages()
+    shortened[3:3] = [("2026-10-11T06:00:00.000Z", stated("11T04", "11T06", "up"))]
+    assert "(corrected)" in page(shortened)
+
+    history = october_with_outages()
+    both = stated("25T00", "25T20", "down", True), stated("25T02", "25T03", "down")
+    history[-2:-2] = [("2026-10-26T00:00:00.000Z", event) for event in both]
+    found = explanation(history, UPTIME)
+    assert [(one.source, (one.ends_at - one.starts_at) // 3_600_000) for one in found.stated_times] == [
+        ("imported", 2),
+        ("corrected", 1),
+        ("imported", 17),
+    ]
+    assert found.target_periods[-1].because == (), "these votes were about the outage before"
+    assert "(partly corrected)" in page(history, UPTIME)
+
+
 def test_imported_history_is_named_as_such_and_only_its_longest_outages_are_listed() -> None:
     first = parse_instant("2026-10-20T00:00:00.000Z")
     outages = [

@@ -14,8 +14,8 @@ from playwright.sync_api import Browser, Page, expect
 
 from shared.api_client import BILLING, quote_path
 from shared.codec import encode
-from shared.events import Check, CheckOutcome, Event, ProbeResults, TargetDeclared
-from shared.time import DAY, HOUR, Instant, format_instant
+from shared.events import Check, CheckOutcome, DowntimeCorrected, Event, ProbeResults, TargetDeclared
+from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.garant_up import garant_in
 from tests.waiting import eventually
@@ -99,6 +99,27 @@ def test_a_held_credit_is_understood_and_released_by_mouse(page: Page, grant_cre
     expect(page.get_by_text("The data centre had no power.")).to_be_visible()
     (release,) = BILLING.get(f"/credits/{credit['credit']}")["releases"]
     assert release["author"] == "bruno"
+
+
+def test_staff_download_the_evidence_and_see_which_time_was_corrected(
+    page: Page, grant_credit: GrantCredit, installation: dict[str, str], tmp_path: Path
+) -> None:
+    credit = grant_credit()
+    account, end = credit["account"], parse_instant(credit["period"]) + 30 * HOUR
+    longer = DowntimeCorrected(
+        account, Instant(end), Instant(end + DAY), "down", "Cable", "bruno", Instant(end)
+    )
+    (tmp_path / "correction.jsonl").write_bytes(encode(longer))
+    garant_in(installation)("publish", str(tmp_path / "correction.jsonl"))
+    eventually(lambda: BILLING.get(f"/credits/{credit['credit']}")["granted"] != credit["granted"])
+    open_credit(page, credit)
+    expect(page.get_by_text("Corrected by a person: down")).to_be_visible()
+    expect(page.locator(".timeline span.stated")).to_have_text("Corrected")
+    with page.expect_download() as download:
+        page.get_by_role("link", name="Download replay file").click()
+    totals = garant_in(installation)("replay", str(download.value.path()), "--credits")
+    total = BILLING.get(f"/credits/{credit['credit']}")["granted"]
+    assert re.search(f"{credit['credit']} .* CHF +{total}\n", totals)
 
 
 def test_the_held_credits_of_the_list_are_released_together(page: Page, grant_credit: GrantCredit) -> None:

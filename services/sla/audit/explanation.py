@@ -7,6 +7,7 @@ there is no second implementation of the rules here.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Literal
 
 from msgspec import Struct, to_builtins
 from msgspec.structs import replace
@@ -57,6 +58,16 @@ class TargetPeriod(Struct, frozen=True):
     ends_at: Instant
     state: str
     because: tuple[events.Evidence, ...]
+
+
+class StatedTime(Struct, frozen=True):
+    """Time of a target whose state no probe has decided: a person has `corrected` it, or it is `imported`
+    from a former monitor."""
+
+    target: str
+    starts_at: Instant
+    ends_at: Instant
+    source: Literal["corrected", "imported"]
 
 
 class MaintenanceLine(Struct, frozen=True):
@@ -117,6 +128,8 @@ class Explanation(Struct, frozen=True):
     """The time of the month or quarter that its uptime is a share of."""
     forgiven_ms: int = 0
     """Downtime that is not in `down_ms`, because of the terms' minimum or step of an outage."""
+    stated_times: tuple[StatedTime, ...] = ()
+    """Where the `corrections` apply."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -154,7 +167,10 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
             spans = availability_between(view, start, end)
             forgiven_ms = total_ms((a, b) for a, b, state in spans if state is Availability.DOWN) - down_ms
     terms = replace(version.terms, plans={})  # what other customers were promised is not this one's business
-    periods = list(_target_periods(view, replay, shown_from, shown_until))
+    # A correction that has shortened an outage only touches it.
+    corrections = tuple(_corrections(view, replay, start, end, margin=1 if figures is None else 0))
+    stated = tuple(_stated_times(view, replay, shown_from, shown_until))
+    periods = list(_target_periods(view, replay, shown_from, shown_until, stated))
     if figures is None:
         periods = [period for period in periods if period.ends_at >= start and period.starts_at <= end]
     else:
@@ -170,7 +186,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         counted_ms=credit.calculation.get("counted_ms", credit.calculation.get("down_ms", 0)),
         figures=figures,
         target_periods=tuple(periods),
-        corrections=tuple(_corrections(view, replay, start, end)),
+        corrections=corrections,
         maintenance=tuple(_maintenance(view, start, end)),
         terms=terms,
         terms_used=describe_terms(credit.cause, version, view.bridge_ms(start) // HOUR),
@@ -184,6 +200,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         checkpoints=replay.checkpoints,
         measured_ms=measured_ms,
         forgiven_ms=forgiven_ms,
+        stated_times=stated,
     )
 
 
@@ -230,13 +247,16 @@ _STATE = {
 
 
 def _target_periods(
-    view: SubscriptionView, replay: ReplayedCredit, start: int, end: int
+    view: SubscriptionView, replay: ReplayedCredit, start: int, end: int, stated: Sequence[StatedTime]
 ) -> Iterator[TargetPeriod]:
     """Yields each target's states from `start` to `end`."""
     for target in _targets(view, start, end):
         timeline = view.targets.get(target) or Timeline()
         for begins, ends, state in spans_between(timeline, start, end, view.bridge_ms):
-            evidence = _last_evidence(replay.target_events.get(target, []), begins, state)
+            is_stated = any(one.target == target and one.starts_at <= begins < one.ends_at for one in stated)
+            evidence = (
+                () if is_stated else _last_evidence(replay.target_events.get(target, []), begins, state)
+            )
             yield TargetPeriod(target, Instant(begins), Instant(ends), _STATE[state], evidence)
 
 
@@ -285,17 +305,37 @@ def _changes(
 
 
 def _corrections(
-    view: SubscriptionView, replay: ReplayedCredit, start: int, end: int
+    view: SubscriptionView, replay: ReplayedCredit, start: int, end: int, margin: int
 ) -> Iterator[events.DowntimeCorrected]:
     for target in _targets(view, start, end):
         for journalled in replay.target_events.get(target, ()):
             event = journalled.event
-            if (
-                isinstance(event, events.DowntimeCorrected)
-                and event.starts_at < end
-                and event.ends_at > start
+            if isinstance(event, events.DowntimeCorrected) and max(event.starts_at, start - margin) < min(
+                event.ends_at, end + margin
             ):
                 yield event
+
+
+def _stated_times(
+    view: SubscriptionView, replay: ReplayedCredit, start: int, end: int
+) -> Iterator[StatedTime]:
+    """Yields who has the last word on which time: the corrections alone decide that, with "up" for an import.
+    They are taken from the timeline, which may know later ones than the events that were read."""
+    for target in _targets(view, start, end):
+        imported = {
+            (one.event.at, one.event.starts_at, one.event.ends_at)
+            for one in replay.target_events.get(target, ())
+            if isinstance(one.event, events.DowntimeCorrected) and one.event.imported
+        }
+        sources = [
+            replace(one, state="up" if (one.at, one.starts_at, one.ends_at) in imported else "down")
+            for one in view.timeline(target).corrections
+        ]
+        for begins, ends, state in spans_between(Timeline(corrections=sources), start, end, view.bridge_ms):
+            if state is TimelineState.UP:
+                yield StatedTime(target, Instant(begins), Instant(ends), "imported")
+            elif state is TimelineState.DOWN:
+                yield StatedTime(target, Instant(begins), Instant(ends), "corrected")
 
 
 def _maintenance(view: SubscriptionView, start: int, end: int) -> Iterator[MaintenanceLine]:

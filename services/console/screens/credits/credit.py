@@ -7,6 +7,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from services.console.evidence_files import EvidenceFiles, evidence_download
 from services.console.people import Role
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
@@ -19,12 +20,28 @@ from shared.credit_periods import period_dates
 from shared.money import format_amount, parse_amount
 from shared.time import parse_instant
 
+_EVIDENCE_WAIT_S = 5.0
+
 
 @SCREEN.get("/{credit:path}/explanation")
 def show_explanation(request: StaffRequest, credit: str, after: int = 0) -> Response:
     """The part of the page that takes a moment, once there is more than the `after` steps that it shows."""
     record = request.billing.get(address_of(credit))
     return request.render("explanation.html", **add_explanation(request, record, after, may_wait=True))
+
+
+@SCREEN.get("/{credit:path}/evidence")
+def download_evidence(request: StaffRequest, credit: str) -> Response:
+    """The replay file of the credit's customer; while it is being made, a page that asks again."""
+    record = request.billing.get(address_of(credit))
+    files: EvidenceFiles = request.request.app.state.evidence
+    task = files.prepare(record["account"], (credit, record["event"]["revision"]), _EVIDENCE_WAIT_S)
+    if task.evidence is not None:
+        return evidence_download(record["account"], task.evidence)
+    response = request.render("evidence.html", 503 if task.problem else 200, record=record, task=task)
+    if not task.problem:
+        response.headers["Refresh"] = "0"
+    return response
 
 
 @SCREEN.get("/{credit:path}")

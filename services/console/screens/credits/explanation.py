@@ -11,8 +11,8 @@ import msgspec
 from msgspec import Struct
 
 from services.console.credit_explanations import CreditExplanations
+from services.console.page_context import PageContext
 from services.console.screens.credits.timeline import draw_timeline
-from services.console.staff_request import RequestContext
 from services.sla.audit.calculation import calculation_steps
 from services.sla.audit.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.format_values import format_fraction
@@ -43,7 +43,7 @@ class Sum(Struct, frozen=True):
     exact: str
 
 
-def _read_sum(request: RequestContext, credit: Credit) -> Sum:
+def _read_sum(request: PageContext, credit: Credit) -> Sum:
     """The calculation of a credit, in the person's language."""
     calculation = credit.calculation
     days = calculation.get("days")
@@ -54,7 +54,7 @@ def _read_sum(request: RequestContext, credit: Credit) -> Sum:
     return Sum(lines, format_fraction(Fraction(calculation.get("exact", "0"))))
 
 
-def _describe_day(request: RequestContext, credit: Credit, index: int) -> tuple[str, str]:
+def _describe_day(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:
     """Describes what is credited at the rate of one day, and that rate."""
     locale, calculation = request.locale, credit.calculation
     day = calculation["days"][index]
@@ -73,11 +73,11 @@ def _describe_day(request: RequestContext, credit: Credit, index: int) -> tuple[
     return locale.text(f"sum_started_day_{credit.cause}", n=index + 1, day=name), how
 
 
-def _number(request: RequestContext, value: str) -> str:
+def _number(request: PageContext, value: str) -> str:
     return terms_locale(request.locale.language).number(Decimal(value))
 
 
-def _describe_rule(request: RequestContext, credit: Credit) -> tuple[str, str]:
+def _describe_rule(request: PageContext, credit: Credit) -> tuple[str, str]:
     """Describes a credit that is a part of the period's fee, or none any more."""
     locale, calculation = request.locale, credit.calculation
     if calculation["rule"] != "tiers":
@@ -89,14 +89,14 @@ def _describe_rule(request: RequestContext, credit: Credit) -> tuple[str, str]:
     return locale.text(what, percent=percent, uptime=uptime), f"{fee} × {percent}"
 
 
-def _format_fee(request: RequestContext, fee: Fraction, currency: str) -> str:
+def _format_fee(request: PageContext, fee: Fraction, currency: str) -> str:
     """A sum of daily fees has four decimals unless it is a whole number of cents."""
     if (hundredths := fee * 100).denominator == 1:
         return request.locale.money(format_amount(int(hundredths)), currency)
     return f"{currency} {format_fraction(fee)}"
 
 
-def _quote_promise(request: RequestContext, found: Explanation) -> str:
+def _quote_promise(request: PageContext, found: Explanation) -> str:
     """The promise in the words of the SLA page; empty where the terms that apply no longer make it."""
     locale, cause = request.locale, found.credit.cause
     if found.terms == BUILT_IN:  # they have a published page of their own
@@ -106,7 +106,7 @@ def _quote_promise(request: RequestContext, found: Explanation) -> str:
 
 
 def add_explanation(
-    request: RequestContext, record: dict[str, Any], after: int = 0, *, may_wait: bool = False
+    request: PageContext, record: dict[str, Any], after: int = 0, *, may_wait: bool = False
 ) -> dict[str, Any]:
     """What `explanation.html` needs to explain the credit `record`. With `may_wait` it is waited for more
     than the `after` steps that the browser has already."""

@@ -11,7 +11,7 @@ from fractions import Fraction
 
 from msgspec import Struct
 
-from services.console.staff_request import RequestContext
+from services.console.page_context import PageContext
 from services.sla.audit.explanation import Explanation
 from services.sla.audit.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone
@@ -24,7 +24,7 @@ _STEPS = (HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR, DAY, 2 * DAY, 5 * DAY, 
 
 
 class Bar(Struct, frozen=True):
-    """A stretch of a row. `state`: up, down, unmeasured, unknown or credited."""
+    """A stretch of a row. `state`: up, down, unmeasured, unknown, corrected, imported or credited."""
 
     x: float
     width: float
@@ -34,7 +34,7 @@ class Bar(Struct, frozen=True):
 
 
 class Row(Struct, frozen=True):
-    """A target, a location that probed it, or what is credited; `kind` says which."""
+    """A target, what was stated of it, a location that probed it, or what is credited: `kind` says."""
 
     name: str
     kind: str
@@ -60,7 +60,7 @@ class _Scale(Struct, frozen=True):
 
     start: int
     end: int
-    request: RequestContext
+    request: PageContext
 
     def x(self, at: int) -> float:
         clipped = min(max(at, self.start), self.end)
@@ -74,7 +74,7 @@ class _Scale(Struct, frozen=True):
         return Bar(x, round(self.x(end) - x, 3), state, title, label)
 
 
-def draw_timeline(request: RequestContext, explained: ExplainedCredit) -> Timeline:
+def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
     """The picture of what a credit is for. Customers see their servers without our names for them."""
     found = explained.explanation
     periods = found.target_periods
@@ -82,18 +82,28 @@ def draw_timeline(request: RequestContext, explained: ExplainedCredit) -> Timeli
     end = max([found.ends_at, *(one.ends_at for one in periods)])
     scale = _Scale(start, end, request)
     targets = list(dict.fromkeys(period.target for period in periods))
-    rows = []
+    is_staff, rows = request.template_values()["person"] is not None, []
     for number, target in enumerate(targets, 1):
-        name = target if request.session else request.locale.text("your_server", n=number)
+        name = target if is_staff else request.locale.text("your_server", n=number)
         own = [period for period in periods if period.target == target]
         is_month = found.figures is not None  # of which only the other states are known
         up = [scale.bar(start, end, "up")] if is_month else []
         bars = [scale.bar(one.starts_at, one.ends_at, one.state) for one in own]
         rows.append(Row(name, "target", up + bars))
+        rows += _stated_rows(scale, found, target)
         rows += _location_rows(scale, explained, target)
     if credited := list(_credited_days(scale, found)):
         rows.append(Row(request.locale.text("credited"), "credited", credited))
     return Timeline(rows, list(_marks(scale)))
+
+
+def _stated_rows(scale: _Scale, found: Explanation, target: str) -> Iterator[Row]:
+    """Time that a person has corrected has a row with that name, and so has imported time."""
+    for source in ("corrected", "imported"):
+        own = [one for one in found.stated_times if one.target == target and one.source == source]
+        if own:
+            bars = [scale.bar(one.starts_at, one.ends_at, source) for one in own]
+            yield Row(scale.request.locale.text(f"row_{source}"), "stated", bars)
 
 
 def _location_rows(scale: _Scale, explained: ExplainedCredit, target: str) -> Iterator[Row]:

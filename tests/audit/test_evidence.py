@@ -1,0 +1,256 @@
+"""A customer's replay file gives their results, and has nothing of anybody else."""
+
+import json
+import re
+from datetime import date
+from decimal import Decimal
+
+import pytest
+from click.testing import CliRunner
+from msgspec.structs import replace
+
+from cli.audit.replay import journal_entries, replay_lines
+from cli.main import app
+from services.sla.audit.evidence import replay_file
+from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
+from shared import events
+from shared.events.terms import terms_event
+from shared.kafka import Record
+from shared.ordered_producer import partition_of
+from shared.terms import BUILT_IN, BUILT_IN_UPTIME, Plan
+from shared.time import HOUR, Instant
+from shared.topics import JOURNAL
+from tests.oracle.random_histories import history
+from tests.oracle.random_plan_histories import plan_history, plan_support_history
+from tests.oracle.random_support_histories import support_history
+from tests.sla.story import (
+    Story,
+    announced,
+    cancelled,
+    changed,
+    corrected,
+    instant,
+    november,
+    observed,
+    started,
+    state,
+    totals,
+)
+
+OUTAGE = ("2026-11-10 10:00", "2026-11-11 16:00")
+
+
+class Entries:
+    """A journal with these entries in each partition."""
+
+    def __init__(self, *partitions):
+        self._partitions = partitions
+
+    def partition_sizes(self):
+        return dict(enumerate(map(len, self._partitions)))
+
+    def read_partition(self, partition):
+        entries = enumerate(self._partitions[partition])
+        return (Record(partition, offset, 0, None, entry, {}) for offset, entry in entries)
+
+
+def file_of(story, account="A-1"):
+    return make_evidence(Entries(story.entries), account).content.decode()
+
+
+def events_in(text, kind=None):
+    found = [json.loads(line)["event"] for line in text.splitlines()]
+    return [event for event in found if kind in (None, event["type"])]
+
+
+def outcome(lines, account):
+    """The account's totals, months, deadlines and quota, read from what `garant replay` prints."""
+    last = {}
+    for event in map(json.loads, replay_lines(lines)):
+        if event.get("account") != account:
+            continue
+        if "credit" in event:
+            last[event["credit"]] = event["total"] != "0.00" and event["total"]
+        elif "month" in event:
+            figures = event["down_ms"], event["uptime_percent"], event["met"], event.get("quarter")
+            last[event["subscription"], event["month"]] = event["window_ms"] and figures
+        elif "due_at" in event:
+            last[event["ticket"]] = event["type"], event["due_at"]
+        elif "quota_minutes" in event:
+            minutes = event["quota_minutes"], event["used_minutes"]
+            last[event["subscription"], event["year_starts_on"]] = any(minutes) and minutes
+    return {name: value for name, value in last.items() if value}
+
+
+@pytest.mark.parametrize(
+    ("random_history", "seeds"),
+    [
+        (history, range(12)),
+        (plan_history, [*range(12), 176]),
+        (support_history, range(12)),
+        (plan_support_history, [*range(12), 966]),
+    ],
+)
+def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(random_history, seeds):
+    compared = 0
+    for seed in seeds:
+        lines = [json.dumps(line).encode() for line in random_history(seed)]
+        journal = Entries(list(journal_entries(lines)))
+        for account in {json.loads(event).get("account") for event in replay_lines(lines)} - {None}:
+            own = make_evidence(journal, account).content
+            expected = outcome(lines, account)
+            assert outcome(own.splitlines(), account) == expected, seed
+            compared += len(expected)
+            assert not any(b"EventRejected" in event for event in replay_lines(own.splitlines())), seed
+            kept = events_in(own.decode())
+            subscriptions = {one["subscription"] for one in kept if one["type"] == "SubscriptionStarted"}
+            for event in kept:
+                assert event.get("account", account) == account
+                assert event.get("subscription") in {None, *subscriptions}
+                for target in [event.get("target", "server-0"), *(event.get("targets") or ())]:
+                    assert re.fullmatch(r"server-\d+", target)
+    assert compared > len(seeds)
+
+
+def test_the_file_has_no_name_or_word_that_is_not_the_customers():
+    plans = {
+        name: Plan(uptime=replace(BUILT_IN_UPTIME, target_percent=Decimal(percent)))
+        for name, percent in [("gold", "99.9"), ("secret-plan", "99.987"), ("secret-slip", "99.987")]
+    }
+    story = Story().at("2026-11-01 00:00")
+    story.record(
+        terms_event("secret-plan added", date(2026, 1, 1), True, replace(BUILT_IN, plans=plans)),
+        replace(started(targets=["secret-host", "secret-slip"]), plan="secret-slip"),
+        changed("2026-11-01", targets=("secret-host",), plan="gold"),
+        started("secret-subscription", "secret-account", ["secret-host", "secret-other"]),
+        events.TicketOpened("A-1", "secret-subscription", "T-1", "down", "bug", instant("2026-11-01 00:00")),
+        events.WorkLogged("A-1", "T-1", "secret-staff-1", 5, instant("2026-11-01 00:00")),
+        events.TicketOpened("secret-account", None, "secret-ticket", "down", "bug", Instant(story.now)),
+        announced(*OUTAGE, name="secret-project", target="secret-host"),
+        state("2026-11-01 00:00", "down", "secret-slip"),
+        replace(
+            state("2026-11-01 00:00", "down", "secret-host"),
+            because=(events.Evidence("secret-check", "secret-location", "secret-error"),),
+        ),
+    )
+    story.at("2026-12-01 06:00").record(
+        replace(
+            corrected(*OUTAGE, "up", target="secret-host"), reason="secret reason", author="secret-staff"
+        ),
+        events.TargetsObserved(("secret-other", "secret-host"), Instant(story.now)),
+    )
+    text = file_of(story)
+    assert re.findall(r"secret.*|99\.987", text) == []
+    assert list(events_in(text, "TermsPublishedV2")[0]["terms"]["plans"]) == ["gold"]
+    assert {one["target"] for one in events_in(text) if "target" in one} == {"server-1"}
+    [correction] = events_in(text, "DowntimeCorrected")
+    assert (correction["state"], correction["reason"]) == ("up", "Corrected by a person")
+
+
+def test_a_shared_target_is_there_only_for_the_time_in_which_the_customer_had_it():
+    story = Story().at("2026-09-01 00:00")
+    story.record(state("2026-09-01 00:00", "up"), state("2026-09-05 00:00", "down"))
+    story.record(announced("2026-09-07 00:00", "2026-09-08 00:00", "2026-09-01 00:00"))
+    story.at("2026-11-01 00:00").record(started(), cancelled("2026-11-20"))
+    story.at("2026-11-03 00:00").record(state("2026-11-03 00:00", "up"))
+    story.at("2026-12-09 00:00").record(state("2026-12-08 00:00", "down"), observed("2026-12-09 00:00"))
+    story.record(corrected("2026-11-19 00:00", "2026-12-05 00:00", "down"))
+    kept = events_in(file_of(story))
+    times = [
+        one[name]
+        for one in kept
+        for name in ("confirmed_at", "through", "starts_at", "ends_at")
+        if name in one
+    ]
+    assert (min(times), max(times)) == ("2026-10-31T23:00:00.000Z", "2026-11-19T23:00:00.000Z")
+    assert "2026-09" not in file_of(story)
+
+
+def test_a_gap_that_counts_as_down_keeps_the_downtime_on_its_other_side():
+    story = Story().at("2026-10-30 00:00")
+    story.record(started(), state("2026-10-30 00:00", "down"), state("2026-10-31 22:00", "unmeasured"))
+    story.at("2026-11-03 00:00").record(state("2026-11-01 02:00", "down"), state("2026-11-02 01:00", "up"))
+    story.record(observed("2026-11-03 00:00"))
+    [credit] = make_evidence(Entries(story.entries), "A-1").credits
+    assert credit.calculation["down_ms"] == 25 * HOUR
+    assert (
+        min(one["at"] for one in events_in(file_of(story), "TargetStateChanged"))
+        == "2026-10-31T20:59:59.999Z"
+    )
+
+
+def test_what_the_journal_rejected_or_skipped_stays_without_effect():
+    story = november(OUTAGE)
+    story.record(started("S-2", "A-2"), started("S-2", "A-1", price="99000.00"))  # the id is taken
+    source = events.Source("uptime.changes", 0, 7)
+    story.record(observed("2026-11-02 00:00"), source=source)
+    story.record(corrected(*OUTAGE, "up"), source=source)
+    text = file_of(story)
+    assert "S-2" not in text
+    assert events_in(text, "DowntimeCorrected") == []
+
+
+def test_a_year_of_hourly_reports_takes_a_line_a_month():
+    story = Story().at("2026-11-01 00:00")
+    story.record(started(), state("2026-11-01 00:00", "up"))
+    for at in range(story.now, instant("2027-11-02 00:00"), HOUR):
+        story.at(at).record(events.TargetsObserved(("app", "other"), Instant(at)))
+    assert len(file_of(story).splitlines()) <= 3 + 2 * 12 + 1
+
+
+def test_subscriptions_that_the_first_rules_put_into_several_partitions_are_all_there():
+    first, second = november(OUTAGE), Story().at("2026-11-01 00:00")
+    second.record(started("S-2"))
+    second.observe("2026-11-01 00:00", "2026-12-01 00:00", OUTAGE)
+    evidence = make_evidence(Entries(first.entries, [], second.entries), "A-1")
+    assert [one.subscription for one in evidence.credits] == ["S-1", "S-2"]
+
+
+def test_a_file_that_would_give_another_total_is_refused(monkeypatch):
+    monkeypatch.setattr(replay_file, "target_lines", lambda *_: [])
+    with pytest.raises(EvidenceDiffers, match="credit S-1/outage/2026-11-10T09:00:00"):
+        file_of(november(OUTAGE))
+
+
+def test_an_unknown_account_has_no_file():
+    with pytest.raises(NoHistory, match="'A-9'"):
+        file_of(november(), "A-9")
+
+
+def test_staff_write_the_file_from_kafka_or_an_archive_and_the_customer_reads_the_totals(
+    topics, publish, tmp_path
+):
+    story = november(OUTAGE)
+    story.at("2026-12-10 09:00").record(corrected("2026-11-20 10:00", "2026-11-20 11:00", "down"))
+    for entry in story.entries:
+        publish(JOURNAL, entry, partition_of(b"A-1", topics.partitions(JOURNAL)))
+    file, run = tmp_path / "evidence.jsonl", CliRunner().invoke
+    written = run(app, ["evidence", "A-1", "--output", str(file), "--json"])
+    assert written.exit_code == 0, written.output
+    summary = json.loads(written.stdout)
+    assert {one["credit"]: one["total"] for one in summary["credits"]} == totals(story.emitted)
+    assert summary["targets"] == {"app": "server-1"}
+
+    assert run(app, ["archive", "write", str(tmp_path / "archive")]).exit_code == 0
+    archived = run(app, ["evidence", "A-1", "--output", "-", "--archive", str(tmp_path / "archive")])
+    assert archived.stdout_bytes == file.read_bytes()
+
+    assert run(app, ["replay", str(file), "--credits"]).stdout.splitlines() == [
+        "Credits as of Thu 10 Dec 2026 09:00:00 CET",
+        "  S-1/uptime/2026-11                   uptime 95.694 %, promised 99.5 %  CHF  3.29",
+        "  S-1/outage/2026-11-10T09:00:00.000Z  down for 30 h                     CHF  6.58",
+        "  total                                                                  CHF  9.87",
+        "",
+        "Corrected by a person",
+        "  server-1  down  Fri 20 Nov 2026 10:00:00 CET to Fri 20 Nov 2026 11:00:00 CET",
+    ]
+
+
+def test_totals_survive_an_editor_and_are_refused_once_it_has_changed_an_event(tmp_path):
+    text, file = file_of(november(OUTAGE)), tmp_path / "evidence.jsonl"
+    file.write_bytes(text.replace("\n", "\r\n").encode("utf-16"))
+    assert "CHF  6.58" in CliRunner().invoke(app, ["replay", str(file), "--credits"]).stdout
+    file.write_text(text.replace('"starts_on":"2026-11-01"', '"starts_on":"01.11.2026"'))
+    refused = CliRunner().invoke(app, ["replay", str(file), "--credits"])
+    assert (refused.exit_code, refused.stdout) == (2, "")
+    assert "event 1: " in refused.stderr
