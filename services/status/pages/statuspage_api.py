@@ -122,7 +122,7 @@ def uptime_document(site: Site, locale: Locale) -> bytes:
 def _verdict(period: Month | Quarter) -> str | None:
     if period.met is None:
         return "below_so_far" if period.can_recover else None
-    return "missed" if not period.met else "met" if period.over else "met_so_far"
+    return "met_so_far" if period.met else "missed"
 
 
 def _overall_status(site: Site) -> dict[str, str]:
