@@ -77,6 +77,8 @@ def crawl(address, words):
         turns, threads = cycle(everybody), stack.enter_context(ThreadPoolExecutor(4))
         while waiting:
             link = waiting.popleft()
+            if link.endswith("/evidence") and find_route(link) in kinds:
+                continue  # each takes a replay of the journal
             is_new_kind = find_route(link) not in kinds and not re.search("^/static/|/pdf$", link)
             kinds.add(find_route(link))
             visitors = everybody if is_new_kind else [next(turns)]
