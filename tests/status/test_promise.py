@@ -61,7 +61,7 @@ def test_a_quarterly_promise_has_its_verdict_on_the_quarter():
         11: Quarter("99.175", met=None, over=False, can_recover=True),
         9: Quarter("99.547", met=True, over=True),
     }
-    assert 'quarterly SLA: <span class="below">below target so far' in render(site, "index.html")
+    assert 'quarterly SLA: <span class="below">below SLA so far' in render(site, "index.html")
     assert render(site, COMPONENT).count('<span class="kept">') == 1
 
 
@@ -69,8 +69,8 @@ def test_a_quarterly_promise_has_its_verdict_on_the_quarter():
     ("minutes", "met", "verdict", "words"),
     [
         (1, True, "met_so_far", "met so far"),
-        (60, None, "below_so_far", "below target so far, can still be met"),
-        (216, None, "below_so_far", "below target so far, can still be met"),  # 0.5 % of November
+        (60, None, "below_so_far", "below SLA so far, can still be met"),
+        (216, None, "below_so_far", "below SLA so far, can still be met"),  # 0.5 % of November
         (217, False, "missed", "breached"),
     ],
 )
