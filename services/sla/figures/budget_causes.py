@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 
 from services.sla.figures.budgets import BudgetGroup
 from shared.figures.budget import BudgetCause, Stake
@@ -20,6 +21,16 @@ def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
 
 def sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
     """What groups with the same cause amount to."""
+    return _sum_up_unused(tuple(groups)) if groups[0].cause is None else _sum_up(groups)
+
+
+@lru_cache(maxsize=2)
+def _sum_up_unused(groups: tuple[BudgetGroup, ...]) -> BudgetCause:
+    """Where each customer has a server, these are thousands of groups, and they seldom change."""
+    return _sum_up(groups)
+
+
+def _sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
     time_budgets = {group.time_budget for group in groups}
     down = [group for group in groups if group.is_down]
     return BudgetCause(
