@@ -39,12 +39,13 @@ app = LazyGroup(
         "Status page": {
             "incident": ("cli.commands.incident:app", "Post incidents on the status page."),
             "maintenance": ("cli.commands.maintenance:app", "Schedule maintenance on the status page."),
-            "webhook": ("cli.commands.webhook:app", "Post the page's announcements to other systems."),
+            "webhook": ("cli.commands.webhook:app", "Post announcements and alerts to other systems."),
         },
         "Promises": {
             "target": ("cli.commands.target:app", "See targets; announce maintenance, correct downtime."),
             "report": ("cli.commands.report:report", "Report uptime, credits and responses."),
             "budget": ("cli.commands.budget:budget", "Show the downtime left, and what a breach would cost."),
+            "alert": ("cli.commands.alert:app", "See the alerts that staff were sent."),
             "outage": ("cli.outages.command:app", "Import history from a former monitor."),
             "terms": ("cli.commands.terms:app", "Write and publish terms of service."),
             "rejection": ("cli.commands.rejection:app", "View and resolve rejected or unreadable events."),

@@ -1,27 +1,75 @@
-"""`garant webhook`: other systems that the status page posts its announcements to."""
+"""`garant webhook`: other systems that the status page posts its announcements and alerts to."""
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
-from cli.commands.options import json_option, key_option
+from cli.commands.options import LANGUAGES, json_option, key_option
 from cli.commands.output import print_fields, print_json, print_rows
 from cli.commands.typed_values import URL
+from shared.alerts.kinds import parse_kinds
 from shared.api_client import STATUS, quote_path
+from shared.errors import OperatorError
 
-app = click.Group(help="Post the status page's announcements to other systems.")
+app = click.Group(help="Post the status page's announcements, and alerts for staff, to other systems.")
+
+
+def _read_kinds(_context: click.Context, _option: click.Parameter, texts: tuple[str, ...]) -> tuple[str, ...]:
+    try:
+        return parse_kinds(",".join(texts)) if texts else ()
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
 
 
 @app.command("add")
 @click.argument("url", type=URL)
 @click.option("--component", "components", multiple=True, help="Public id of a component; may be repeated.")
+@click.option(
+    "--alerts",
+    metavar="KINDS",
+    multiple=True,
+    callback=_read_kinds,
+    help="Post alerts for staff instead of announcements: all, or some of target,ticket,budget,outage. They "
+    "name private targets, customers and credits.",
+)
+@click.option("--announcements", is_flag=True, help="With --alerts: post the page's announcements, too.")
+@click.option(
+    "--format",
+    "form",
+    type=click.Choice(["json", "slack", "mattermost"], case_sensitive=False),
+    default="json",
+    help="slack or mattermost: messages for an incoming webhook of either. Default: json.",
+)
+@click.option("--language", type=LANGUAGES, help="Of such messages. Default: the status page's.")
 @key_option
-def add_webhook(url: str, components: tuple[str, ...], key: str | None) -> None:
+def add_webhook(
+    url: str,
+    components: tuple[str, ...],
+    key: str | None,
+    alerts: tuple[str, ...] = (),
+    announcements: bool = False,
+    form: str = "json",
+    language: str | None = None,
+) -> None:
     """Add a webhook and show its secret, which is not shown again."""
-    added = STATUS.post("/hooks", {"url": url, "components": components or None}, key)
+    options = {
+        "alerts": alerts or None,
+        "announcements": announcements or None,
+        "format": None if form == "json" else "slack",
+        "language": language,
+    }
+    added = STATUS.post("/hooks", {"url": url, "components": components or None, **options}, key)
+    if "format" not in added and (alerts or form != "json"):  # an older service ignores what it does not know
+        STATUS.delete(f"/hooks/{quote_path(added['hook'])}")
+        raise OperatorError("the status service is too old for --alerts and --format; upgrade it first")
     click.echo(f"webhook: {added['hook']}")
-    click.echo(f"secret: {added['secret']}")
-    click.echo("Verify signatures with the secret (Standard Webhooks). Keep it: it is not shown again.")
+    if form == "json":
+        click.echo(f"secret: {added['secret']}")
+        click.echo("Verify signatures with the secret (Standard Webhooks). Keep it: it is not shown again.")
+    elif not alerts:
+        click.echo("It gets the page's announcements. For alerts to staff, add one with --alerts all.")
     click.echo(f"Try it: garant webhook test {added['hook']}")
 
 
@@ -29,8 +77,19 @@ def add_webhook(url: str, components: tuple[str, ...], key: str | None) -> None:
 @json_option
 def list_webhooks(as_json: bool) -> None:
     """List webhooks, the oldest first."""
-    columns = ("hook", "url", "components", "waiting", "given_up", "stopped")
-    print_rows(STATUS.get("/hooks"), columns, as_json, components=lambda row: row["components"] or "all")
+    columns = ("hook", "url", "components", "waiting", "given_up", "stopped", "alerts", "format")
+    print_rows(
+        STATUS.get("/hooks"),
+        columns,
+        as_json,
+        components=_components,
+        alerts=lambda row: row.get("alerts") or "none",
+        format=lambda row: row.get("format", "json"),
+    )
+
+
+def _components(webhook: dict[str, Any]) -> object:
+    return webhook["components"] or ("all" if webhook.get("announcements", True) else "none")
 
 
 @app.command("show")
@@ -43,7 +102,7 @@ def show_webhook(webhook: str, as_json: bool) -> None:
         print_json(details)
         return
     calls = details.pop("calls")
-    print_fields({**details, "components": details["components"] or "all"})
+    print_fields({**details, "components": _components(details)})
     click.echo()
     print_rows(calls, ("call", "announcement", "state", "attempts", "next_attempt_at", "reason"))
 

@@ -37,6 +37,7 @@ from services.status.incidents import (
 from services.status.page_config import PageConfig
 from services.status.settings import TOKEN
 from services.status.subscribers.webhook_addresses import AddressRules, check_reachable
+from services.status.subscribers.webhook_options import WebhookOptions
 from services.status.subscribers.webhooks import (
     add_webhook,
     find_webhook,
@@ -45,9 +46,12 @@ from services.status.subscribers.webhooks import (
     queue_test,
     remove_webhook,
 )
+from shared.alerts.kinds import ALERT_KINDS
 from shared.api_document import Problem
 from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import InvalidRequest
 from shared.http import AnyId, Check, Health, IdempotencyKey, add_health, guard_bodies, guarded, new_api
+from shared.locale import Language
 from shared.time import DAY
 
 _DESCRIPTION = """What staff write on the status page, and the webhooks that changes are posted to.
@@ -103,7 +107,7 @@ def build_api(
     for routes in (
         _page_routes(page),
         _incident_routes(engine, clock, page, public_ids),
-        _webhook_routes(engine, clock, public_ids, rules),
+        _webhook_routes(engine, clock, public_ids, rules, page().language),
         *more_routes,
     ):
         api.include_router(routes, dependencies=guarded(TOKEN, token), responses={503: away})
@@ -183,7 +187,23 @@ def _incident_routes(
     return routes
 
 
-def _webhook_routes(engine: Engine, clock: Clock, public_ids: _PublicIds, rules: AddressRules) -> APIRouter:
+def _webhook_options(new: NewWebhook, page_language: Language) -> WebhookOptions:
+    """Raises InvalidRequest for choices that contradict each other."""
+    if new.announcements is False and (new.components or not new.alerts):
+        raise InvalidRequest("a webhook without announcements needs alerts, and can have no components")
+    if new.language and new.format == "json":
+        raise InvalidRequest("only the format slack has a language; choose it, or leave the language out")
+    return WebhookOptions(
+        announcements=bool(new.announcements or new.components or not new.alerts),
+        alerts=tuple(kind for kind in ALERT_KINDS if kind in new.alerts) or None,
+        format=new.format,
+        language=new.language or (page_language if new.format == "slack" else "en"),
+    )
+
+
+def _webhook_routes(
+    engine: Engine, clock: Clock, public_ids: _PublicIds, rules: AddressRules, language: Language
+) -> APIRouter:
     routes = APIRouter(tags=["webhooks"])
 
     @routes.post("/hooks", status_code=201)
@@ -191,10 +211,11 @@ def _webhook_routes(engine: Engine, clock: Clock, public_ids: _PublicIds, rules:
         """Adds a webhook. The same Idempotency-Key adds no second one, and shows the secret again."""
         await check_reachable(new.url, rules)
         check_components(new.components or (), public_ids(new.components))
+        options = _webhook_options(new, language)
 
         def save() -> tuple[WebhookResponse, str, bool]:
             with write_transaction(engine) as connection:
-                hook, secret, is_new = add_webhook(connection, new.url, new.components, key, clock)
+                hook, secret, is_new = add_webhook(connection, new.url, new.components, key, clock, options)
                 return find_webhook(connection, hook), secret, is_new
 
         webhook, secret, is_new = await asyncio.to_thread(save)

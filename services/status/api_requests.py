@@ -17,6 +17,8 @@ from pydantic import (
 
 from services.status.site import Impact, Status
 from services.status.subscribers.webhook_addresses import URL_MOST
+from services.status.subscribers.webhook_options import WebhookFormat
+from shared.alerts.kinds import AlertKind
 from shared.locale import Language
 from shared.time import parse_instant
 
@@ -106,3 +108,12 @@ class NewWebhook(BaseModel):
     components: list[Annotated[str, Field(max_length=40)]] | None = Field(
         default=None, min_length=1, max_length=1_000, description="Public ids; left out: all"
     )
+    alerts: list[AlertKind] = Field(
+        default=[], description="The alerts to staff that it gets: not for customers"
+    )
+    announcements: bool | None = Field(
+        default=None,
+        description="Whether it gets the page's; left out: unless it has `alerts` and no `components`",
+    )
+    format: WebhookFormat = Field(default="json", description="slack: for Slack and Mattermost")
+    language: Language | None = Field(default=None, description="Of the format slack; left out: the page's")

@@ -9,6 +9,8 @@ from msgspec.structs import asdict
 from pydantic import BaseModel, BeforeValidator, Field
 
 from services.status.site import Impact, Incident, Status
+from services.status.subscribers.webhook_options import WebhookFormat
+from shared.alerts.kinds import AlertKind
 from shared.locale import Language
 from shared.time import format_instant
 
@@ -55,6 +57,12 @@ class WebhookResponse(BaseModel):
     stopped: str | None = Field(description="Why nothing is posted any more; a test starts it again")
     waiting: int = Field(description="Calls still to be posted")
     given_up: int = Field(description="Calls of the last 30 days that nobody accepted within a day")
+    announcements: bool = Field(default=True, description="Whether it gets the page's")
+    alerts: list[AlertKind] | None = Field(
+        default=None, description="Those to staff that it gets; null: none"
+    )
+    format: WebhookFormat = "json"
+    language: Language = Field(default="en", description="Of the format slack")
 
 
 class AddedWebhookResponse(WebhookResponse):

@@ -20,6 +20,9 @@ from sqlalchemy.exc import DBAPIError, OperationalError
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
+from services.status.alerts.alert_api import alert_routes
+from services.status.alerts.alert_delivery import deliver_alerts
+from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
 from services.status.consumer import EventConsumer
 from services.status.event_publisher import EventPublisher
@@ -111,7 +114,12 @@ async def _run(
     written = TextWatcher(home / "status.texts")
     writer = PageWriter(projection, consumer, written, folder, clock)
     ca_file = None if settings.webhook_ca_file is None else str(settings.webhook_ca_file)
-    rules = AddressRules(settings.webhook_allow_http, settings.webhook_allow_private, ca_file)
+    rules = AddressRules(
+        settings.webhook_allow_http,
+        settings.webhook_allow_private,
+        ca_file,
+        private_hosts=settings.private_hosts,
+    )
 
     def problems() -> list[str]:
         found = consumer.problems()
@@ -144,6 +152,7 @@ async def _run(
         report_routes(report, clock),
         account_budget_routes(replica, clock),
         budget_routes(budgets),
+        alert_routes(engine, lambda: projection.state.terms.zone, settings.console_url, clock),
     )
     api = build_api(
         engine,
@@ -159,6 +168,7 @@ async def _run(
     )
     add_portal_routes(api, account_routes(replica, clock), account_budget_routes(replica, clock))
     dispatcher = Dispatcher(engine, clock)
+    alerts = AlertDispatcher(engine, projection, replica, budgets, settings.console_url, clock)
     support = SupportClient(
         settings.support_url,
         partial(caller_token, SUPPORT_TOKEN, settings.support_token, home),
@@ -186,6 +196,10 @@ async def _run(
         "texts": partial(written.run, engine, clock, writer.request_write),
         "dispatcher": partial(dispatcher.run, lambda: writer.complete_site, settings.gather_s),
         "notifications": partial(deliver_notifications, engine, support, clock),
+        "alerts": partial(
+            alerts.run, lambda: consumer.caught_up and projection.consumed_until is None, settings.gather_s
+        ),
+        "alert emails": partial(deliver_alerts, engine, support, clock),
         "webhooks": partial(deliver_calls, engine, rules, clock),
     }
     public = limit_bodies(serve_pages(pages, forms, PREFIXES))

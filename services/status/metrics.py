@@ -74,6 +74,13 @@ ALERTS_WAITING_OLDEST = _gauge(
     "Age of the oldest alert to staff that support or a webhook has not taken; 0 if there is none.",
 )
 
+ALERT_EMAILS = _counter(
+    "alert_emails",
+    "Alerts to staff, by what became of their emails: queued, no recipient, off, refused, given up.",
+    "result",
+    *("queued", "no recipient", "off", "refused", "given up"),
+)
+
 ANNOUNCEMENTS = _counter(
     "announcements",
     "Changes that subscribers were notified of, by kind.",

@@ -47,21 +47,30 @@ class StatusSettings(ServiceSettings):
     support_url: str = "http://127.0.0.1:28084"
     """The support service, which writes and sends the emails."""
     support_token: SecretStr = SecretStr("")
+    console_url: str = ""
+    """Where staff find the console, for the links in alerts to webhooks; empty: no links."""
     gather_s: float = Field(default=5.0, ge=0)
     """How long a change waits for others before subscribers are notified of them together."""
     webhook_allow_http: bool = False
     """Whether webhooks may have http:// addresses."""
     webhook_allow_private: bool = False
     """Whether webhooks may have private and loopback addresses."""
+    webhook_private_hosts: str = Field(default="", pattern=r"^[A-Za-z0-9._:, -]*$")
+    """The only hosts that may have such addresses otherwise, separated by commas."""
     webhook_ca_file: Path | None = None
     """Certificates that webhooks trust instead of the system's."""
 
-    _check_addresses = field_validator("public_url", "url", "support_url")(check_web_address)
+    _check_addresses = field_validator("public_url", "url", "support_url", "console_url")(check_web_address)
 
     @property
     def silent_after_ms(self) -> int:
         """`silent_after_minutes` in ms."""
         return int(self.silent_after_minutes * MINUTE)
+
+    @property
+    def private_hosts(self) -> frozenset[str]:
+        """Those of `webhook_private_hosts`."""
+        return frozenset(self.webhook_private_hosts.lower().replace(",", " ").split())
 
     def folder_path(self, home: Path) -> Path:
         """Where the pages are."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 from sqlalchemy import (
     JSON,
     BigInteger,
+    Boolean,
     CheckConstraint,
     Column,
     ForeignKey,
@@ -19,6 +20,7 @@ from sqlalchemy import (
     String,
     Table,
     Text,
+    true,
 )
 
 from shared.author import author_column
@@ -150,8 +152,13 @@ webhooks = Table(
     Column("stopped", Text),
     Column("idempotency_key", String(200), unique=True),
     Column("request_digest", String(64), nullable=False),
+    Column("announcements", Boolean, nullable=False, server_default=true()),
+    Column("alerts", JSON(none_as_null=True)),
+    Column("format", String(20), nullable=False, server_default="json"),
+    Column("language", String(2), nullable=False, server_default="en"),
 )
-"""Where changes are posted to. `stopped`: why nothing is posted any more."""
+"""Where changes are posted to. `stopped`: why nothing is posted any more. `announcements`: whether it gets
+the page's; `alerts`: the kinds of alerts to staff that it gets, NULL for none."""
 
 webhook_calls = Table(
     "webhook_calls",
@@ -171,3 +178,26 @@ webhook_calls = Table(
     Index("webhook_calls_of", "hook", "created_at"),
 )
 """What is posted to a webhook. `call` is the header webhook-id. Calls that ended are kept for 30 days."""
+
+alerts = Table(
+    "alerts",
+    metadata,
+    Column("alert", String(64), primary_key=True),
+    Column("at", BigInteger, nullable=False, index=True),
+    Column("body", Text, nullable=False),
+    Column("email", String(20), nullable=False, index=True),
+    Column("reason", Text, nullable=False),
+)
+"""The alerts to staff of the last 30 days. `body` is the `StaffAlert` as JSON; `email` says what became of
+its emails, and `reason` why."""
+
+alert_checkpoints = Table(
+    "alert_checkpoints",
+    metadata,
+    Column("cause", String(20), primary_key=True),
+    Column("subject", String(500), primary_key=True),
+    Column("value", Text, nullable=False),
+    Column("at", BigInteger, nullable=False),
+)
+"""How far staff were alerted about each target, ticket and subscription: nothing is sent twice. `value` is
+JSON, and `at` when it was written."""

@@ -14,6 +14,7 @@ from services.support.email.imap_folder import Mailbox, Tls
 from services.support.email.mail_providers import PROVIDERS, find_relay_provider
 from services.support.email.oauth_grant import Login, access_tokens, login_kind
 from services.support.email.smtp_client import SmtpRelay
+from shared.alerts.kinds import parse_kinds
 from shared.email_address import InvalidAddress, domain_of, normalize_address
 from shared.events import Severity
 from shared.locale import Language
@@ -39,6 +40,11 @@ def _split_addresses(value: object) -> object:
     if not isinstance(value, str):
         return value
     return tuple(one.strip() for one in value.split(",") if one.strip())
+
+
+def _check_kinds(text: str) -> str:
+    parse_kinds(text or "all")
+    return text or "all"
 
 
 Address = Annotated[str, AfterValidator(_check_address)]
@@ -79,6 +85,10 @@ class SupportSettings(ServiceSettings):
     """Addresses of the people who answer tickets, separated by commas. They are told of first responses that
     are at risk or missed."""
     staff_language: Language = "fr"
+    alert_to: Addresses = ()
+    """Who gets alerts by email, separated by commas; empty: `staff`."""
+    alert_kinds: Annotated[str, AfterValidator(_check_kinds)] = "all"
+    """Which alerts are emailed: all, none, or some of target, ticket, budget and outage."""
     reopen_days: int = Field(default=30, ge=0, le=3_650)
     """For so many days after it was closed a ticket is reopened by an email to it; later a new one is
     opened."""

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from services.sla.projections.terms import TermsRejected, TermsVersions, publish_terms
 from services.sla.projections.timeline import NEVER, extend_observation
+from services.status.alerts.ticket_events import UrgentTicket, note_ticket
 from services.status.history.component_history import ComponentHistory, page_time, refresh
 from services.status.history.figures import decides_credits, first_month_needed
 from services.status.history.maintenance import planned_maintenance
@@ -80,6 +81,7 @@ class JournalState(Struct):
     terms: TermsRecords = msgspec.field(default_factory=TermsRecords)
     to_order: list[tuple[Source, EventOfOneTarget]] = []
     subscriptions: KnownSubscriptions = msgspec.field(default_factory=KnownSubscriptions)
+    urgent_tickets: dict[str, UrgentTicket] = {}
 
 
 class ProjectionState(Struct):
@@ -208,6 +210,7 @@ class PageProjection:
     def note_entry(self, partition: int, offset: int, data: bytes) -> None:
         """Notes an entry of the journal. `accept_terms` and `follow_journal_order` bring it to the page."""
         journal, may_have_terms = self.state.journal, has_terms(data)
+        note_ticket(journal.urgent_tickets, partition, data)
         entry = decode_entry_with_event(data) if may_have_terms or partition == 0 else None
         if entry is None:
             return

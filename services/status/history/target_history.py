@@ -63,7 +63,8 @@ class TargetHistory(Struct):
     instant that any event was about, also when that event is forgotten. `corrections` say who corrected what,
     and why: for staff. `announced_at` has for each maintenance when its present times became known: not
     when they were announced once more. `partition` is that of its last event. `imported` is history from a
-    former monitor, which is in the timeline like corrections, but not shown as such."""
+    former monitor, which is in the timeline like corrections, but not shown as such. `last_failure` is the
+    latest change to down, with the checks that failed."""
 
     timeline: Timeline = msgspec.field(default_factory=Timeline)
     confirmed_at: list[int] = []
@@ -73,6 +74,7 @@ class TargetHistory(Struct):
     announced_at: dict[str, int] = {}
     partition: int | None = None
     imported: list[DowntimeCorrected] = []
+    last_failure: TargetStateChanged | None = None
 
 
 def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
@@ -114,6 +116,8 @@ def _apply_state(history: TargetHistory, event: TargetStateChanged) -> int:
     causes = causes_of(event.because) if event.state == "down" else ()
     history.confirmed_at[index : index + replaced] = [int(event.confirmed_at)]
     history.causes[index : index + replaced] = [causes]
+    if event.state == "down" and (history.last_failure is None or history.last_failure.at <= event.at):
+        history.last_failure = event
     return record_state(history.timeline, event.at, event.state)
 
 

@@ -70,7 +70,7 @@ def newest_changes(site: Site, most: int) -> list[ConditionChange]:
 
 def make_feed(site: Site, locale: Locale, subjects: Sequence[Subject]) -> Feed:
     """The feed in a language, with an entry for each subject."""
-    entries = [_entry(subject, site, locale) for subject in subjects]
+    entries = [feed_entry(subject, site, locale) for subject in subjects]
     product = locale.label(site.product, one_line(site.vendor))
     return Feed(
         id=_urn(f"change/feed/{site.url}/{locale.language}"),
@@ -126,7 +126,8 @@ def _urn(name: str) -> str:
     return f"urn:uuid:{uuid.uuid5(_NAMESPACE, name)}"
 
 
-def _entry(subject: Subject, site: Site, locale: Locale) -> FeedEntry:
+def feed_entry(subject: Subject, site: Site, locale: Locale) -> FeedEntry:
+    """What feeds and chat messages say about a subject."""
     match subject:
         case ConditionChange():
             return _change_entry(subject, site, locale)

@@ -25,6 +25,10 @@ Lookup = Callable[[str], Awaitable[list[str]]]
 
 URL_MOST = 2_000
 _HOST = re.compile(r"[A-Za-z0-9._:-]{1,253}")
+_PRIVATE_ADVICE = (
+    " (name its host in the status service's GARANT_STATUS_WEBHOOK_PRIVATE_HOSTS, or allow all with "
+    "GARANT_STATUS_WEBHOOK_ALLOW_PRIVATE)"
+)
 
 
 class WebhookAddressRefused(InvalidRequest):
@@ -39,12 +43,14 @@ async def system_lookup(host: str) -> list[str]:
 
 class AddressRules(Struct, frozen=True):
     """What is allowed beside https:// to public addresses. `allow_private`: private and loopback addresses.
-    `ca_file`: certificates to trust instead of the system's."""
+    `ca_file`: certificates to trust instead of the system's. `private_hosts`: the hosts that may have private
+    and loopback addresses in any case."""
 
     allow_http: bool = False
     allow_private: bool = False
     ca_file: str | None = None
     lookup: Lookup = system_lookup
+    private_hosts: frozenset[str] = frozenset()
 
 
 def check_url(url: str, rules: AddressRules) -> str:
@@ -62,11 +68,12 @@ def check_url(url: str, rules: AddressRules) -> str:
             "this is not a valid URL; write https://host/path (non-ASCII names as xn--...)"
         )
     if parts.scheme != "https" and not (rules.allow_http and parts.scheme == "http"):
-        raise WebhookAddressRefused("a webhook's address must begin with https://")
+        advice = " (GARANT_STATUS_WEBHOOK_ALLOW_HTTP would allow http://)" if parts.scheme == "http" else ""
+        raise WebhookAddressRefused(f"a webhook's address must begin with https://{advice}")
     if parts.username is not None or parts.password is not None or parts.fragment:
         raise WebhookAddressRefused("a webhook's address must not contain a user, a password or a #fragment")
     if (ip := _parse_ip(host)) is not None:
-        _check_ip(ip, rules)
+        _check_ip(ip, host, rules)
     return url
 
 
@@ -84,11 +91,11 @@ def _parse_ip(host: str) -> IpAddress | None:
         return None
 
 
-def _check_ip(ip: IpAddress, rules: AddressRules) -> None:
+def _check_ip(ip: IpAddress, host: str, rules: AddressRules) -> None:
     kind = address_kind(ip)
     is_local = kind in ("private", "loopback")
-    if kind != "public" and not (is_local and rules.allow_private):
-        advice = " (GARANT_STATUS_WEBHOOK_ALLOW_PRIVATE would allow it)" if is_local else ""
+    if kind != "public" and not (is_local and (rules.allow_private or host.lower() in rules.private_hosts)):
+        advice = _PRIVATE_ADVICE if is_local else ""
         raise WebhookAddressRefused(f"a webhook cannot have a {kind} address{advice}")
 
 
@@ -101,7 +108,7 @@ async def _addresses(host: str, rules: AddressRules) -> list[str]:
     if not found:
         raise WebhookAddressRefused("the host does not exist")
     for text in found:
-        _check_ip(ip_address(text), rules)
+        _check_ip(ip_address(text), host, rules)
     return found
 
 

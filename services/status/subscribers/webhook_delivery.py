@@ -7,6 +7,7 @@ followed. An address may hold a secret, so logs name the webhook by its id.
 from __future__ import annotations
 
 import asyncio
+import re
 import ssl
 from collections.abc import Callable
 
@@ -22,7 +23,12 @@ from services.status.subscribers.webhook_addresses import (
     WebhookAddressRefused,
     check_url,
 )
-from services.status.subscribers.webhooks import delete_old_calls, stop_webhook
+from services.status.subscribers.webhooks import (
+    ALERT_PREFIX,
+    delete_old_calls,
+    reschedule_alerts,
+    stop_webhook,
+)
 from services.status.tables import webhook_calls, webhooks
 from shared.database import CALLING_WEBHOOKS, Clock, read_transaction, write_transaction
 from shared.failpoints import failpoint
@@ -41,6 +47,9 @@ RETRY_PAUSES_MS = (
 )
 """Before the second attempt, the third, and so on; the last one from then on."""
 _GONE = 410
+_TRY_LATER = (408, 429)
+_CHAT_ERROR = re.compile(rb'([a-z_]{1,60})\Z|\{"id":"([a-z_.]{1,100})"')
+"""The code of an error, as Slack and as Mattermost answer it. Nothing else of an answer is kept."""
 _CALLS_AT_ONCE = 20
 _CHECK_EVERY_S = 1.0
 
@@ -55,6 +64,8 @@ class QueuedCall(Struct, frozen=True):
     body: str
     created_at: int
     attempts: int
+    announcement: str = ""
+    format: str = "json"
 
 
 class CallResult(Struct, frozen=True):
@@ -66,6 +77,11 @@ class CallResult(Struct, frozen=True):
     @property
     def accepted(self) -> bool:
         return self.status is not None and 200 <= self.status < 300
+
+    @property
+    def is_receiver_away(self) -> bool:
+        """Whether any other call would have failed, too."""
+        return self.status is None or self.status >= 500 or self.status in _TRY_LATER
 
 
 async def post(call: QueuedCall, rules: AddressRules, now: Instant) -> CallResult:
@@ -85,12 +101,14 @@ async def post(call: QueuedCall, rules: AddressRules, now: Instant) -> CallResul
                     "POST", check_url(call.url, rules), headers=headers, content=body
                 ) as answer,
             ):
-                length = 0
+                length, beginning = 0, b""
                 async for chunk in answer.aiter_stream():
-                    length += len(chunk)
+                    length, beginning = length + len(chunk), (beginning + chunk)[:200]
                     if length >= ANSWER_BYTES_MOST:
                         break
-                return CallResult(answer.status, f"answered {answer.status}")
+                code = call.format == "slack" and answer.status >= 400 and _CHAT_ERROR.match(beginning)
+                why = f" ({(code[1] or code[2]).decode()})" if code else ""
+                return CallResult(answer.status, f"answered {answer.status}{why}")
     except WebhookAddressRefused as error:
         return CallResult(None, str(error))
     except TimeoutError:
@@ -135,6 +153,7 @@ def _due_calls(engine: Engine, now: Instant, busy: set[str]) -> list[QueuedCall]
     c = webhook_calls.c
     due = (
         select(c.call, c.hook, c.body, c.created_at, c.attempts, webhooks.c.url, webhooks.c.secret)
+        .add_columns(c.announcement, webhooks.c.format)
         .join(webhooks, webhooks.c.hook == c.hook)
         .where(c.state == "waiting", c.next_attempt_at <= now, webhooks.c.stopped.is_(None))
         .where(c.hook.not_in(busy))
@@ -167,6 +186,8 @@ def _note_result(engine: Engine, call: QueuedCall, result: CallResult, now: Inst
     }
     with write_transaction(engine) as connection:
         connection.execute(update(webhook_calls).where(webhook_calls.c.call == call.call).values(**values))
+        if is_waiting and result.is_receiver_away and call.announcement.startswith(ALERT_PREFIX):
+            reschedule_alerts(connection, call.hook, retry_at)
         delete_old_calls(connection, now)
         if result.status == _GONE:
             state = "given up"

@@ -15,24 +15,36 @@ from services.status.api_responses import WebhookCallResponse, WebhookResponse
 from services.status.idempotency import find_repeated
 from services.status.site import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
+from services.status.subscribers.webhook_chat import announcement_chat_body, chat_body
+from services.status.subscribers.webhook_options import PUBLIC_JSON, WebhookOptions
 from services.status.tables import webhook_calls, webhooks
+from shared.alerts.messages import StaffAlert
+from shared.alerts.wording import alert_locale, describe_alert
 from shared.database import Clock
 from shared.errors import NotFound
 from shared.time import DAY, Instant, format_instant
 
 KEPT_MS = 30 * DAY
 """How long calls that ended are shown."""
+ALERT_PREFIX = "alert/"
+"""How the `announcement` of a call with an alert to staff begins."""
 _CALLS_SHOWN = 50
 _SECRET_BYTES = 32
 
 
 def add_webhook(
-    connection: Connection, url: str, components: Sequence[str] | None, key: str | None, clock: Clock
+    connection: Connection,
+    url: str,
+    components: Sequence[str] | None,
+    key: str | None,
+    clock: Clock,
+    options: WebhookOptions = PUBLIC_JSON,
 ) -> tuple[str, str, bool]:
     """Adds a webhook. Returns its id, its secret (whsec_...) and whether it is new: with the same idempotency
     key there is one. Raises Conflict where the key was used for another webhook."""
     chosen = None if components is None else sorted(set(components))
-    digest = sha256(msgspec.json.encode([url, chosen])).hexdigest()
+    request = [url, chosen] if options == PUBLIC_JSON else [url, chosen, options]
+    digest = sha256(msgspec.json.encode(request)).hexdigest()
     if (known := find_repeated(connection, webhooks, key, digest)) is not None:
         return known.hook, known.secret, False
     hook = secrets.token_hex(10)
@@ -46,6 +58,7 @@ def add_webhook(
             created_at=clock(),
             idempotency_key=key,
             request_digest=digest,
+            **msgspec.structs.asdict(options),
         )
     )
     return hook, secret, True
@@ -102,10 +115,17 @@ def queue_calls(
     connection: Connection, site: Site, announcements: Sequence[Announcement], now: Instant
 ) -> None:
     """Queues a call to each webhook that wants an announcement, in the caller's transaction."""
-    hooks = connection.execute(select(webhooks).where(webhooks.c.stopped.is_(None))).all()
+    hooks = connection.execute(
+        select(webhooks).where(webhooks.c.stopped.is_(None), webhooks.c.announcements)
+    ).all()
     bodies = {one.key: _announcement_body(site, one, now) for one in announcements} if hooks else {}
     calls = [
-        _new_call(hook.hook, one.key, bodies[one.key], now)
+        _new_call(
+            hook.hook,
+            one.key,
+            bodies[one.key] if hook.format == "json" else announcement_chat_body(site, one, hook.language),
+            now,
+        )
         for hook in hooks
         for one in announcements
         if one.concerns(hook.components, hook.created_at)
@@ -114,13 +134,47 @@ def queue_calls(
         connection.execute(insert(webhook_calls), calls)
 
 
+def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: str) -> None:
+    """Queues a call to each webhook that has asked for such alerts, in the caller's transaction."""
+    key, now = f"{ALERT_PREFIX}{alert.alert}", Instant(alert.at)
+    for hook in connection.execute(select(webhooks).where(webhooks.c.stopped.is_(None))).all():
+        if alert.is_among(hook.alerts or ()):
+            text = describe_alert(alert, hook.language)
+            url = console_url + text.path if console_url else None
+            if hook.format == "json":
+                data = alert.about.model_dump(mode="json", exclude={"type"}) | {
+                    "title": text.title,
+                    "url": url,
+                }
+                body = _body(f"alert.{alert.about.type}", key, now, data)
+            else:
+                body = chat_body(
+                    text.title, text.lines(hook.language), (text.link_label, url) if url else None
+                )
+            reschedule_alerts(connection, hook.hook, now)
+            connection.execute(insert(webhook_calls).values(**_new_call(hook.hook, key, body, now)))
+
+
+def reschedule_alerts(connection: Connection, hook: str, at: int) -> None:
+    """Makes all alerts that wait for a webhook due together (ms). Then they go out in their order, and "down"
+    does not arrive after "back up"."""
+    c = webhook_calls.c
+    waiting = update(webhook_calls).where(c.hook == hook, c.state == "waiting")
+    connection.execute(waiting.where(c.announcement.startswith(ALERT_PREFIX)).values(next_attempt_at=at))
+
+
 def queue_test(connection: Connection, hook: str, now: Instant) -> str:
     """Queues a test call, whatever the webhook wants, and starts it again if it was stopped. Returns the
     call's id. Raises NotFound."""
     if connection.execute(update(webhooks).where(webhooks.c.hook == hook).values(stopped=None)).rowcount == 0:
         raise _not_found(hook)
     announcement = f"test/{secrets.token_hex(10)}"
-    call = _new_call(hook, announcement, _body("test", announcement, now, {}), now)
+    row = connection.execute(select(webhooks).where(webhooks.c.hook == hook)).one()
+    if row.format == "json":
+        body = _body("test", announcement, now, {})
+    else:
+        body = chat_body(alert_locale(row.language).text("test_call"))
+    call = _new_call(hook, announcement, body, now)
     connection.execute(insert(webhook_calls).values(**call))
     return str(call["call"])
 

@@ -18,8 +18,10 @@ from services.support.notifications.invoice_emails import (
     queue_invoice_email,
 )
 from services.support.notifications.pending_notifications import PendingNotification, list_pending
+from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
+from shared.alerts.messages import AlertReceipt, StaffAlert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.failpoints import failpoint
 from shared.invoice_email import NUMBER, InvoiceEmail, InvoiceEmailDelivery, InvoiceEmailState
@@ -50,6 +52,12 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
             states = queue_status_notifications(connection, settings, body.notifications, clock)
         failpoint("status-notifications.queued")
         return states
+
+    @routes.post("/staff-alerts")
+    def queue_staff_alert(body: StaffAlert) -> AlertReceipt:
+        """Email an alert of the status service to staff. Each goes out once, however often it is sent."""
+        with write_transaction(engine) as connection:
+            return queue_alert(connection, settings, body, clock)
 
     @routes.post("/invoice-emails")
     def queue_invoice(body: InvoiceEmail) -> InvoiceEmailState:

@@ -1,0 +1,91 @@
+"""`garant alert`: the alerts that staff were sent."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+import click
+
+from cli.commands.options import json_option
+from cli.commands.output import one_line, print_fields, print_json, print_rows
+from shared.api_client import STATUS, quote_path
+from shared.errors import OperatorError
+
+app = click.Group(help="See the alerts that staff were sent, and send a test.")
+
+_CHECKS, _CHECK_EVERY_S = 30, 0.5
+_NOBODY = (
+    "Set GARANT_SUPPORT_STAFF or GARANT_SUPPORT_ALERT_TO for the support service, or add a webhook with "
+    "`garant webhook add URL --alerts all`."
+)
+
+
+@app.command("list")
+@click.option(
+    "--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="How many at most."
+)
+@json_option
+def list_alerts(limit: int, as_json: bool) -> None:
+    """List the alerts of the last 30 days, the newest first."""
+    alerts = STATUS.get("/alerts", limit=limit)
+    if not alerts and not as_json:
+        click.echo("No alerts in the last 30 days. See who would get one: garant alert test")
+        return
+    print_rows(alerts, ("alert", "at", "email", "webhooks", "title"), as_json, webhooks=_call_states)
+    if not as_json and alerts[0]["email"] == "no recipient" and not alerts[0]["webhooks"]:
+        click.echo(f"The latest alert went to nobody. {_NOBODY}", err=True)
+
+
+@app.command("show")
+@click.argument("alert")
+@json_option
+def show_alert(alert: str, as_json: bool) -> None:
+    """Show what an alert said, and whom it reached."""
+    _print_alert(STATUS.get(f"/alerts/{quote_path(alert)}"), as_json)
+
+
+@app.command("test")
+@json_option
+def test_alert(as_json: bool) -> None:
+    """Send a test to all who get alerts, and show what became of it."""
+    alert = STATUS.post("/alerts/test")
+    for _ in range(_CHECKS):
+        if not _is_untried(alert):
+            break
+        time.sleep(_CHECK_EVERY_S)
+        alert = STATUS.get(f"/alerts/{alert['alert']}")
+    _print_alert(alert, as_json)
+    if alert["email"] in ("no recipient", "off") and not alert["webhooks"]:
+        raise OperatorError(f"nobody gets alerts. {_NOBODY}")
+    if alert["email"] != "queued" and all(call["state"] != "delivered" for call in alert["webhooks"]):
+        raise OperatorError(
+            f"the test has reached nobody yet. See again with: garant alert show {alert['alert']}"
+        )
+
+
+def _is_untried(alert: dict[str, Any]) -> bool:
+    ways = [(alert["email"], alert["reason"]), *((one["state"], one["reason"]) for one in alert["webhooks"])]
+    return ("waiting", "") in ways
+
+
+def _call_states(alert: dict[str, Any]) -> object:
+    return [call["state"] for call in alert["webhooks"]] or "none"
+
+
+def _print_alert(alert: dict[str, Any], as_json: bool) -> None:
+    if as_json:
+        print_json(alert)
+        return
+    for line in (alert["title"], *alert["lines"]):
+        click.echo(one_line(line))
+    click.echo()
+    why = "see garant outbox list" if alert["email"] == "queued" else alert["reason"]
+    calls = {f"webhook {one['hook']}": _with_reason(one["state"], one["reason"]) for one in alert["webhooks"]}
+    print_fields(
+        {"alert": alert["alert"], "at": alert["at"], "email": _with_reason(alert["email"], why), **calls}
+    )
+
+
+def _with_reason(state: str, reason: str) -> str:
+    return f"{state} ({reason})" if reason else state

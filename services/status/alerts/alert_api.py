@@ -1,0 +1,45 @@
+"""The routes that show which alerts staff were sent, and send a test."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable
+from typing import Annotated
+
+from fastapi import APIRouter, Query
+from sqlalchemy import Engine
+
+from services.status.alerts.alert_store import SentAlert, list_alerts, queue_alert
+from shared.alerts.messages import StaffAlert, TrialAlert
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import NotFound
+from shared.http import AnyId
+
+
+def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, clock: Clock) -> APIRouter:
+    """`zone` returns the time zone of the terms."""
+    routes = APIRouter(tags=["alerts"])
+
+    @routes.get("/alerts")
+    def list_(limit: Annotated[int, Query(ge=1, le=1_000)] = 50) -> list[SentAlert]:
+        """The alerts to staff of the last 30 days, the newest first, and whom they reached."""
+        with read_transaction(engine) as connection:
+            return list_alerts(connection, limit)
+
+    @routes.get("/alerts/{alert}")
+    def show(alert: AnyId) -> SentAlert:
+        """One alert."""
+        with read_transaction(engine) as connection:
+            if not (found := list_alerts(connection, 1, alert)):
+                raise NotFound(f"no alert {alert}; `garant alert list` lists those of the last 30 days")
+        return found[0]
+
+    @routes.post("/alerts/test", status_code=202)
+    def test() -> SentAlert:
+        """Sends a test to all who get any alerts."""
+        alert = StaffAlert(alert=secrets.token_hex(10), at=clock(), zone=zone(), about=TrialAlert())
+        with write_transaction(engine) as connection:
+            queue_alert(connection, alert, console_url)
+            return list_alerts(connection, 1, alert.alert)[0]
+
+    return routes

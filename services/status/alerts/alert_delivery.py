@@ -1,0 +1,80 @@
+"""Hands alerts over to the support service, which emails them to staff.
+
+Support knows an alert by its id, so it does no harm when an instance repeats it, or two hand it over.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import structlog
+from sqlalchemy import Engine, Row, select, update
+
+from services.status import metrics
+from services.status.alerts.alert_store import EmailState, oldest_waiting
+from services.status.alerts.checkpoints import STALE_MS
+from services.status.tables import alerts
+from shared.alerts.messages import AlertReceipt
+from shared.database import Clock, read_transaction, write_transaction
+from shared.support_client import REFUSED, SupportAway, SupportClient
+from shared.time import SECOND
+
+log = structlog.get_logger()
+
+_CHECK_EVERY_S = 2.0
+_AT_ONCE = 20
+_REASONS = {
+    "no recipient": "set GARANT_SUPPORT_STAFF or GARANT_SUPPORT_ALERT_TO for the support service",
+    "off": "the support service's GARANT_SUPPORT_ALERT_KINDS leaves it out",
+    "refused": "the support service cannot read it; run the same release of both services",
+}
+
+
+async def deliver_alerts(
+    engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
+) -> None:
+    """Delivers until it is cancelled or the database fails."""
+    while True:
+        beat()
+        await deliver_waiting(engine, support, clock)
+        await asyncio.sleep(_CHECK_EVERY_S)
+
+
+async def deliver_waiting(engine: Engine, support: SupportClient, clock: Clock) -> None:
+    """Hands over the oldest alerts in their order. While support is away they wait, for a day."""
+    for row in await asyncio.to_thread(_read_waiting, engine, clock()):
+        state: EmailState
+        if row.at < clock() - STALE_MS:
+            state, reason = "given up", row.reason or "it is more than a day old"
+        else:
+            try:
+                status, answer = await support.request("POST", "/staff-alerts", json.loads(row.body))
+                state = "refused" if status in REFUSED else AlertReceipt.model_validate(answer).state
+                reason = _REASONS.get(state, "")
+            except SupportAway as error:
+                state, reason = "waiting", str(error)
+        if (state, reason) != (row.email, row.reason):
+            await asyncio.to_thread(_note_state, engine, row.alert, state, reason)
+        if state == "waiting":
+            return
+
+
+def _read_waiting(engine: Engine, now: int) -> Sequence[Row[Any]]:
+    with read_transaction(engine) as connection:
+        oldest = oldest_waiting(connection)
+        metrics.ALERTS_WAITING_OLDEST.set(0 if oldest is None else max(now - oldest, 0) / SECOND)
+        waiting = select(alerts).where(alerts.c.email == "waiting").order_by(alerts.c.at, alerts.c.alert)
+        return [] if oldest is None else connection.execute(waiting.limit(_AT_ONCE)).all()
+
+
+def _note_state(engine: Engine, alert: str, state: EmailState, reason: str) -> None:
+    with write_transaction(engine) as connection:
+        this = update(alerts).where(alerts.c.alert == alert, alerts.c.email == "waiting")
+        is_first = connection.execute(this.values(email=state, reason=reason)).rowcount
+    if is_first and state != "waiting":
+        metrics.ALERT_EMAILS.labels(state).inc()
+    if is_first and state not in ("queued", "off"):
+        log.warning("status.alert.not-emailed", alert=alert, state=state, reason=reason)

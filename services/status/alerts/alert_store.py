@@ -1,0 +1,93 @@
+"""The alerts that were sent, and what became of them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import Annotated, Literal
+
+from pydantic import BaseModel, Field
+from sqlalchemy import Connection, delete, func, select
+
+from services.status.api_responses import Time
+from services.status.subscribers.webhooks import ALERT_PREFIX, queue_alert_calls
+from services.status.tables import alerts, webhook_calls
+from shared.alerts.messages import AlertSubject, StaffAlert
+from shared.alerts.wording import describe_alert
+from shared.database import insert_missing
+from shared.time import DAY
+
+KEPT_MS = 30 * DAY
+
+EmailState = Literal["waiting", "queued", "no recipient", "off", "refused", "given up"]
+
+
+class AlertCall(BaseModel):
+    hook: str
+    state: str = Field(description="waiting, delivered or given up")
+    reason: str
+
+
+class SentAlert(BaseModel):
+    alert: str
+    at: Time
+    title: str = Field(description="In English")
+    lines: list[str]
+    about: Annotated[AlertSubject, Field(discriminator="type")]
+    email: EmailState = Field(description="queued: support's outbox has its emails")
+    reason: str = Field(description="Why there are none")
+    webhooks: list[AlertCall]
+
+
+def queue_alert(connection: Connection, alert: StaffAlert, console_url: str) -> None:
+    """Queues its emails and webhook calls in the caller's transaction, unless its id is known."""
+    row = {
+        "alert": alert.alert,
+        "at": alert.at,
+        "body": alert.model_dump_json(),
+        "email": "waiting",
+        "reason": "",
+    }
+    if insert_missing(connection, alerts, [row]):
+        queue_alert_calls(connection, alert, console_url)
+    connection.execute(delete(alerts).where(alerts.c.at < alert.at - KEPT_MS))
+
+
+def list_alerts(connection: Connection, limit: int, only: str | None = None) -> list[SentAlert]:
+    """The latest, the newest first; or `only` the one with that id."""
+    query = select(alerts).order_by(alerts.c.at.desc(), alerts.c.alert).limit(limit)
+    rows = connection.execute(query if only is None else query.where(alerts.c.alert == only)).all()
+    c, calls = webhook_calls.c, defaultdict[str, list[AlertCall]](list)
+    theirs = select(c.announcement, c.hook, c.state, c.reason).order_by(c.hook)
+    for call in connection.execute(
+        theirs.where(c.announcement.in_([ALERT_PREFIX + row.alert for row in rows]))
+    ):
+        calls[call.announcement].append(AlertCall(hook=call.hook, state=call.state, reason=call.reason))
+    found = []
+    for row in rows:
+        alert = StaffAlert.model_validate_json(row.body)
+        text = describe_alert(alert, "en")
+        found.append(
+            SentAlert(
+                alert=row.alert,
+                at=row.at,
+                title=text.title,
+                lines=text.lines("en"),
+                about=alert.about,
+                email=row.email,
+                reason=row.reason,
+                webhooks=calls[ALERT_PREFIX + row.alert],
+            )
+        )
+    return found
+
+
+def oldest_waiting(connection: Connection) -> int | None:
+    """When the oldest alert was queued that support or a webhook has not taken (ms)."""
+    c = webhook_calls.c
+    queries = (
+        select(func.min(alerts.c.at)).where(alerts.c.email == "waiting"),
+        select(func.min(c.created_at)).where(c.state == "waiting", c.announcement.startswith(ALERT_PREFIX)),
+    )
+    return min(
+        (at for query in queries if (at := connection.execute(query).scalar()) is not None), default=None
+    )

@@ -1,0 +1,147 @@
+"""Alerts about error budgets that reach half or nine tenths, one for all subscriptions that do.
+
+Only an outage that probes have just measured is a cause. So a budget is compared with what it was before
+that outage, and once all budgets have counted an outage it causes nothing any more: not for customers or
+downtime that are imported later, either.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from heapq import nsmallest
+
+from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.budget_prices import Payer
+from services.sla.figures.budgets import BudgetGroup, TimeBudget
+from services.sla.figures.replica import JournalReplica
+from services.sla.projections.credit_amounts import clip, total_ms
+from services.status.alerts.checkpoints import (
+    BudgetAlerted,
+    Checkpoints,
+    Finding,
+    Reached,
+    checkpoint_of,
+    first_start,
+)
+from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
+from shared.alerts.messages import MAX_LISTED, AlertedBudget, BudgetsUsed, CreditSum
+from shared.time import MINUTE
+
+THRESHOLDS = (90, 50)
+_COUNTED_AFTER_MS = MINUTE
+"""The budgets follow the replica within seconds."""
+_NEVER_ALERTED = BudgetAlerted("", 0, 0)
+
+Affected = list[tuple[BudgetGroup, Payer]]
+
+
+class BudgetWatch:
+    """Remembers since when the replica knows the end of each outage."""
+
+    def __init__(self, replica: JournalReplica, budgets: BudgetBook) -> None:
+        self._replica, self._budgets = replica, budgets
+        self._known_since: dict[tuple[str, int], int] = {}
+
+    def find_alerts(
+        self, targets: Sequence[TargetOutages], now: int, checkpoints: Checkpoints
+    ) -> Iterator[Finding]:
+        """One for each threshold; a budget that has crossed both is in the higher. Raises Unavailable."""
+        uncounted = {one.target: outages for one in targets if (outages := _uncounted(one, checkpoints))}
+        if not uncounted:
+            return
+        findings = list(_find_crossings(self._budgets.groups(), uncounted, now, checkpoints))
+        yield from findings
+        # An alert that is held back still needs its outage.
+        if not findings and (counted := self._find_counted(uncounted, now)):
+            yield Finding(counted)
+
+    def _find_counted(self, uncounted: Mapping[str, Sequence[MeasuredOutage]], now: int) -> Checkpoints:
+        ends = ((target, one.ends_at) for target, outages in uncounted.items() for one in outages)
+        self._known_since = {
+            (target, at): self._known_since.get((target, at), now)
+            for target, at in ends
+            if at is not None and ((target, at) in self._known_since or self._is_in_replica(target, at))
+        }
+        return {
+            ("counted", target): Reached(at)
+            for (target, at), since in self._known_since.items()
+            if since <= now - _COUNTED_AFTER_MS
+        }
+
+    def _is_in_replica(self, target: str, at: int) -> bool:
+        with self._replica.reading() as histories:
+            lines = [history.targets.get(target) for history in histories.values()]
+            return bool(lines) and all(line is not None and at in line.changed_at for line in lines)
+
+
+def _uncounted(target: TargetOutages, checkpoints: Checkpoints) -> list[MeasuredOutage]:
+    counted = checkpoint_of(checkpoints, "counted", target.target, Reached(0))
+    return [one for one in target.outages if one.starts_at >= counted.at]
+
+
+def _find_crossings(
+    groups: Sequence[BudgetGroup],
+    uncounted: Mapping[str, Sequence[MeasuredOutage]],
+    now: int,
+    checkpoints: Checkpoints,
+) -> Iterator[Finding]:
+    crossed: dict[int, Affected] = {}
+    causes: dict[int, dict[str, int]] = {}
+    for group in groups:
+        budget = group.time_budget
+        if not (percent := _threshold(budget, budget.used_ms)):
+            continue
+        starts = {name: uncounted[name][0].starts_at for name, _ in group.used_by if name in uncounted}
+        since = max(min(starts.values(), default=now), first_start(checkpoints))
+        if not starts or percent <= _threshold(budget, total_ms(clip(budget.present.down_spans, 0, since))):
+            continue
+        for payer in group.payers:
+            alerted = checkpoint_of(checkpoints, "budget", payer.subscription, _NEVER_ALERTED)
+            # One that was crossed before this outage, and is again, was restored by a correction.
+            if alerted.period != budget.period or alerted.percent < percent or alerted.at < since:
+                crossed.setdefault(percent, []).append((group, payer))
+                causes.setdefault(percent, {}).update(starts)
+    for percent, affected in sorted(crossed.items()):
+        reached = {
+            ("budget", payer.subscription): BudgetAlerted(group.time_budget.period, percent, now)
+            for group, payer in affected
+        }
+        describe = partial(_describe, percent, affected, sorted(causes[percent]))
+        yield Finding(reached, f"budget.{percent}", describe, max(causes[percent].values()))
+
+
+def _threshold(budget: TimeBudget, used_ms: int) -> int:
+    """The highest that `used_ms` reach; 0 for none."""
+    return next((one for one in THRESHOLDS if used_ms and used_ms * 100 >= one * budget.allowed_ms), 0)
+
+
+def _describe(percent: int, affected: Affected, targets: list[str]) -> BudgetsUsed:
+    budgets = [group.budget(payer) for group, payer in affected]
+    tightest = nsmallest(MAX_LISTED, budgets, key=lambda one: (one.left_ms, one.account, one.subscription))
+    return BudgetsUsed(
+        percent=percent,
+        customers=len({one.account for one in budgets}),
+        count=len(budgets),
+        missed=sum(one.is_missed for one in budgets),
+        subscriptions=[AlertedBudget.model_validate(one, from_attributes=True) for one in tightest],
+        targets=targets[:MAX_LISTED],
+        runs_out_at=min(
+            (one.runs_out_at for one in budgets if one.runs_out_at and one.is_down), default=None
+        ),
+        earned=sum_credits((one.currency, one.expected_credit) for one in budgets),
+        at_stake=sum_credits(
+            (one.currency, one.breach_credit or (one.next_credit.credit if one.next_credit else 0))
+            for one in budgets
+            if not one.is_missed
+        ),
+    )
+
+
+def sum_credits(amounts: Iterable[tuple[str, int]]) -> list[CreditSum]:
+    """Amounts (hundredths) added up by their currency, without sums of nothing."""
+    sums: Counter[str] = Counter()
+    for currency, amount in amounts:
+        sums[currency] += amount
+    return [CreditSum(currency=currency, amount=amount) for currency, amount in sorted((+sums).items())]

@@ -1,0 +1,28 @@
+"""Keeps alerts of one sort from becoming a flood. One that is held back is not lost: it is found again, with
+whatever has joined it."""
+
+from __future__ import annotations
+
+from services.status.alerts.checkpoints import Checkpoints, Finding, RecentAlerts, checkpoint_of
+from shared.time import MINUTE
+
+BURST, _BURST_WITHIN_MS, _AFTER_BURST_MS = 5, 30 * MINUTE, 5 * MINUTE
+SAME_OUTAGE_MS = 15 * MINUTE
+"""How long customers wait for each other who cross a threshold later than the first ones, in the same
+outage."""
+
+
+def is_held_back(finding: Finding, checkpoints: Checkpoints, now: int) -> bool:
+    """Whether it has to wait."""
+    times = checkpoint_of(checkpoints, "sent", finding.sort, RecentAlerts()).times
+    if not times:
+        return False
+    if finding.outage_at is not None and finding.outage_at <= times[-1] and now - times[-1] < SAME_OUTAGE_MS:
+        return True
+    return len(times) == BURST and now - times[0] < _BURST_WITHIN_MS and now - times[-1] < _AFTER_BURST_MS
+
+
+def note_sent(finding: Finding, checkpoints: Checkpoints, now: int) -> Checkpoints:
+    """The checkpoint to store with its alert."""
+    times = checkpoint_of(checkpoints, "sent", finding.sort, RecentAlerts()).times
+    return {("sent", finding.sort): RecentAlerts((*times, now)[-BURST:])}

@@ -1,0 +1,103 @@
+"""The outages that probes have measured lately, of public and private targets. What was imported or corrected
+is no outage here."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.sla.projections.timeline import Timeline
+from services.status.alerts.checkpoints import (
+    STALE_MS,
+    Checkpoints,
+    Reached,
+    TargetAlerted,
+    checkpoint_of,
+    first_start,
+)
+from services.status.history.projection import ProjectionState
+from shared.events import Evidence
+from shared.time import MINUTE
+
+_CLOCK_ERROR_MS = 5 * MINUTE
+"""A state that is dated further ahead waits: its checkpoint would hide all outages until then."""
+
+
+class MeasuredOutage(Struct, frozen=True):
+    """From when a target was down until it was up (ms). Unmeasured time does not end it."""
+
+    starts_at: int
+    ends_at: int | None
+
+
+class TargetOutages(Struct, frozen=True):
+    """A copy of what alerts need to know of a target, for another thread. `outages` are the oldest first;
+    `failed` are the votes behind the last one. `maintenance` has the start and end of each (ms)."""
+
+    target: str
+    name: str
+    outages: Sequence[MeasuredOutage]
+    failed: Sequence[Evidence]
+    maintenance: Sequence[tuple[int, int]]
+
+
+def find_recent_outages(
+    state: ProjectionState, checkpoints: Checkpoints, now: int
+) -> Iterator[TargetOutages | None]:
+    """The targets with an outage that may still cause an alert. Yields None for each of the others, so that
+    whoever calls it can pause."""
+    since = max(first_start(checkpoints), now - STALE_MS)
+    for target, history in list(state.targets.items()):
+        line = history.timeline
+        if (
+            not line.states
+            or _is_done(line, target, checkpoints, since)
+            or _is_removed(state, target, line.changed_at[-1])
+        ):
+            yield None
+        elif outages := _outages_since(line, since, now):
+            declared, configured = state.declared.get(target), state.configured.get(target)
+            name = configured.event.name if configured else declared.name if declared else ""
+            failure = history.last_failure
+            failed = failure.because if failure and failure.at >= outages[-1].starts_at else ()
+            windows = [
+                (each.starts_at, min(each.ends_at, each.cancelled_at or each.ends_at))
+                for each in line.maintenance.values()
+            ]
+            yield TargetOutages(target, name.strip() or target, outages, failed, windows)
+
+
+def _is_removed(state: ProjectionState, target: str, changed_at: int) -> bool:
+    return target not in state.configured and state.removed.get(target, 0) > changed_at
+
+
+def _is_done(line: Timeline, target: str, checkpoints: Checkpoints, since: int) -> bool:
+    if line.states[-1] != "up":
+        return False
+    if line.changed_at[-1] <= since:
+        return True
+    alerted = checkpoint_of(checkpoints, "target", target, TargetAlerted())
+    counted = checkpoint_of(checkpoints, "counted", target, Reached(0))
+    return line.changed_at[-1] <= min(alerted.until, counted.at)
+
+
+def _outages_since(line: Timeline, since: int, now: int) -> list[MeasuredOutage]:
+    """Those that began or ended after `since`, and the one that is still being reported."""
+    first = max(bisect_right(line.changed_at, since) - 1, 0)
+    while first and line.states[first] != "up":
+        first -= 1
+    outages: list[MeasuredOutage] = []
+    starts_at: int | None = None
+    for index in range(first, bisect_right(line.changed_at, now + _CLOCK_ERROR_MS)):
+        if line.states[index] == "down" and starts_at is None:
+            starts_at = line.changed_at[index]
+        elif line.states[index] == "up" and starts_at is not None:
+            outages.append(MeasuredOutage(starts_at, line.changed_at[index]))
+            starts_at = None
+    is_down_now = line.states[-1] == "down" and line.observed_until > now - REPORT_OVERDUE_MS
+    if starts_at is not None and (starts_at > since or is_down_now):
+        outages.append(MeasuredOutage(starts_at, None))
+    return outages

@@ -1,0 +1,121 @@
+"""Alerts about targets that are down, and back up. Those that are found together make one alert.
+
+A target's third outage within an hour is flapping. From then on it counts as down until it has settled, so
+the last thing that staff have heard is never better than the truth.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
+from typing import Literal
+
+from msgspec.structs import replace
+
+from services.status.alerts.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
+from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
+from shared.alerts.messages import (
+    MAX_LISTED,
+    SETTLED_MINUTES,
+    AlertedTarget,
+    Dependents,
+    FailedCheck,
+    TargetsChanged,
+)
+from shared.time import HOUR, MINUTE
+
+_FLAPPING_OUTAGES, _FLAPPING_WITHIN_MS = 3, HOUR
+_AFTER_MAINTENANCE_MS = 5 * MINUTE
+"""It takes some probes to confirm that a target came up at the end of its maintenance."""
+
+FindDependents = Callable[[Collection[str]], Dependents | None]
+_Change = tuple[AlertedTarget, TargetAlerted]
+
+
+def find_target_alerts(
+    targets: Sequence[TargetOutages], dependents: FindDependents, now: int, checkpoints: Checkpoints
+) -> Iterator[Finding]:
+    """One for the targets that are back up, and one for those that are down."""
+    every = (
+        _find_change(one, checkpoint_of(checkpoints, "target", one.target, TargetAlerted()), now)
+        for one in targets
+    )
+    changes = sorted(filter(None, every), key=_unplanned_first)
+    sort: Literal["target.up", "target.down"]
+    for sort in ("target.up", "target.down"):
+        if chosen := [each for each in changes if (each[0].up_at is None) == (sort == "target.down")]:
+            reached = {("target", target.target): alerted for target, alerted in chosen}
+            yield Finding(reached, sort, partial(_describe, sort, [each[0] for each in chosen], dependents))
+
+
+def _unplanned_first(change: _Change) -> tuple[bool, int, str]:
+    return change[0].maintenance_until is not None, change[0].down_at, change[0].target
+
+
+def _describe(
+    sort: Literal["target.up", "target.down"], targets: list[AlertedTarget], dependents: FindDependents
+) -> TargetsChanged:
+    affected = dependents({one.target for one in targets})
+    return TargetsChanged(type=sort, count=len(targets), targets=targets[:MAX_LISTED], dependents=affected)
+
+
+def _find_change(target: TargetOutages, alerted: TargetAlerted, now: int) -> _Change | None:
+    """An instance that lags behind finds nothing: it knows less than staff have heard."""
+    new = [
+        one
+        for one in target.outages
+        if (one.starts_at >= alerted.until if one.ends_at is None else one.ends_at > alerted.until)
+    ]
+    if not new:
+        return None
+    last = new[-1]
+    lately = sum(one.starts_at > last.starts_at - _FLAPPING_WITHIN_MS for one in target.outages)
+    is_flapping = alerted.is_flapping or lately >= _FLAPPING_OUTAGES
+    if last.ends_at is not None and not (is_flapping and now - last.ends_at < SETTLED_MINUTES * MINUTE):
+        if alerted.down_at is not None and last.ends_at <= alerted.down_at:
+            return None
+        shown = _summarize(target, new, now, up_at=last.ends_at, has_checks=alerted.down_at is None)
+        return shown, TargetAlerted(last.ends_at)
+    is_known = alerted.down_at is not None and (alerted.is_flapping or last.starts_at <= alerted.down_at)
+    if is_known and not _has_outlasted(target, last, alerted, now):
+        return None
+    shown = _summarize(target, [last], now, up_at=None, has_checks=True)
+    shown = shown.model_copy(update={"is_flapping": is_flapping, "outlasts_maintenance": is_known})
+    if is_known:
+        return shown, replace(alerted, maintenance_until=None)
+    return shown, TargetAlerted(new[0].starts_at, last.starts_at, is_flapping, shown.maintenance_until)
+
+
+def _has_outlasted(target: TargetOutages, outage: MeasuredOutage, alerted: TargetAlerted, now: int) -> bool:
+    """Whether staff heard that maintenance covers the outage, and it has gone on beyond that."""
+    if alerted.maintenance_until is None or outage.ends_at is not None:
+        return False
+    return _maintenance_until(target, outage.starts_at, now - _AFTER_MAINTENANCE_MS) is None
+
+
+def _maintenance_until(target: TargetOutages, start: int, end: int) -> int | None:
+    """The end of the maintenance that covers all from `start` to `end`."""
+    return max(
+        (until for since, until in target.maintenance if since <= start < until and end <= until),
+        default=None,
+    )
+
+
+def _summarize(
+    target: TargetOutages, outages: Sequence[MeasuredOutage], now: int, *, up_at: int | None, has_checks: bool
+) -> AlertedTarget:
+    failed = target.failed if has_checks else ()
+    return AlertedTarget(
+        target=target.target,
+        name=target.name,
+        down_at=outages[0].starts_at,
+        up_at=up_at,
+        outages=len(outages),
+        down_ms=sum(max((one.ends_at or now) - one.starts_at, 0) for one in outages),
+        is_flapping=False,
+        maintenance_until=_maintenance_until(target, outages[0].starts_at, up_at or now),
+        outlasts_maintenance=False,
+        failed_checks=[
+            FailedCheck(check=one.check, location=one.location, error=one.error) for one in failed
+        ],
+    )

@@ -1,0 +1,53 @@
+"""Alerts about tickets of the highest severity. The replica says whether the SLA service has accepted them,
+and when a response is due."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import partial
+
+from services.sla.figures.replica import JournalReplica
+from services.status.alerts.checkpoints import (
+    STALE_MS,
+    Checkpoints,
+    Finding,
+    Reached,
+    checkpoint_of,
+    first_start,
+)
+from services.status.alerts.ticket_events import UrgentTicket
+from shared.alerts.messages import MAX_LISTED, AlertedTicket, UrgentTickets
+
+
+def find_ticket_alerts(
+    urgent: Mapping[str, UrgentTicket], replica: JournalReplica, now: int, checkpoints: Checkpoints
+) -> Iterator[Finding]:
+    """One for all that are new. Raises Unavailable."""
+    since = max(first_start(checkpoints), now - STALE_MS)
+    found = {
+        key: ticket
+        for key, one in urgent.items()
+        if one.at > max(since, checkpoint_of(checkpoints, "ticket", key, Reached(0)).at)
+        and (ticket := _look_up(one, replica))
+    }
+    if found:
+        listed = sorted(found.values(), key=lambda one: (one.is_answered, one.at, one.ticket))[:MAX_LISTED]
+        reached = {("ticket", key): Reached(one.at) for key, one in found.items()}
+        yield Finding(reached, "ticket.down", partial(UrgentTickets, count=len(found), tickets=listed))
+
+
+def _look_up(urgent: UrgentTicket, replica: JournalReplica) -> AlertedTicket | None:
+    """None where the event was rejected, or the replica has not come to it yet."""
+    with replica.reading() as histories:
+        history = histories.get(urgent.partition)
+        ticket = history.tickets.get(urgent.ticket) if history else None
+    if ticket is None or (ticket.account, ticket.severity) != (urgent.account, "down") or ticket.withdrawn:
+        return None
+    return AlertedTicket(
+        ticket=urgent.ticket,
+        account=urgent.account,
+        at=urgent.at,
+        was_raised=urgent.was_raised,
+        due_at=ticket.due_at if ticket.revision else None,
+        is_answered=ticket.response_at is not None,
+    )

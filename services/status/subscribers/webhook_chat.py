@@ -1,0 +1,76 @@
+"""Messages that the incoming webhooks of both Slack and Mattermost take.
+
+Slack shows `blocks`, whose plain text is never markup. Mattermost ignores them and shows `text` as Markdown,
+in which it finds mentions and links even after a backslash. So `text` has an invisible blank in each of them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from html import escape
+from typing import Any
+from urllib.parse import quote
+
+import msgspec
+
+from services.status.pages.feeds import feed_entry
+from services.status.pages.locale import LOCALES
+from services.status.pages.plain_text import one_line
+from services.status.site import Correction, Site
+from services.status.subscribers.announcements import Announcement, corrected_periods
+from shared.locale import Language
+
+_HEADER_LENGTH, _SECTION_LENGTH, _SECTIONS_MOST = 150, 3_000, 4
+"""Slack refuses a message with a longer header or section."""
+_MARKDOWN = re.compile(r"[\\`*\[\]~#|$]|(?<![^\W_])_|_(?![^\W_])")
+_MENTION_OR_LINK = re.compile(r"@|(?<=[a-z]):(?=\S)|\bwww\d*(?=\.)|\.(?=[a-z]{2,}/)", re.IGNORECASE)
+_ZERO_WIDTH_SPACE = "\u200b"
+
+
+def chat_body(title: str, lines: Sequence[str] = (), link: tuple[str, str] | None = None) -> str:
+    """The JSON of a message. `title` and `lines` are plain text; `link` is a label and an address of ours."""
+    title, sections = one_line(title, _HEADER_LENGTH), _sections(lines)
+    parts = [_as_markdown(one) for one in (title, *sections)]
+    blocks: list[dict[str, Any]] = [{"type": "header", "text": _plain_text(title)}]
+    blocks += [{"type": "section", "text": _plain_text(one)} for one in sections]
+    if link is not None:
+        label, url = link
+        parts.append(f"<{quote(url, safe=':/%#[]')}|{label}>")
+        blocks.append({"type": "section", "text": {"type": "mrkdwn", "text": parts[-1], "verbatim": True}})
+    return msgspec.json.encode({"text": "\n".join(parts), "blocks": blocks, "unfurl_links": False}).decode()
+
+
+def announcement_chat_body(site: Site, announcement: Announcement, language: Language) -> str:
+    """An announcement in the words of the page's feeds."""
+    locale, subject = LOCALES[language], announcement.subject
+    if isinstance(subject, Correction):
+        name = locale.label(site.components[subject.component].name, subject.component)
+        title = f"{name}{locale.text('colon')}{locale.text('corrected')}"
+        lines, path = [locale.text("corrected_note"), ", ".join(corrected_periods(site, subject))], ""
+    else:
+        entry = feed_entry(subject, site, locale)
+        title, lines, path = entry.title, entry.text.split("\n"), entry.link
+    link = (locale.text("status"), f"{site.url}/{language}/{path}") if site.url else None
+    return chat_body(title, lines, link)
+
+
+def _sections(lines: Sequence[str]) -> list[str]:
+    sections: list[str] = []
+    for line in filter(None, (one_line(one, _SECTION_LENGTH) for one in lines)):
+        if sections and len(sections[-1]) + len(line) < _SECTION_LENGTH:
+            sections[-1] += f"\n{line}"
+        else:
+            sections.append(line)
+    if len(sections) > _SECTIONS_MOST:
+        sections[_SECTIONS_MOST:] = ["…"]
+    return sections
+
+
+def _plain_text(text: str) -> dict[str, Any]:
+    return {"type": "plain_text", "text": text, "emoji": False}
+
+
+def _as_markdown(text: str) -> str:
+    broken = _MENTION_OR_LINK.sub(lambda found: found[0] + _ZERO_WIDTH_SPACE, text)
+    return escape(_MARKDOWN.sub(r"\\\g<0>", broken), quote=False)

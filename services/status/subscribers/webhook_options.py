@@ -1,0 +1,24 @@
+"""What a webhook gets, and in which form."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from shared.alerts.kinds import AlertKind
+from shared.locale import Language
+
+WebhookFormat = Literal["json", "slack"]
+
+
+class WebhookOptions(Struct, frozen=True):
+    """By default only what is public: a webhook may be a customer's. `language` is that of chat messages."""
+
+    announcements: bool = True
+    alerts: tuple[AlertKind, ...] | None = None
+    format: WebhookFormat = "json"
+    language: Language = "en"
+
+
+PUBLIC_JSON = WebhookOptions()

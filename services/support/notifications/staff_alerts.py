@@ -1,0 +1,60 @@
+"""Emails with the alerts that the status service finds for staff."""
+
+from __future__ import annotations
+
+import structlog
+from sqlalchemy import Connection, select
+
+from services.support.contacts.contacts import Recipient
+from services.support.email.outbox import queue_email
+from services.support.email.render_email import render_email
+from services.support.email.write_email import write_email
+from services.support.notifications.pending_notifications import make_id
+from services.support.settings import SupportSettings
+from services.support.tables import tickets
+from shared.alerts.kinds import parse_kinds
+from shared.alerts.messages import AlertReceipt, StaffAlert, UrgentTickets
+from shared.alerts.wording import alert_locale, describe_alert
+from shared.database import Clock, lock_name
+
+log = structlog.get_logger()
+
+_LONGEST_VALUE = 1_000
+
+
+def queue_alert(
+    connection: Connection, settings: SupportSettings, alert: StaffAlert, clock: Clock
+) -> AlertReceipt:
+    """Queue an email to each recipient in the caller's transaction, unless the outbox has it."""
+    if not alert.is_among(parse_kinds(settings.alert_kinds)):
+        return AlertReceipt(state="off")
+    if not (addresses := dict.fromkeys(one.lower() for one in settings.alert_to or settings.staff)):
+        return AlertReceipt(state="no recipient")
+    language = settings.staff_language
+    text, locale = describe_alert(alert, language), alert_locale(language)
+    subject, contact = _find_subject(connection, alert)
+    values = {
+        "title": text.title,
+        "rows": [*text.rows, *([(locale.text("subject"), subject)] if subject else [])],
+        "link_label": text.link_label + locale.text("colon"),
+        "url": settings.console_url and settings.console_url + text.path,
+    }
+    rendered = render_email("alert", language, values, _LONGEST_VALUE)
+    ids = [make_id("alert", alert.alert, f"staff:{address}") for address in addresses]
+    for id, address in zip(ids, addresses, strict=True):
+        email = write_email(settings, "alert", id, Recipient(address, "", language), rendered, clock())
+        if queue_email(connection, id, "alert", email, contact=contact):
+            log.info("alert.queued", email=id, type=alert.about.type)
+    return AlertReceipt(state="queued", emails=ids)
+
+
+def _find_subject(connection: Connection, alert: StaffAlert) -> tuple[str, str | None]:
+    """The subject of the alert's ticket, and the contact who wrote it. An email is erased with one contact,
+    so one about several tickets, or about a stranger's, has no subject."""
+    if not isinstance(alert.about, UrgentTickets) or alert.about.count > 1:
+        return "", None
+    lock_name(connection, "contacts")  # nobody may be erased meanwhile
+    c, ticket = tickets.c, alert.about.tickets[0]
+    is_it = (c.ticket == ticket.ticket) & (c.account == ticket.account) & c.contact.is_not(None)
+    row = connection.execute(select(c.subject, c.contact).where(is_it)).one_or_none()
+    return (row.subject, row.contact) if row and row.subject else ("", None)

@@ -1,0 +1,138 @@
+"""An alert as the status service stores it, posts it to webhooks and hands it to support
+(`POST /staff-alerts`). It has ids and figures, and no personal data.
+
+A list has the first `MAX_LISTED` entries; a count beside it says how many there are.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from shared.figures.fields import Figures, Money, Time
+
+MAX_LISTED = 10
+SETTLED_MINUTES = 30
+"""A flapping target counts as up once it has been up for so long."""
+
+
+class FailedCheck(Figures):
+    check: str
+    location: str
+    error: str | None
+
+
+class AlertedTarget(Figures):
+    target: str
+    name: str
+    down_at: Time = Field(description="When the first of the outages began")
+    up_at: Time | None = Field(description="Null while it is down or flapping")
+    outages: int
+    down_ms: int = Field(description="Of all these outages, so far")
+    is_flapping: bool
+    maintenance_until: Time | None = Field(description="The end of the announced maintenance that covers it")
+    outlasts_maintenance: bool
+    failed_checks: list[FailedCheck]
+
+
+class Dependents(Figures):
+    """The customers who depend on some targets."""
+
+    customers: int
+    least_left_ms: int | None = Field(description="Of their error budgets; null where none has one")
+
+
+class TargetsChanged(Figures):
+    type: Literal["target.down", "target.up"]
+    count: int
+    targets: list[AlertedTarget] = Field(min_length=1)
+    dependents: Dependents | None = Field(description="Null while customers' figures are not available")
+
+
+class AlertedTicket(Figures):
+    ticket: str
+    account: str
+    at: Time = Field(description="When it was received, or raised")
+    was_raised: bool
+    due_at: Time | None = Field(description="Of the first response; null where none is promised")
+    is_answered: bool
+
+
+class UrgentTickets(Figures):
+    type: Literal["ticket.down"] = "ticket.down"
+    count: int
+    tickets: list[AlertedTicket] = Field(min_length=1)
+
+
+class CreditSum(Figures):
+    currency: str
+    amount: Money
+
+
+class AlertedBudget(Figures):
+    account: str
+    subscription: str
+    period: str
+    allowed_ms: int
+    left_ms: int
+    is_missed: bool
+
+
+class BudgetsUsed(Figures):
+    type: Literal["budget.used"] = "budget.used"
+    percent: int = Field(description="50 or 90")
+    customers: int
+    count: int
+    missed: int = Field(description="How many of the subscriptions can no longer meet their period")
+    subscriptions: list[AlertedBudget] = Field(min_length=1, description="The one with the least left first")
+    targets: list[str] = Field(description="Those whose downtime did it")
+    runs_out_at: Time | None = Field(description="When the first budget does, if they stay down")
+    earned: list[CreditSum] = Field(description="The credits that the period's downtime has earned")
+    at_stake: list[CreditSum] = Field(description="What the first credit for a breach would add")
+
+
+class AlertedOutage(Figures):
+    account: str
+    subscription: str
+    starts_at: Time
+    threshold_ms: int
+    earns_credit_at: Time
+
+
+class OutagesNearCredit(Figures):
+    type: Literal["outage.near_credit"] = "outage.near_credit"
+    customers: int
+    count: int
+    subscriptions: list[AlertedOutage] = Field(min_length=1, description="The earliest credit first")
+    targets: list[str] = Field(description="Those that are down")
+    at_stake: list[CreditSum] = Field(description="The outages' own credits")
+
+
+class TrialAlert(Figures):
+    """Goes to all who get any alerts."""
+
+    type: Literal["test"] = "test"
+
+
+AlertSubject = TargetsChanged | UrgentTickets | BudgetsUsed | OutagesNearCredit | TrialAlert
+
+
+class StaffAlert(Figures):
+    """The same causes give the same id, under which an email goes out once."""
+
+    alert: str = Field(pattern=r"^[0-9a-f]{1,64}$")
+    at: Time
+    zone: str = Field(max_length=100)
+    about: Annotated[AlertSubject, Field(discriminator="type")]
+
+    def is_among(self, kinds: tuple[str, ...] | list[str]) -> bool:
+        """Whether somebody who chose these kinds gets it."""
+        return bool(kinds) and self.about.type.partition(".")[0] in (*kinds, "test")
+
+
+class AlertReceipt(Figures):
+    """What support did with an alert."""
+
+    state: Literal["queued", "no recipient", "off"]
+    emails: list[str] = Field(default=[], description="Their ids in the outbox")

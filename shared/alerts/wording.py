@@ -1,0 +1,214 @@
+"""An alert in words, the same for emails, chat messages and the command line."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import cache
+from urllib.parse import quote
+
+from msgspec import Struct
+
+from shared.alerts.messages import (
+    SETTLED_MINUTES,
+    AlertedTarget,
+    AlertedTicket,
+    BudgetsUsed,
+    CreditSum,
+    OutagesNearCredit,
+    StaffAlert,
+    TargetsChanged,
+    TrialAlert,
+    UrgentTickets,
+)
+from shared.locale import Language, Locale, read_translations
+from shared.money import format_amount
+from shared.terms_wording.locale import terms_locale
+from shared.time import MINUTE
+
+_IN_TITLE = 3
+_CHECKS_MOST = 4
+_NAME_LENGTH = 60
+
+Row = tuple[str, str]
+
+
+class AlertText(Struct, frozen=True):
+    """Plain text. Each row has a label and a value; `path` leads to a page of the console."""
+
+    title: str
+    rows: Sequence[Row]
+    path: str
+    link_label: str
+
+    def lines(self, language: Language) -> list[str]:
+        """The rows, a line each."""
+        return [f"{label}{alert_locale(language).text('colon')}{value}" for label, value in self.rows]
+
+
+@cache
+def alert_locale(language: Language) -> Locale:
+    """The language, with the words of alerts."""
+    return Locale(language, read_translations("shared.alerts", "translations", language))
+
+
+def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
+    """Times are in the alert's zone."""
+    writer, about = _Writer(alert_locale(language), alert), alert.about
+    match about:
+        case TargetsChanged():
+            title, rows = writer.targets_title(about), writer.targets_rows(about)
+            path = _page("targets", about.targets[0].target) if about.count == 1 else "/targets"
+        case UrgentTickets():
+            title, rows = writer.tickets_title(about), writer.tickets_rows(about)
+            path = _page("tickets", about.tickets[0].ticket) if about.count == 1 else "/"
+        case BudgetsUsed():
+            key = "budget_missed" if about.missed == about.count else f"budget_{about.percent}"
+            title, rows = writer.text(key, who=writer.customers(about)), writer.budgets_rows(about)
+            path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/budgets"
+        case OutagesNearCredit():
+            key = "outage_near" if about.subscriptions[0].earns_credit_at > alert.at else "outage_beyond"
+            title, rows = writer.text(key, who=writer.customers(about)), writer.outages_rows(about)
+            path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/budgets"
+        case TrialAlert():
+            title, path = writer.text("test"), "/"
+            rows = iter([(writer.text("test_sent"), writer.time(alert.at))])
+    return AlertText(title, list(rows), path, writer.text("console"))
+
+
+def _page(screen: str, id: str) -> str:
+    return f"/{screen}/{quote(id, safe='')}"
+
+
+def _short(name: str) -> str:
+    return name if len(name) <= _NAME_LENGTH else name[: _NAME_LENGTH - 1] + "…"
+
+
+class _Writer:
+    def __init__(self, locale: Locale, alert: StaffAlert) -> None:
+        self._locale, self._alert, self.text = locale, alert, locale.text
+
+    def time(self, at: int) -> str:
+        """With its date, for an alert may be read days later."""
+        return self._locale.instant(at - at % MINUTE, self._alert.zone)
+
+    def duration(self, ms: int) -> str:
+        return self._locale.duration(ms - ms % MINUTE if ms >= 10 * MINUTE else max(ms, 1))
+
+    def names(self, names: Sequence[str], count: int, most: int = _IN_TITLE) -> str:
+        shown = [_short(name) for name in names[:most]]
+        more = [self.text("more", n=self._locale.number(count - len(shown)))] if count > len(shown) else []
+        return self._locale.listing([*shown, *more])
+
+    def customers(self, about: BudgetsUsed | OutagesNearCredit) -> str:
+        if about.customers == 1:
+            return _short(about.subscriptions[0].account)
+        return self.text("customers", n=self._locale.number(about.customers))
+
+    def targets_title(self, about: TargetsChanged) -> str:
+        if about.type == "target.up":
+            key = "up"
+        elif about.count > len(about.targets):
+            key = "down"
+        elif all(one.maintenance_until for one in about.targets):
+            key = "down_in_maintenance"
+        else:
+            key = "flapping" if all(one.is_flapping for one in about.targets) else "down"
+        return self.text(key, names=self.names([one.name for one in about.targets], about.count))
+
+    def targets_rows(self, about: TargetsChanged) -> Iterator[Row]:
+        for one in about.targets:
+            yield _short(one.name), " ".join(self._target(one))
+        yield from self._others(about.count, about.targets)
+        if about.dependents is not None:
+            yield self.text("dependents"), self._locale.number(about.dependents.customers)
+            if (left_ms := about.dependents.least_left_ms) is not None:
+                yield self.text("least_left"), self.duration(left_ms) if left_ms else self.text("nothing")
+
+    def _target(self, one: AlertedTarget) -> Iterator[str]:
+        since, length = self.time(one.down_at), self.duration(one.down_ms)
+        if one.up_at is not None:
+            key = "was_down" if one.outages == 1 else "was_down_often"
+            yield self.text(key, length=length, since=since, until=self.time(one.up_at), n=one.outages)
+        elif one.is_flapping:
+            yield self.text("keeps_failing", since=since, minutes=SETTLED_MINUTES)
+        else:
+            yield self.text("down_since", since=since)
+        if one.maintenance_until is not None:
+            yield self.text("in_maintenance", until=self.time(one.maintenance_until))
+        elif one.up_at is None:
+            yield self.text("outlasts_maintenance" if one.outlasts_maintenance else "no_maintenance")
+        places: dict[tuple[str, str | None], list[str]] = {}
+        for failed in one.failed_checks:
+            places.setdefault((failed.check, failed.error), []).append(failed.location)
+        checks = [
+            self.text("check_from", check=_short(check), locations=self.names(locations, len(locations)))
+            + (f" ({_short(error)})" if error else "")
+            for (check, error), locations in places.items()
+        ]
+        if checks:
+            yield self.text(
+                "failed", checks="; ".join(checks[:_CHECKS_MOST] + ["…"] * (len(checks) > _CHECKS_MOST))
+            )
+
+    def tickets_title(self, about: UrgentTickets) -> str:
+        severity, first = terms_locale(self._locale.language).severity_names["down"], about.tickets[0]
+        if about.count > 1:
+            return self.text("tickets", n=self._locale.number(about.count), severity=severity)
+        return self.text(
+            "ticket", severity=severity, ticket=_short(first.ticket), account=_short(first.account)
+        )
+
+    def tickets_rows(self, about: UrgentTickets) -> Iterator[Row]:
+        for one in about.tickets:
+            key = "ticket_raised" if one.was_raised else "ticket_received"
+            how = self.text(key, account=_short(one.account), at=self.time(one.at))
+            yield _short(one.ticket), f"{how} {self._deadline(one)}"
+        yield from self._others(about.count, about.tickets)
+
+    def _deadline(self, ticket: AlertedTicket) -> str:
+        if ticket.is_answered:
+            return self.text("answered")
+        if ticket.due_at is None:
+            return self.text("no_deadline")
+        return self.text("respond_by", due=self.time(ticket.due_at))
+
+    def budgets_rows(self, about: BudgetsUsed) -> Iterator[Row]:
+        yield from self._causes(about.targets)
+        if about.runs_out_at is not None:
+            yield self.text("runs_out"), self.text("if_down", at=self.time(about.runs_out_at))
+        yield from self._money("earned", about.earned)
+        yield from self._money("breach_costs", about.at_stake)
+        for one in about.subscriptions:
+            left, allowed = self.duration(one.left_ms), self.duration(one.allowed_ms)
+            key = "missed" if one.is_missed else "left"
+            yield (
+                _whose(one.account, one.subscription),
+                self.text(key, left=left, allowed=allowed, period=one.period),
+            )
+        yield from self._others(about.count, about.subscriptions)
+
+    def outages_rows(self, about: OutagesNearCredit) -> Iterator[Row]:
+        yield from self._causes(about.targets)
+        yield from self._money("outage_costs", about.at_stake)
+        for one in about.subscriptions:
+            times = {"since": self.time(one.starts_at), "at": self.time(one.earns_credit_at)}
+            threshold = self._locale.rough_duration(one.threshold_ms)
+            yield _whose(one.account, one.subscription), self.text("earns_at", threshold=threshold, **times)
+        yield from self._others(about.count, about.subscriptions)
+
+    def _causes(self, targets: Sequence[str]) -> Iterator[Row]:
+        if targets:
+            yield self.text("cause"), ", ".join(map(_short, targets))
+
+    def _money(self, key: str, sums: Sequence[CreditSum]) -> Iterator[Row]:
+        amounts = [self._locale.money(format_amount(one.amount), one.currency) for one in sums if one.amount]
+        if amounts:
+            yield self.text(key), self._locale.listing(amounts)
+
+    def _others(self, count: int, listed: Sequence[object]) -> Iterator[Row]:
+        if count > len(listed):
+            yield self.text("not_listed"), self._locale.number(count - len(listed))
+
+
+def _whose(account: str, subscription: str) -> str:
+    return f"{_short(account)} ({_short(subscription)})"

@@ -1,0 +1,183 @@
+"""Staff hear of budgets that an outage uses up, and of an outage that is about to earn a credit."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+
+from msgspec.structs import replace
+
+from shared import events
+from shared.terms import BUILT_IN, PerDay
+from shared.time import HOUR, Instant
+from tests.alerts.installation import Installation, published, words
+from tests.sla.story import announced, started, terms_with
+
+
+def correction(here, hours, state="down", imported=True):
+    """Of so many hours that ended now."""
+    since = Instant(here.now - int(hours * HOUR))
+    return events.DowntimeCorrected("app", since, here.clock(), state, "", "", here.clock(), imported)
+
+
+def test_all_customers_of_a_server_make_one_alert_at_half_and_one_at_nine_tenths(engine):
+    customers = [started(f"S-{number}", f"A-{number:04}") for number in range(1_000)]
+    here = Installation(engine, *customers, replace(started("S-EUR", "A-0000"), currency="EUR"))
+    here.down()
+    assert here.alerts(107, "budget") == []
+    (half,) = here.alerts(1, "budget")
+    assert half.title == "Half of the error budget used: 1,000 customers"
+    assert words(half).splitlines()[:4] == [
+        "Caused by: app",
+        "Runs out: 10 Nov 2026, 15:36, if the outage goes on",
+        "A breach would cost: CHF 3,290.00 and EUR 3.29",
+        "A-0000 (S-0): 1 h 48 min left of 3 h 36 min in 2026-11",
+    ]
+    assert words(half).endswith("Not listed: 991")
+    here.start()
+    assert here.alerts(86, "budget") == []
+    assert here.titles(1, "budget") == ["90% of the error budget used: 1,000 customers"]
+    assert here.alerts(60, "budget") == []
+
+
+def test_of_two_thresholds_crossed_while_the_service_was_stopped_the_higher_is_reported(engine):
+    here = Installation(engine, started())
+    here.down()
+    here.wait(200)
+    here.up()
+    here.wait(30)
+    here.start()
+    assert here.titles() == ["90% of the error budget used: A-1", "Back up: app"]
+    assert here.alerts(5) == []
+
+
+def test_customers_who_cross_minutes_apart_in_one_outage_wait_for_each_other(engine):
+    targets = [f"app-{number}" for number in range(12)]
+    here = Installation(engine, *(started(f"S-{one}", f"A-{one}", [one]) for one in targets), targets=targets)
+    for target in targets:
+        here.down(target)
+        here.wait(1)
+    here.wait(95)
+    counts = [one.about.customers for _ in range(17) for one in here.alerts(1, "budget")]
+    assert counts == [1, 11]
+
+
+def test_an_alert_that_is_held_back_comes_although_the_outage_is_over(engine):
+    here = Installation(engine, started(), started("S-2", "A-2", ["db"]), targets=("app", "db"))
+    here.down()
+    here.wait(2)
+    here.down("db")
+    assert len(here.alerts(106, "budget")) == 1
+    assert here.alerts(3, "budget") == []
+    here.up("app", "db")
+    assert [one for _ in range(4) for one in here.titles(5, "budget")] == [
+        "Half of the error budget used: A-2"
+    ]
+
+
+def test_imported_outages_are_no_cause_but_count_towards_the_next_threshold(engine):
+    here = Installation(engine, started())
+    here.wait(600)
+    here.publish(correction(here, 3))
+    assert here.alerts(1) == []
+    here.down()
+    assert here.alerts(10, "budget") == []
+    assert here.titles(5, "budget") == ["90% of the error budget used: A-1"]
+
+
+def test_customers_who_are_imported_after_an_outage_are_no_news(engine):
+    here = Installation(engine)
+    here.down()
+    here.wait(200)
+    here.up()
+    assert here.titles() + here.titles(1) == ["Back up: app"]
+    here.publish(started())
+    assert here.alerts(1) == []
+    here.start()
+    assert here.alerts(1) == []
+
+
+def test_the_first_start_reports_no_threshold_that_was_crossed_before(engine):
+    here = Installation(engine, started(), is_started=False)
+    here.down()
+    here.wait(150)
+    here.start()
+    assert here.titles(1) == ["Down: app"]
+    assert here.titles(50) == ["90% of the error budget used: A-1"]
+
+
+def test_an_outage_that_the_journal_gets_late_is_still_a_cause(engine):
+    here = Installation(engine, started())
+    here.is_sla_away = True
+    here.down()
+    here.wait(110)
+    here.up()
+    assert here.titles() + here.titles(10) == ["Back up: app"]
+    here.is_sla_away = False
+    assert here.titles(1) == ["Half of the error budget used: A-1"]
+
+
+def test_a_budget_that_a_correction_has_restored_is_reported_again(engine):
+    here = Installation(engine, started())
+    for _ in range(2):
+        here.down()
+        assert here.titles(120, "budget") == ["Half of the error budget used: A-1"]
+        here.up()
+        here.publish(correction(here, 2, "up", imported=False))
+        assert here.alerts(1, "budget") + here.alerts(60, "budget") == []
+
+
+def test_a_new_month_has_a_new_budget(engine):
+    here = Installation(engine, started())
+    here.wait((20 * 24 + 10) * 60)
+    here.down()
+    assert [one.about.subscriptions[0].period for one in here.alerts(119, "budget")] == ["2026-11"]
+    assert [one.about.subscriptions[0].period for one in here.alerts(119, "budget")] == ["2026-12"]
+
+
+def test_excluded_maintenance_uses_no_budget(engine):
+    maintenance = announced("2026-11-10 12:00", "2026-11-11 12:00")
+    here = Installation(engine, published(terms_with(excluded=True)), started(), maintenance)
+    here.down()
+    assert here.titles(20 * 60) == ["Down during maintenance: app"]
+
+
+def test_without_an_uptime_promise_the_customers_are_counted_and_have_no_budget(engine):
+    here = Installation(engine, published(replace(BUILT_IN, uptime=None, outage=None)), started())
+    here.down()
+    (alert,) = here.alerts(20 * 60)
+    assert words(alert).endswith("Customers affected: 1")
+
+
+def test_an_outage_is_reported_once_at_three_quarters_of_its_credit_threshold(engine):
+    here = Installation(engine, started(), started("S-2", "A-2"))
+    here.down()
+    assert here.alerts(18 * 60 - 1, "outage") == []
+    (alert,) = here.alerts(1, "outage")
+    assert alert.title == "Outage nearing its credit threshold: 2 customers"
+    assert "Credits at stake: CHF 13.16" in words(alert)
+    assert "The threshold of 24 h falls on 11 Nov 2026, 12:00." in words(alert)
+    here.start()
+    assert here.alerts(10 * 60) == []
+
+
+def test_the_first_start_reports_no_outage_that_is_past_its_threshold(engine):
+    here = Installation(engine, started(), is_started=False)
+    here.down()
+    here.wait(25 * 60)
+    here.start()
+    assert here.titles() == ["Down: app"]
+
+
+def test_under_credits_per_day_the_threshold_is_that_of_the_rule(engine):
+    terms = replace(terms_with(target_percent="99.99", uptime_credit=PerDay(20, Decimal(24))), outage=None)
+    here = Installation(engine, published(terms), started())
+    here.down()
+    assert here.alerts(14, "outage") == []
+    (alert,) = here.alerts(1, "outage")
+    assert "Credits at stake: CHF 3.29" in words(alert)
+    assert "The threshold of 20 min falls on 10 Nov 2026, 12:20." in words(alert)
+    here.wait(10)
+    here.up()
+    here.wait(60)
+    here.down()
+    assert here.alerts(16, "outage") == []  # this date has earned its credit
