@@ -36,6 +36,9 @@
 - {name: GARANT_STATUS_PUBLIC_URL, value: {{ .values.publicUrl | default "http://127.0.0.1:28087" | quote }}}
 {{- include "garant.behindGatewayEnv" . }}
 {{- include "garant.portalTokenEnv" . }}
+{{- if include "garant.console" .root }}
+- {name: GARANT_STATUS_CONSOLE_URL, value: {{ include "garant.consoleUrl" .root }}}
+{{- end }}
 - {name: GARANT_STATUS_SUPPORT_URL, value: "http://{{ include "garant.fullname" .root }}-support:28084"}
 {{ include "garant.secretEnv" (dict "name" "GARANT_STATUS_SUPPORT_TOKEN" "secret" (include "garant.secret" (dict "root" .root "component" "support")) "key" "token") }}
 {{- end -}}
