@@ -14,6 +14,7 @@ from bench import (
     disk,
     explain,
     figures,
+    figures_memory,
     intake,
     invoice_day,
     latency,
@@ -65,6 +66,10 @@ def _restart(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
 
 def _memory(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield memory.measure(chosen.targets, chosen.subscriptions)
+
+
+def _figures_memory(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
+    yield figures_memory.measure(settings, chosen.customers)
 
 
 def _replay(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
@@ -146,6 +151,7 @@ PARTS = {
     "latency": Part(_latency, (latency.rows,), ("outages",)),
     "restart": Part(_restart, (restart.rows,), ("targets", "subscriptions")),
     "memory": Part(_memory, (memory.rows,), ("targets", "subscriptions")),
+    "figures-memory": Part(_figures_memory, (figures_memory.rows,), ("customers",)),
     "shared-server": Part(_shared_server, (shared_server.rows,), ("customers",)),
     "mass-credits": Part(_mass_credits, (mass_credits.rows,), ("customers",)),
     "replay": Part(_replay, (year.rows,), ("years",)),

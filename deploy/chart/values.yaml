@@ -234,7 +234,7 @@ status:
   terminationGracePeriodSeconds: 60
   resources:
     requests: {cpu: 50m, memory: 128Mi}
-    limits: {memory: 256Mi}
+    limits: {memory: 512Mi}
 
 console:
   replicas: 1

@@ -32,6 +32,8 @@ from cli.platform.check import check_watched
 from cli.platform.permissions import all_grants, apply_grants
 from services.probe.check_result import SlotResults
 from services.probe.publisher import Publisher, encode_record
+from services.sla.audit.evidence.replay_file import fetch_evidence
+from services.sla.audit.quick_explanation import explain_progressively
 from shared.codec import encode
 from shared.events import (
     CheckOutcome,
@@ -287,6 +289,10 @@ def test_with_its_permissions_every_service_does_its_work_from_a_probe_result_to
     eventually(lambda: installation.request("support", "GET", f"/tickets/{opened}")["deadline_revision"] > 0)
     explained = run(secure.environment("auditor", prefix), "explain", name)
     assert "replay agrees" in explained.output
+    *_, for_customer = explain_progressively(secure.settings("portal", prefix), name)
+    assert for_customer.explanation.replay_agrees
+    assert for_customer.evidence
+    assert fetch_evidence(secure.settings("portal", prefix), "A-1")
     archived = run(secure.environment("auditor", prefix), "archive", "write", str(tmp_path / "archive"))
     assert not archived.errors
     consumed = {

@@ -1,0 +1,148 @@
+"""Measures the memory of the status service with its replica of the SLA projection, and its processor time
+at rest. Every customer has a server of their own, and a year of closed months."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from bench.row import Row
+from bench.status_latency import GARANT
+from bench.throughput import alone
+from bench.workload import target_name
+from cli.local.ports import HOST, free_port
+from cli.publish import publish_events
+from services.sla.projections.history import STATE_VERSION, History
+from services.sla.projections.sla_projection import SlaProjection
+from services.sla.sla_snapshots import Snapshot
+from services.sla.state_store import StateStore
+from shared.calendar import local_date
+from shared.cloudevents import event_headers
+from shared.codec import encode, encode_entry, encode_state
+from shared.events import Event, SubscriptionStarted, TargetsObserved, TargetStateChanged
+from shared.kafka import send_record, service_broker
+from shared.money import Amount
+from shared.settings import KafkaSettings
+from shared.terms import BUILT_IN
+from shared.time import DAY, Instant
+from shared.topic_admin import ensure_topics
+from shared.topics import JOURNAL, SLA_STATE
+
+_READY_S, _SETTLE_S, _REST_S = 600, 15, 30
+_TARGETS_A_RECORD = 1_000
+_TOKEN = secrets.token_hex()
+
+
+def measure(settings: KafkaSettings, customers: int) -> dict[str, Any]:
+    """Starts the service on the SLA service's snapshots; memory in MB."""
+    ensure_topics(settings)
+    alone(_write_history, settings, customers)
+    port = free_port()
+    with tempfile.TemporaryDirectory() as home:
+        env = os.environ | {
+            "GARANT_HOME": home,
+            "GARANT_KAFKA_BOOTSTRAP": settings.bootstrap,
+            "GARANT_KAFKA_PREFIX": settings.prefix,
+            "GARANT_LOG_LEVEL": "error",
+            "GARANT_STATUS_PORT": str(free_port()),
+            "GARANT_STATUS_API_PORT": str(port),
+            "GARANT_STATUS_TOKEN": _TOKEN,
+        }
+        process = subprocess.Popen([GARANT, "run", "status"], env=env)
+        try:
+            deadline = time.monotonic() + _READY_S
+            while not (_metric(port, "garant_status_figures_available") and _has_report(port)):
+                if process.poll() is not None or time.monotonic() > deadline:
+                    raise RuntimeError("the status service has no figures")
+                time.sleep(1)
+            time.sleep(_SETTLE_S)
+            started_s = _metric(port, "process_cpu_seconds_total")
+            time.sleep(_REST_S)
+            rest_s = _metric(port, "process_cpu_seconds_total") - started_s
+            rest, peak = (_megabytes(process.pid, name) for name in ("VmRSS", "VmHWM"))
+        finally:
+            process.terminate()
+            process.wait()
+    cpu = {"start_cpu_s": round(started_s, 1), "rest_cpu_percent": round(rest_s / _REST_S * 100, 1)}
+    return {"part": "figures-memory", "customers": customers, "rest_mb": rest, "peak_mb": peak, **cpu}
+
+
+def _history(customers: int, numbers: range, now: int) -> Iterator[tuple[int, Event]]:
+    """All targets, and the subscriptions with these `numbers`; each event with when it is recorded (ms)."""
+    began, targets = Instant(now - 366 * DAY), [target_name(number) for number in range(customers)]
+    for target in targets:
+        yield began, TargetStateChanged(target, began, "up", began, ())
+    first = local_date(began + DAY, BUILT_IN.zone)
+    for number in numbers:
+        ids, price = (f"A-{number}", f"S-{number}"), Amount(120_000 + number)
+        yield began, SubscriptionStarted(*ids, "cloud", (targets[number],), price, "CHF", "year", first, "en")
+    for at in range(now - 360 * DAY, now + 1, 30 * DAY):
+        for start in range(0, customers, _TARGETS_A_RECORD):
+            yield at, TargetsObserved(tuple(targets[start : start + _TARGETS_A_RECORD]), Instant(at))
+
+
+def _write_history(settings: KafkaSettings, customers: int) -> None:
+    now, partitions = time.time_ns() // 1_000_000, settings.partitions(JOURNAL)
+
+    async def write() -> None:
+        await publish_events(
+            settings, (one for _, one in _history(customers, range(0), now)), "/garant/bench"
+        )
+        broker, journal = service_broker(settings, "bench"), settings.topic(JOURNAL)
+        await broker.start()
+        for partition in range(partitions):
+            projection, sent = SlaProjection(History(partition=partition)), []
+            for at, event in _history(customers, range(partition, customers, partitions), now):
+                data = encode_entry(at, encode(event))
+                projection.apply(len(sent), data)
+                headers = event_headers(data, type_name="JournalEntry", source="/garant/bench", time_ms=at)
+                sent.append(
+                    await send_record(broker, journal, data, key=None, headers=headers, partition=partition)
+                )
+            await asyncio.gather(*sent)
+            store = StateStore(settings, SLA_STATE, STATE_VERSION, partition)
+            pieces = await store.write_compressed(broker, encode_state(Snapshot(projection.history)))
+            await store.write_manifest(broker, pieces, projection.history.position)
+        await broker.stop()
+
+    asyncio.run(write())
+
+
+def _metric(port: int, name: str) -> float:
+    """0 while the service does not answer."""
+    try:
+        lines = httpx.get(f"http://{HOST}:{port}/metrics", timeout=60, trust_env=False).text.splitlines()
+    except httpx.HTTPError:
+        return 0
+    return next(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
+
+
+def _has_report(port: int) -> bool:
+    url, headers = f"http://{HOST}:{port}/report?limit=50", {"Authorization": f"Bearer {_TOKEN}"}
+    return httpx.get(url, headers=headers, timeout=60, trust_env=False).is_success
+
+
+def _megabytes(pid: int, name: str) -> int:
+    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    return next(round(int(line.split()[1]) * 1_024 / 1e6) for line in lines if line.startswith(name))
+
+
+def rows(line: dict[str, Any]) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "figures-memory":
+        return []
+    memory = f"{line['rest_mb']} MB at rest, at most {line['peak_mb']} MB"
+    cpu = f"{line['start_cpu_s']} s to start, then {line['rest_cpu_percent']} % of a core"
+    return [
+        Row(f"Memory of the status service with {line['customers']:,} customers", "", memory, None),
+        Row("Its processor time", "", cpu, None),
+    ]
