@@ -142,6 +142,17 @@ tests:
         eval_time: 22m
         exp_samples: [{labels: '{alertname="GarantStaffAlertsWaiting",namespace="bad"}', value: 1}]
 
+  - name: GarantStatementsWaiting
+    interval: 1m
+    input_series:
+      - {series: 'garant_billing_customer_emails_oldest_seconds{namespace="bad"}', values: '43000+60x10'}
+      - {series: 'garant_billing_customer_emails_oldest_seconds{namespace="good"}', values: '7000+60x5 0x5'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="GarantStatementsWaiting",namespace="bad"}', value: 1}]
+
   - name: GarantProjectionStuck, events wait
     interval: 1m
     input_series:

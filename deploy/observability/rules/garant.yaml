@@ -109,6 +109,13 @@ groups:
           summary: An alert to staff has waited for {{ $value | humanizeDuration }}.
           description: Support or a webhook does not take it. Whoever relies on that email or chat is not told.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantStaffAlertsWaiting.md
+      - alert: GarantStatementsWaiting
+        expr: max by (namespace) (garant_billing_customer_emails_oldest_seconds) > 12 * 3600
+        labels: {severity: ticket}
+        annotations:
+          summary: A statement or an email about a credit has been due for {{ $value | humanizeDuration }}.
+          description: Billing tries again. Invoices and credits do not wait for it.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantStatementsWaiting.md
 
   - name: garant-sla
     rules:
