@@ -32,6 +32,7 @@ class Services:
 
     def __init__(self, billing, replica, status_url, support, support_url, support_http):
         self.billing, self.replica, self.support, self.support_http = billing, replica, support, support_http
+        self.urls = {"status_url": status_url, "support_url": support_url}
         self.story, self._consumed = Story(), 0
         client = SupportClient(support_url, lambda: TOKEN, "GARANT_BILLING_SUPPORT")
         self.sources = Sources(status_url, lambda: "any", client)

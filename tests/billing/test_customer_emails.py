@@ -1,5 +1,7 @@
 """Customers get each statement once, and hear of each credit once, but never of history."""
 
+import asyncio
+from contextlib import suppress
 from datetime import date
 from email import message_from_bytes, policy
 
@@ -7,6 +9,7 @@ import pytest
 from sqlalchemy import select, update
 
 from services.billing import metrics
+from services.billing.app import serve
 from services.billing.statements.emails import sender
 from services.billing.statements.emails.switches import (
     queue_credits,
@@ -20,16 +23,18 @@ from services.support.contacts.contacts import Contact, put_contact
 from services.support.contacts.erase_contact import erase_contact
 from services.support.notifications import customer_emails
 from services.support.tables import outgoing_emails
+from shared.api_client import send_request
 from shared.database import write_transaction
 from shared.events import CreditApproved
 from shared.time import MINUTE
 from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.released_database import upgraded_billing
+from tests.billing.service import make_settings, wait_for
 from tests.billing.statement_services import PORTAL, statement_services
 from tests.billing.test_invoice_documents import text_of
 from tests.sla.story import corrected, started
 from tests.sla.support_story import opened
-from tests.support.helper import add_subscription, open_ticket
+from tests.support.helper import TOKEN, add_subscription, open_ticket
 
 CONTACTS = (
     Contact("C-1", "A-1", ("anna@customer.example",), "Anna", "en"),
@@ -126,6 +131,28 @@ async def test_each_contact_gets_the_statement_once_when_all_subscriptions_are_c
         lambda connection: connection.execute(update(email_switches).values(done_until=1795000000000))
     )
     assert not await post.send()  # billing has forgotten, and support has not
+
+
+async def test_the_service_sends_them_and_gives_the_portal_the_same(
+    post, billing, topics, tmp_path, monkeypatch
+):
+    post.switch(statements=True)
+    post.close_november()
+    monkeypatch.setenv("GARANT_PORTAL_TOKEN", "of-the-portal")
+    others = {"support_token": TOKEN, "status_token": "any", **post.services.urls}
+    settings = make_settings(str(billing.engine.url), **others)
+    service = asyncio.create_task(serve(settings, topics, tmp_path, billing.clock))
+    try:
+        (email,) = await wait_for(lambda: asyncio.to_thread(post.stored))
+        url = f"http://127.0.0.1:{settings.port}/portal/accounts/A-1/statements/2026-11/pdf?language=en"
+        answer = await asyncio.to_thread(
+            send_request, "GET", url, None, {"Authorization": "Bearer of-the-portal"}
+        )
+    finally:
+        service.cancel()
+        with suppress(asyncio.CancelledError):
+            await service
+    assert text_of(answer.body) == attached(message_from_bytes(email.data, policy=policy.default))
 
 
 async def test_no_statement_goes_out_for_history(post, billing):

@@ -3,6 +3,7 @@
 from services.billing.api import build_api
 from services.billing.tables import BILLING_DATABASE
 from tests.billing.helper import RULES
+from tests.billing.statement_services import closed_port
 from tests.commands.helper import TOKEN, garant, garant_json, serve_api
 from tests.console.console import form_token, new_console, sign_in
 from tests.databases import migrated_database
@@ -13,7 +14,10 @@ def test_the_page_and_the_command_set_the_same_switches(tmp_path, clean_environm
     with (
         migrated_database("sqlite", tmp_path, BILLING_DATABASE) as engine,
         serve_api(build_api(engine, RULES, TOKEN, clock(), list, list), "billing"),
+        closed_port() as nowhere,
     ):
+        for service in ("SLA", "SUPPORT", "STATUS"):
+            clean_environment.setenv(f"GARANT_{service}_URL", nowhere)
         browser = new_console(tmp_path, clock())
         sign_in(browser, "bruno")
         form = {"form": form_token(browser.get("/system/emails").text), "credits": "on"}

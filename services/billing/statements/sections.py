@@ -94,9 +94,9 @@ class _Writer:
             else:
                 percent, _, down, _ = self._figures(one.uptime)
                 rows.append([name, Cell(locale.month(month)), percent, Cell(""), down, Cell("")])
-                rows.append(
-                    [Cell(one.subscription), Cell(locale.quarter(month)), *self._figures(one.quarter)]
-                )
+                is_partial = one.quarter.met is None and not self._statement.provisional
+                quarter = Cell(locale.quarter(month), self._text("until_month_end") if is_partial else "")
+                rows.append([Cell(one.subscription), quarter, *self._figures(one.quarter)])
             notes += [
                 self._text(key, subscription=one.subscription, time=locale.duration(ms))
                 for key, ms in (
