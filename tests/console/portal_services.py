@@ -103,7 +103,8 @@ def write_story():
 
 def publish_story(kafka, story):
     """Writes the journal and the credits, from which explanations and evidence are made."""
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, retries=300)
+    in_order = {"retries": 300, "max_in_flight_requests_per_connection": 1}  # a new topic may refuse a batch
+    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, **in_order)
     sent = [producer.send(kafka.topic(JOURNAL), entry, partition=0) for entry in story.entries]
     for event, data in zip(story.emitted, story.emitted_bytes, strict=True):
         if isinstance(event, events.Credit):

@@ -20,6 +20,7 @@ from shared import api_client
 from shared.api_client import BILLING, STATUS, SUPPORT, quote_path, send_request
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console
+from tests.console.console import sign_in as sign_staff_in
 from tests.console.portal import new_portal, sign_in
 from tests.console.portal_services import CLAIMABLE, FOREIGN, portal_services, publish_story
 from tests.support.helper import ANNA
@@ -334,3 +335,12 @@ def test_a_credit_link_works_at_the_portal_and_leads_to_nothing_else_of_the_cons
             assert portal.get(path).status_code == 404, path
         BILLING.delete(f"/credits/{CLAIMABLE}/link")
         assert portal.get(link).status_code == 404
+
+
+@pytest.mark.parametrize("portal_url", ["", "https://my.example"])
+def test_staff_see_that_a_contact_can_sign_in_and_where(services, tmp_path, portal_url):
+    console = new_console(tmp_path, services.clock, portal_url=portal_url)
+    sign_staff_in(console)
+    page = console.get("/customers/A-1/contacts/C-1")
+    assert (page.status_code, 'id="portal"' in page.text) == (200, bool(portal_url))
+    assert not portal_url or f'<a href="{portal_url}">' in page.text
