@@ -129,11 +129,12 @@ def test_announcements_and_tests_come_as_chat_messages_and_not_to_webhooks_for_a
 def test_a_name_in_a_chat_message_is_no_mention_link_or_markup(name):
     message = json.loads(chat_body(name, [name]))
     unescaped = re.sub(r"\\.|&(amp|lt|gt);", "", message["text"])
-    assert not re.search(r"[<>&\[\]`*_~#]|@\w|:/|mailto:\w|www\.|\.example/", unescaped)
+    assert not re.search(r"[<>&\[\]`*_~#]|@\w|:/|mailto:\w|www\.|\.example", unescaped)
     assert message["text"].count("\n") == 1
-    assert [block["text"] for block in message["blocks"]] == 2 * [
-        {"type": "plain_text", "text": name.replace("\n", " "), "emoji": False}
-    ]
+    for block in message["blocks"]:
+        assert (block["text"]["type"], block["text"]["emoji"]) == ("plain_text", False)
+        assert not re.search(r"<[!@h]|@\w|:/|\.example", block["text"]["text"])
+        assert block["text"]["text"].replace("\u200b", "") == name.replace("\n", " ")
 
 
 def test_a_long_chat_message_is_within_slacks_limits():

@@ -84,6 +84,11 @@ def test_unmeasured_time_neither_ends_an_outage_nor_begins_one(engine):
     assert here.alerts(5) == []
     here.down()
     assert here.alerts(5) == []
+    here.publish(events.TargetStateChanged("app", here.clock(), "unmeasured", here.clock(), ()))
+    here.wait(120)
+    here.up()
+    (up,) = here.alerts()
+    assert "Was down for 11 min, from 10 Nov 2026, 12:00 to 10 Nov 2026, 14:11." in words(up)
 
 
 def test_maintenance_is_named_and_an_outage_that_outlasts_it_is_reported_again(engine):

@@ -9,7 +9,8 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
-from services.sla.projections.timeline import Timeline
+from services.sla.projections.terms import TermsVersions
+from services.sla.projections.timeline import Timeline, TimelineState, spans_between
 from services.status.alerts.checkpoints import (
     STALE_MS,
     Checkpoints,
@@ -19,18 +20,21 @@ from services.status.alerts.checkpoints import (
     first_start,
 )
 from services.status.history.projection import ProjectionState
+from shared.calendar import local_date
 from shared.events import Evidence
-from shared.time import MINUTE
+from shared.time import HOUR, MINUTE
 
 _CLOCK_ERROR_MS = 5 * MINUTE
 """A state that is dated further ahead waits: its checkpoint would hide all outages until then."""
 
 
 class MeasuredOutage(Struct, frozen=True):
-    """From when a target was down until it was up (ms). Unmeasured time does not end it."""
+    """From when a target was down until it was up (ms). Unmeasured time does not end it, but
+    `unmeasured_ms` of an outage that has ended do not count as downtime."""
 
     starts_at: int
     ends_at: int | None
+    unmeasured_ms: int = 0
 
 
 class TargetOutages(Struct, frozen=True):
@@ -58,7 +62,7 @@ def find_recent_outages(
             or _is_removed(state, target, line.changed_at[-1])
         ):
             yield None
-        elif outages := _outages_since(line, since, now):
+        elif outages := _outages_since(line, state.terms, since, now):
             declared, configured = state.declared.get(target), state.configured.get(target)
             name = configured.event.name if configured else declared.name if declared else ""
             failure = history.last_failure
@@ -84,7 +88,7 @@ def _is_done(line: Timeline, target: str, checkpoints: Checkpoints, since: int) 
     return line.changed_at[-1] <= min(alerted.until, counted.at)
 
 
-def _outages_since(line: Timeline, since: int, now: int) -> list[MeasuredOutage]:
+def _outages_since(line: Timeline, terms: TermsVersions, since: int, now: int) -> list[MeasuredOutage]:
     """Those that began or ended after `since`, and the one that is still being reported."""
     first = max(bisect_right(line.changed_at, since) - 1, 0)
     while first and line.states[first] != "up":
@@ -95,9 +99,18 @@ def _outages_since(line: Timeline, since: int, now: int) -> list[MeasuredOutage]
         if line.states[index] == "down" and starts_at is None:
             starts_at = line.changed_at[index]
         elif line.states[index] == "up" and starts_at is not None:
-            outages.append(MeasuredOutage(starts_at, line.changed_at[index]))
+            ends_at = line.changed_at[index]
+            outages.append(
+                MeasuredOutage(starts_at, ends_at, _unmeasured_ms(line, terms, starts_at, ends_at))
+            )
             starts_at = None
     is_down_now = line.states[-1] == "down" and line.observed_until > now - REPORT_OVERDUE_MS
     if starts_at is not None and (starts_at > since or is_down_now):
         outages.append(MeasuredOutage(starts_at, None))
     return outages
+
+
+def _unmeasured_ms(line: Timeline, terms: TermsVersions, start: int, end: int) -> int:
+    """Without the gaps that the terms count as downtime."""
+    spans = spans_between(line, start, end, lambda at: terms.bridge_hours(local_date(at, terms.zone)) * HOUR)
+    return sum(ends - begins for begins, ends, state in spans if state is TimelineState.UNMEASURED)

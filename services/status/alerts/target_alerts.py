@@ -111,7 +111,7 @@ def _summarize(
         down_at=outages[0].starts_at,
         up_at=up_at,
         outages=len(outages),
-        down_ms=sum(max((one.ends_at or now) - one.starts_at, 0) for one in outages),
+        down_ms=sum(max((one.ends_at or now) - one.starts_at - one.unmeasured_ms, 0) for one in outages),
         is_flapping=False,
         maintenance_until=_maintenance_until(target, outages[0].starts_at, up_at or now),
         outlasts_maintenance=False,

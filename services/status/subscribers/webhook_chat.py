@@ -1,7 +1,8 @@
 """Messages that the incoming webhooks of both Slack and Mattermost take.
 
-Slack shows `blocks`, whose plain text is never markup. Mattermost ignores them and shows `text` as Markdown,
-in which it finds mentions and links even after a backslash. So `text` has an invisible blank in each of them.
+Slack shows `blocks`; Mattermost ignores them, and shows `text` as Markdown. Escaping is not enough for
+either: Slack's apps make links even in plain text, and Mattermost finds mentions even after a backslash. So
+whatever looks like one gets an invisible blank.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import msgspec
 
 from services.status.pages.feeds import feed_entry
 from services.status.pages.locale import LOCALES
-from services.status.pages.plain_text import one_line
+from services.status.pages.plain_text import displayable, one_line
 from services.status.site import Correction, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods
 from shared.locale import Language
@@ -24,13 +25,15 @@ from shared.locale import Language
 _HEADER_LENGTH, _SECTION_LENGTH, _SECTIONS_MOST = 150, 3_000, 4
 """Slack refuses a message with a longer header or section."""
 _MARKDOWN = re.compile(r"[\\`*\[\]~#|$]|(?<![^\W_])_|_(?![^\W_])")
-_MENTION_OR_LINK = re.compile(r"@|(?<=[a-z]):(?=\S)|\bwww\d*(?=\.)|\.(?=[a-z]{2,}/)", re.IGNORECASE)
+_MENTION_OR_LINK = re.compile(
+    r"[@<]|(?<=[a-z]):(?=[^\s\d])|(?<=\bwww)(?=\.)|(?<=\w)\.(?=[^\W\d]{2})", re.IGNORECASE
+)
 _ZERO_WIDTH_SPACE = "\u200b"
 
 
 def chat_body(title: str, lines: Sequence[str] = (), link: tuple[str, str] | None = None) -> str:
     """The JSON of a message. `title` and `lines` are plain text; `link` is a label and an address of ours."""
-    title, sections = one_line(title, _HEADER_LENGTH), _sections(lines)
+    title, sections = one_line(_without_links(title), _HEADER_LENGTH), _sections(lines)
     parts = [_as_markdown(one) for one in (title, *sections)]
     blocks: list[dict[str, Any]] = [{"type": "header", "text": _plain_text(title)}]
     blocks += [{"type": "section", "text": _plain_text(one)} for one in sections]
@@ -57,7 +60,7 @@ def announcement_chat_body(site: Site, announcement: Announcement, language: Lan
 
 def _sections(lines: Sequence[str]) -> list[str]:
     sections: list[str] = []
-    for line in filter(None, (one_line(one, _SECTION_LENGTH) for one in lines)):
+    for line in filter(None, (one_line(_without_links(one), _SECTION_LENGTH) for one in lines)):
         if sections and len(sections[-1]) + len(line) < _SECTION_LENGTH:
             sections[-1] += f"\n{line}"
         else:
@@ -71,6 +74,10 @@ def _plain_text(text: str) -> dict[str, Any]:
     return {"type": "plain_text", "text": text, "emoji": False}
 
 
+def _without_links(text: str) -> str:
+    """It cleans the text first: removing a character later could join a mention again."""
+    return _MENTION_OR_LINK.sub(lambda found: found[0] + _ZERO_WIDTH_SPACE, displayable(text))
+
+
 def _as_markdown(text: str) -> str:
-    broken = _MENTION_OR_LINK.sub(lambda found: found[0] + _ZERO_WIDTH_SPACE, text)
-    return escape(_MARKDOWN.sub(r"\\\g<0>", broken), quote=False)
+    return escape(_MARKDOWN.sub(r"\\\g<0>", text), quote=False)
