@@ -5,14 +5,16 @@ import re
 from contextlib import contextmanager
 
 import pytest
+from msgspec.structs import replace
 from playwright.sync_api import expect
 from sqlalchemy import event
 
+from services.billing.api import build_api
 from services.billing.claims.record import list_claims
 from shared.api_client import send_request
 from shared.locale import LANGUAGES
-from tests.billing.helper import DEFAULT_LIMITS, credit
-from tests.commands.helper import garant, serve_api
+from tests.billing.helper import DEFAULT_LIMITS, RULES, credit
+from tests.commands.helper import TOKEN, garant, serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.portal import new_portal, portal_app
@@ -77,7 +79,7 @@ def test_an_earlier_month_has_its_corrections_work_responses_and_credits(read):
     words = read("/months/2026-11")
 
     assert "10 Nov 2026, 10:00 – 15:00 Corrected manually app 5 h" in words
-    assert "1 h 35 min used of 10 h Checkout &lt;b&gt;fails" in words
+    assert "1 h 30 min used of 10 h Checkout &lt;b&gt;fails" in words
     assert "1 of 1 in time" in words
     assert "Uptime in November 2026" in words
     assert "Assessed per quarter" in words
@@ -112,6 +114,25 @@ def test_the_overview_does_without_a_service(read, monkeypatch, service, left, g
         read("/credits", status=503 if service == "BILLING" else 200)
 
     assert ("unavailable" in words, left in words, gone in words) == (True, True, False)
+
+
+def test_invoices_of_another_system_are_said_to_come_separately(services, read):
+    rules = replace(RULES, credits_only=True)
+    with serve_api(build_api(services.billing.engine, rules, TOKEN, services.clock, list, list), "billing"):
+        assert "Your invoices aren’t shown here" in read("/invoices", "basic")
+        assert "You receive your invoices separately. Credits are deducted from them. Invoice" in read(
+            "/invoices"
+        )
+
+
+def test_long_lists_go_on_page_by_page(services, monkeypatch):
+    monkeypatch.setattr("services.console.portal.pages.lists.PAGE_LENGTH", 4)
+    portal = new_portal("A-1", clock=services.clock)
+    first = portal.get("/invoices").text
+    second = portal.get(re.search(r'href="(/invoices\?after=[^"]+)"', first)[1]).text
+
+    assert len(set(re.findall(r"/invoices/[-\d]+\.pdf", first + second))) == 6
+    assert "Next page" not in second
 
 
 def test_files_are_downloads_of_their_own_account_only(services):
@@ -185,6 +206,7 @@ def test_this_month_refreshes_in_place(browser, services, monkeypatch):
     with browsing(browser, services) as page:
         page.clock.install()
         page.goto("/")
+        page.get_by_text("Show 1 more").click()
         page.get_by_role("button", name="Other months").click()
         page.evaluate("scrollTo(0, 200)")
         monkeypatch.setattr(services.clock, "now", instant("2026-12-15 10:30"))
@@ -192,7 +214,7 @@ def test_this_month_refreshes_in_place(browser, services, monkeypatch):
 
         expect(page.get_by_text("33 min left of")).to_be_visible()
         expect(page.locator("#months").get_by_role("link", name="October 2026")).to_be_visible()
-        assert page.evaluate("scrollY") == 200
+        assert page.evaluate("[scrollY, document.querySelector('details').open]") == [200, True]
 
 
 def test_a_credit_is_explained_claimed_once_and_proved_by_the_evidence(browser, services, topics, tmp_path):
@@ -220,7 +242,7 @@ def test_a_credit_is_explained_claimed_once_and_proved_by_the_evidence(browser, 
 
 
 @pytest.fixture
-def unexplained(services, monkeypatch):
+def unexplained(monkeypatch):
     """The explanations of this test never come."""
     monkeypatch.setattr("services.console.credit_explanations.explain_progressively", lambda *_: ())
 

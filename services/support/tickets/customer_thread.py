@@ -11,7 +11,7 @@ from hashlib import sha256
 from typing import Any, Literal
 
 from msgspec import Struct
-from sqlalchemy import Connection, Row, func, select
+from sqlalchemy import Connection, Row, Select, func, select
 
 from services.support.inbox.own_addresses import is_colleague, is_same_organization
 from services.support.settings import SupportSettings
@@ -53,7 +53,8 @@ def _find_foreign_pasts(
     at the same instant as its successor.
     """
     c = tickets.c
-    moved = select(c.ticket, c.account, c.moved_to, c.received_at).where(c.moved_to.is_not(None))
+    moved: Select[Any] = select(c.ticket, c.account, c.moved_to, c.received_at)
+    moved = moved.where(c.moved_to.is_not(None))
     within = connection.execute(moved.where(c.account == account)).all()
     instants = {one.received_at for one in (*own, *within)}
     earlier = connection.execute(moved.where(c.received_at.in_(instants))).all()
@@ -125,9 +126,9 @@ def _find_last_move(connection: Connection, ticket: Row[Any]) -> int:
 
 def _list_replies(connection: Connection, ticket: str, since: int) -> Sequence[Row[Any]]:
     c = outgoing_emails.c
+    query: Select[Any] = select(c.id, c.purpose, c.created_at, func.lower(c.recipient).label("recipient"))
     return connection.execute(
-        select(c.id, c.purpose, c.created_at, func.lower(c.recipient).label("recipient"))
-        .where(c.ticket == ticket, c.purpose.in_(("reply", "copy")), c.created_at > since)
+        query.where(c.ticket == ticket, c.purpose.in_(("reply", "copy")), c.created_at > since)
         .where(c.state != "cancelled", c.recipient.is_not(None), c.data.is_not(None))
         .order_by(c.created_at, c.id.desc())
     ).all()
