@@ -153,6 +153,18 @@ tests:
         eval_time: 4m
         exp_samples: [{labels: '{alertname="GarantStatementsWaiting",namespace="bad"}', value: 1}]
 
+  - name: GarantStaffAlertsNotEmailed
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_alert_emails_total{namespace="bad",result="no recipient"}', values: '0x4 1x10'}
+      - {series: 'garant_status_alert_emails_total{namespace="good",result="off"}', values: '0+1x15'}
+      - {series: 'garant_status_alert_emails_total{namespace="good",result="queued"}', values: '0+1x15'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="GarantStaffAlertsNotEmailed",namespace="bad"}', value: 1}]
+
   - name: GarantProjectionStuck, events wait
     interval: 1m
     input_series:

@@ -116,6 +116,13 @@ groups:
           summary: A statement or an email about a credit has been due for {{ $value | humanizeDuration }}.
           description: Billing tries again. Invoices and credits do not wait for it.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantStatementsWaiting.md
+      - alert: GarantStaffAlertsNotEmailed
+        expr: sum by (namespace, result) (increase(garant_status_alert_emails_total{result=~"no recipient|refused|given up"}[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "An alert to staff was not emailed: {{ $labels.result }}."
+          description: It is not tried again. `garant alert list` shows what it said.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantStaffAlertsNotEmailed.md
 
   - name: garant-sla
     rules:
