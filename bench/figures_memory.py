@@ -16,9 +16,8 @@ from typing import Any
 import httpx
 
 from bench.row import Row
-from bench.status_latency import GARANT
 from bench.throughput import alone
-from bench.workload import target_name
+from bench.workload import GARANT, target_name
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
 from services.sla.projections.history import STATE_VERSION, History
@@ -100,7 +99,8 @@ def _write_history(settings: KafkaSettings, customers: int) -> None:
         broker, journal = service_broker(settings, "bench"), settings.topic(JOURNAL)
         await broker.start()
         for partition in range(partitions):
-            projection, sent = SlaProjection(History(partition=partition)), []
+            projection = SlaProjection(History(partition=partition))
+            sent: list[asyncio.Future[Any]] = []
             for at, event in _history(customers, range(partition, customers, partitions), now):
                 data = encode_entry(at, encode(event))
                 projection.apply(len(sent), data)

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+from types import SimpleNamespace
 from typing import Any
 
+import pytest
+
 from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.replica import JournalReplica
 from services.status import metrics
-from services.status.gauges import budget_series, targets_not_up
+from services.status.gauges import budget_series, keep_gauges, targets_not_up
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.target_view import TargetViews
 from shared.events import (
@@ -26,6 +30,7 @@ from shared.topics import PROBE_TARGETS
 from tests.figures.replicas import replica_of
 from tests.sla.story import Story, instant, observed, started, state
 from tests.status.projected_page import SILENT_AFTER, ProjectedPage
+from tests.waiting import until
 
 NOON = instant("2026-11-10 12:00")
 CHECKS = (Check("icmp", True),)
@@ -81,6 +86,28 @@ def test_a_target_that_is_removed_while_down_has_no_series() -> None:
     assert set(exported(page, 1, zurich=NOON + MINUTE)) == {("app", "down"), ("in-a-file", "down")}
     page.projection.apply(PROBE_TARGETS, 0, 1, b"", (), NOON + MINUTE, b"app")
     assert exported(page, 20, zurich=NOON + 20 * MINUTE) == {}
+
+
+async def test_an_instance_that_loses_kafka_names_no_target(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("services.status.gauges._EVERY_S", 0.01)
+    projection = ProjectedPage({"shop": ["app"]}).record(changed("app", "down")).projection
+    results = LatestResults(KafkaSettings(), lambda: NOON, projection.note_declaration)
+    views, problems = TargetViews(projection, results, SILENT_AFTER), []
+    consumer: Any = SimpleNamespace(caught_up=True, problems=lambda: problems)
+    task = asyncio.create_task(
+        keep_gauges(consumer, projection, views, BudgetBook(JournalReplica()), lambda: NOON)
+    )
+
+    def scraped() -> tuple[float | None, float | None]:
+        value, down = metrics.REGISTRY.get_sample_value, {"target": "app", "state": "down"}
+        return value("garant_status_targets_known"), value(
+            "garant_status_target_state_since_timestamp_seconds", down
+        )
+
+    await until(lambda: scraped() == (1, NOON / 1_000))
+    problems.append("Kafka does not answer")
+    await until(lambda: scraped() == (0, None))
+    task.cancel()
 
 
 def test_budgets_and_outages_have_a_series_for_each_cause_and_none_for_a_customer() -> None:
