@@ -315,6 +315,8 @@ def test_an_erased_contact_gets_no_emails_and_an_unknown_one_is_not_found(
 
 
 NOT_PERSONAL = {
+    "sign_in_links": "digest contact address_digest page",
+    "portal_sessions": "digest contact address_digest",
     "contacts": "contact account subscription language mentioned author",
     "addresses": "contact",
     "messages": "mailbox raw_digest content_digest state reason ticket contact automatic decided_by",

@@ -10,7 +10,7 @@ from services.support.contacts.contacts import Contact, put_contact, remove_cont
 from services.support.contacts.erase_contact import erase_contact
 from services.support.email.parse_email import parse_email
 from services.support.sign_in import links
-from services.support.sign_in.secret_values import LINK_SECRET
+from services.support.sign_in.secret_values import LINK_SECRET, digest_of
 from services.support.sign_in.sessions import check_session, end_session, start_session
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
 from shared.database import read_transaction, wall_clock, write_transaction
@@ -149,6 +149,8 @@ ENDINGS = {
 def test_a_change_of_the_contact_ends_sessions_and_links(engine, clock, ending):
     session, link = sign_in(engine, clock), secret_of(ask(engine, clock()))
     ENDINGS[ending](engine, clock)
+    if "older" not in ending:
+        assert digest_of(ANNA) not in stored_text(engine)
     assert not works(engine, check_session, session, clock())
     assert ask(engine, clock() + HOUR) is None
     if ending in ("erased", "address taken by an older instance"):  # the person goes on at another customer

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import secrets
 from typing import Annotated
 
 import structlog
@@ -69,6 +71,8 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
         the answer nor its time says whether it is."""
         if not settings.portal_url:
             raise Conflict("Set GARANT_SUPPORT_PORTAL_URL to the address at which customers find the portal.")
+        # Work that began at once would slow the answer on its way, and so give a known address away.
+        afterwards.add_task(asyncio.sleep, (100 + secrets.randbelow(300)) / 1_000)
         afterwards.add_task(send_link, body.address.lower(), body.page)
 
     @routes.post("/sessions", status_code=201)
