@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import socket
-import threading
-import time
 from contextlib import ExitStack, contextmanager
 
-import uvicorn
 from fastapi.testclient import TestClient
 
 from services.billing.closed_months import store_closed_months
@@ -17,10 +14,12 @@ from services.billing.subscriptions import record_event
 from services.sla.figures.replica import JournalReplica
 from services.status.figures.account_api import account_routes
 from shared import events
+from shared.api_client import STATUS
 from shared.database import write_transaction
 from shared.http import new_api
 from shared.support_client import SupportClient
 from tests.billing.helper import RULES
+from tests.commands import helper as commands
 from tests.sla.story import Story, instant
 from tests.support.helper import TOKEN, api_client, serve_api, support_database, support_settings
 
@@ -82,17 +81,8 @@ class Services:
 def _serve_figures(replica, clock):
     api = new_api("status")
     api.include_router(account_routes(replica, clock))
-    listener = socket.create_server(("127.0.0.1", 0))
-    server = uvicorn.Server(uvicorn.Config(api, log_config=None, lifespan="off"))
-    thread = threading.Thread(target=server.run, kwargs={"sockets": [listener]})
-    thread.start()
-    try:
-        while not server.started:
-            time.sleep(0.01)
-        yield f"http://127.0.0.1:{listener.getsockname()[1]}"
-    finally:
-        server.should_exit = True
-        thread.join()
+    with commands.serve_api(api, "status"):
+        yield STATUS.url
 
 
 @contextmanager

@@ -178,7 +178,7 @@ class _Writer:
             return
         title = one.subscription if len(self._statement.subscriptions) > 1 else ""
         notes = [] if one.outages else [self._text("no_outages")]
-        if any(each.counted_ms != each.down_ms for each in one.outages):
+        if one.uptime is None or any(each.counted_ms != each.down_ms for each in one.outages):
             notes.append(self._text("counted" if one.uptime else "not_counted"))
         if any(each.is_corrected for each in one.outages):
             notes.append(self._text("corrected"))
