@@ -35,6 +35,7 @@ class Installation:
             self.put_secret(service, "kafka-password", f"{PASSWORD}-{service}")
             if kind.database is not None:
                 self.put_secret(service, "database-url", urls[service])
+            if kind.token is not None:
                 self.put_secret(service, "token", f"{PASSWORD}-token")
         secure.grant_permissions(prefix)
 
