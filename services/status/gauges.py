@@ -15,6 +15,7 @@ from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import BudgetGroup
 from services.sla.projections.timeline import NEVER, Timeline
 from services.status import metrics
+from services.status.alerts.target_alerts import AFTER_MAINTENANCE_MS
 from services.status.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.site import Condition
@@ -80,10 +81,11 @@ async def targets_not_up(projection: PageProjection, views: TargetViews, now_ms:
 
 
 def _in_maintenance(timeline: Timeline, now_ms: int) -> bool:
-    return any(
-        one.starts_at <= now_ms < min(one.ends_at, NEVER if one.cancelled_at is None else one.cancelled_at)
-        for one in timeline.maintenance.values()
-    )
+    for one in timeline.maintenance.values():
+        ends_at = min(one.ends_at, NEVER if one.cancelled_at is None else one.cancelled_at)
+        if one.starts_at < ends_at and one.starts_at <= now_ms < ends_at + AFTER_MAINTENANCE_MS:
+            return True
+    return False
 
 
 def budget_series(groups: Sequence[BudgetGroup] | None) -> Mapping[Gauge, Series]:

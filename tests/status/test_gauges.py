@@ -63,14 +63,16 @@ def test_only_targets_that_are_not_up_have_a_series_private_ones_too() -> None:
     assert exported(page, 7) == {}
 
 
-def test_a_target_is_not_down_within_its_maintenance() -> None:
+def test_a_target_is_not_down_within_its_maintenance_and_five_minutes_after() -> None:
     starts_at = Instant(NOON + 10 * MINUTE)
     announced = MaintenanceAnnounced("app", "M-1", starts_at, Instant(NOON + HOUR), Instant(NOON - 9 * DAY))
     page = ProjectedPage({"shop": ["app"]}).record(announced, changed("app", "down"))
-    states = [name for minutes in (9, 10, 59, 60) for _, name in exported(page, minutes)]
+    states = [name for minutes in (9, 10, 64, 65) for _, name in exported(page, minutes)]
     assert states == ["down", "maintenance", "maintenance", "down"]
     page.record(MaintenanceCancelled("app", "M-1", Instant(NOON + 20 * MINUTE)))
-    assert exported(page, 20) == {("app", "down"): 0}
+    assert exported(page, 25) == {("app", "down"): 0}
+    page.record(MaintenanceCancelled("app", "M-1", Instant(NOON + 9 * MINUTE)))
+    assert exported(page, 11) == {("app", "down"): 0}
 
 
 def test_a_target_without_reports_is_silent_while_it_should_be_probed() -> None:

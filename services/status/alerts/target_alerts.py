@@ -25,7 +25,7 @@ from shared.alerts.messages import (
 from shared.time import HOUR, MINUTE
 
 _FLAPPING_OUTAGES, _FLAPPING_WITHIN_MS = 3, HOUR
-_AFTER_MAINTENANCE_MS = 5 * MINUTE
+AFTER_MAINTENANCE_MS = 5 * MINUTE
 """It takes some probes to confirm that a target came up at the end of its maintenance."""
 
 FindDependents = Callable[[Collection[str]], Dependents | None]
@@ -90,7 +90,7 @@ def _has_outlasted(target: TargetOutages, outage: MeasuredOutage, alerted: Targe
     """Whether staff heard that maintenance covers the outage, and it has gone on beyond that."""
     if alerted.maintenance_until is None or outage.ends_at is not None:
         return False
-    return _maintenance_until(target, outage.starts_at, now - _AFTER_MAINTENANCE_MS) is None
+    return _maintenance_until(target, outage.starts_at, now - AFTER_MAINTENANCE_MS) is None
 
 
 def _maintenance_until(target: TargetOutages, start: int, end: int) -> int | None:
