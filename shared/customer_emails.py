@@ -16,6 +16,7 @@ MOST_CREDITS = 100
 """In one email."""
 
 _Hundredths = Annotated[int, Field(ge=0, lt=2**63)]
+CreditOutcome = Literal["open", "ending", "forfeits", "settled", "to-take-back"]
 
 
 class StatementEmail(BaseModel):
@@ -39,7 +40,7 @@ class AnnouncedCredit(BaseModel):
     approved_before: _Hundredths = 0
     must_be_claimed: bool = False
     claim_until: date | None = None
-    outcome: Literal["open", "ending", "forfeits", "settled", "to-take-back"] = Field(
+    outcome: CreditOutcome = Field(
         description="ending: the subscription has an end, so that no invoice may follow. forfeits: the same, "
         "and then the credit is lost"
     )

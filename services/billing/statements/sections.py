@@ -13,6 +13,7 @@ from services.billing.statements.wording import name_credit
 from shared.figures.account_month import FirstResponse, Outage, Quota, SubscriptionMonth, Uptime
 from shared.format_duration import format_minutes
 from shared.locale import Locale
+from shared.money import format_amount
 
 _LONGEST_SUBJECT = 120
 _MOST_TARGETS = 10
@@ -144,14 +145,14 @@ class _Writer:
             self._text(
                 "revised" if one.revision > 1 else "booked",
                 day=locale.short_day(one.booked_on),
-                amount=locale.money(one.amount, currency),
+                amount=locale.money(format_amount(one.amount), currency),
             )
             for one in credit.revisions
         ]
         return [
             Cell(name, " · ".join(filter(None, (credit.subscription, how)))),
             Cell(
-                locale.money(credit.total, currency),
+                locale.money(format_amount(credit.total), currency),
                 self._text("not_approved") if credit.is_under_review else "",
                 is_strong=not credit.is_under_review,
             ),
@@ -164,13 +165,13 @@ class _Writer:
 
     def _outcome(self, part: CreditPart, credit: StatementCredit) -> str:
         key = part.outcome.replace("-", "_")
-        if part.amount.startswith("-"):
+        if part.amount < 0:
             key = {"deducted": "taken_back", "settled": "offset"}.get(key, key)
         elif part.outcome == "claimable" and part.claim_until is None:
             key = "claimable_any_time"
         day = self._locale.day(part.claim_until) if part.claim_until else ""
         text = self._text(f"outcome_{key}", document=part.document, day=day)
-        amount = self._locale.money(part.amount.removeprefix("-"), credit.currency)
+        amount = self._locale.money(format_amount(abs(part.amount)), credit.currency)
         return text if part.amount == credit.total else f"{text}{self._text('colon')}{amount}"
 
     def _outages(self, one: SubscriptionMonth) -> Iterator[Part]:

@@ -26,7 +26,7 @@ from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import read_subscriptions
 from shared.calendar import day_start, local_date, next_month
 from shared.credit_periods import period_dates
-from shared.customer_emails import MOST_CREDITS, AnnouncedCredit, CreditEmail
+from shared.customer_emails import MOST_CREDITS, AnnouncedCredit, CreditEmail, CreditOutcome
 from shared.database import Clock, read_transaction, write_transaction
 from shared.locale import LANGUAGES
 from shared.support_client import SupportClient
@@ -106,7 +106,7 @@ def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
 
 
 def _announce(balance: CreditBalance, subscription: Subscription, before: int, zone: str) -> AnnouncedCredit:
-    outcome = "open" if balance.open > 0 else "to-take-back" if balance.open < 0 else "settled"
+    outcome: CreditOutcome = "open" if balance.open > 0 else "to-take-back" if balance.open < 0 else "settled"
     if outcome == "open" and subscription.ends_on is not None:
         outcome = "forfeits" if balance.forfeits else "ending"
     return AnnouncedCredit(
