@@ -45,7 +45,7 @@ class Outage(Figures):
 
 
 class CorrectedTime(Figures):
-    """Time of the month in which a person's statement overrules the probes."""
+    """Time of the month whose state a person has corrected or imported. Those of a target do not overlap."""
 
     target: str
     starts_at: Time

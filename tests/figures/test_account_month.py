@@ -73,6 +73,19 @@ def test_an_outage_that_a_person_has_shortened_is_marked():
     ]
 
 
+def test_corrected_times_say_only_what_holds_in_the_end():
+    story = november()
+    story.record(corrected("2026-11-10 08:00", "2026-11-10 18:00", "up"))
+    story.record(corrected("2026-11-10 10:00", "2026-11-10 12:00", "down"))
+    story.record(corrected("2026-11-10 11:00", "2026-11-10 13:00", "unmeasured"))
+    (month,) = read(story).subscriptions
+    midnight = instant("2026-11-10 00:00")
+    assert [
+        ((each.starts_at - midnight) / HOUR, (each.ends_at - midnight) / HOUR, each.state)
+        for each in month.corrections
+    ] == [(8, 10, "up"), (10, 11, "down"), (11, 13, "unmeasured"), (13, 18, "up")]
+
+
 def test_a_quarter_is_shown_as_far_as_it_has_come_and_judged_with_its_last_month():
     terms = other_terms.promise(other_terms.uptime(period="quarter"))
     story = other_terms.run_quarter(terms, ("2026-11-10 10:00", "2026-11-10 16:00"))

@@ -24,11 +24,11 @@ from services.sla.projections.outages import find_outages
 from services.sla.projections.periods import has_window, month_name
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import MonthFigures, SubscriptionHistory
-from services.sla.projections.timeline import TimelineState, spans_between
+from services.sla.projections.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.uptime import closes_at, left_out_ms, month_figures
 from shared import calendar
 from shared.errors import NotFound
-from shared.events import QuarterFigures
+from shared.events import QuarterFigures, State
 from shared.figures.account_month import (
     AccountMonth,
     CorrectedTime,
@@ -40,6 +40,12 @@ from shared.figures.account_month import (
     Work,
 )
 from shared.terms import UptimeTerms
+
+_STATED: dict[TimelineState, State] = {
+    TimelineState.UP: "up",
+    TimelineState.DOWN: "down",
+    TimelineState.UNMEASURED: "unmeasured",
+}
 
 
 def read_account_month(replica: JournalReplica, account: str, month: date | None, now: int) -> AccountMonth:
@@ -173,18 +179,18 @@ def _outage(view: SubscriptionView, down: list[DownSpan], is_ongoing: bool, coun
 
 
 def _corrections(view: SubscriptionView, start: int, end: int) -> list[CorrectedTime]:
-    """What people stated about [start, end), of the targets that the subscription had then."""
+    """What people stated about [start, end), of the targets that the subscription had then.
+
+    Only the last word on each time: an import says "up" for its whole period, and then its outages.
+    """
     found = [
-        CorrectedTime(
-            target=name,
-            starts_at=max(each.starts_at, since),
-            ends_at=min(each.ends_at, until),
-            state=each.state,
-        )
+        CorrectedTime(target=name, starts_at=begins, ends_at=ends, state=_STATED[state])
         for since, until, names in (target_periods(view, start, end) if start < end else ())
         for name in names
-        for each in view.timeline(name).corrections
-        if each.starts_at < until and each.ends_at > since
+        for begins, ends, state in spans_between(
+            Timeline(corrections=view.timeline(name).corrections), since, until, view.bridge_ms
+        )
+        if state in _STATED
     ]
     return sorted(found, key=lambda each: (each.starts_at, each.target))
 
