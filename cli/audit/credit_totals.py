@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from services.sla.audit.evidence.results import Results, apply_entry
-from services.sla.audit.format_values import format_duration, format_local_time
+from services.sla.audit.format_values import format_local_time
 from services.sla.projections.sla_projection import SlaProjection
 from shared.codec import decode_entry_with_event
 from shared.events import Credit, DecodedEntry, DowntimeCorrected, EventRejected
@@ -54,27 +54,25 @@ class CreditTotals:
 
 
 def describe_credits(credits: Sequence[Credit]) -> Iterator[str]:
-    """A line for each credit, and one for their sum in each currency."""
+    """A line for each credit, and one for their sum in each currency.
+
+    The uptime and downtime in its calculation are left out: what changes no amount makes no revision, so they
+    may be out of date.
+    """
     sums: Counter[str] = Counter()
     for credit in credits:
         sums[credit.currency] += credit.total
-    rows = [(one.credit, _reason(one), one.currency, format_amount(one.total)) for one in credits]
-    rows += [("total", "", currency, format_amount(total)) for currency, total in sorted(sums.items())]
+    rows = [
+        (one.credit + ("" if one.total else " (taken back)"), one.currency, format_amount(one.total))
+        for one in credits
+    ]
+    rows += [("total", currency, format_amount(total)) for currency, total in sorted(sums.items())]
     width = max((len(row[-1]) for row in rows), default=0)
     return _columns((*row[:-1], row[-1].rjust(width)) for row in rows)
 
 
 def _span(correction: DowntimeCorrected, zone: str) -> str:
     return " to ".join(format_local_time(at, zone) for at in (correction.starts_at, correction.ends_at))
-
-
-def _reason(credit: Credit) -> str:
-    calculation = credit.calculation
-    if not credit.total:
-        return "taken back"
-    if credit.cause == "outage":
-        return f"down for {format_duration(calculation['down_ms'])}"
-    return f"uptime {calculation['uptime_percent']} %, promised {calculation['target_percent']} %"
 
 
 def _columns(rows: Iterable[Sequence[str]]) -> Iterator[str]:

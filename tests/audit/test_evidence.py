@@ -237,9 +237,9 @@ def test_staff_write_the_file_from_kafka_or_an_archive_and_the_customer_reads_th
 
     assert run(app, ["replay", str(file), "--credits"]).stdout.splitlines() == [
         "Credits as of Thu 10 Dec 2026 09:00:00 CET",
-        "  S-1/uptime/2026-11                   uptime 95.694 %, promised 99.5 %  CHF  3.29",
-        "  S-1/outage/2026-11-10T09:00:00.000Z  down for 30 h                     CHF  6.58",
-        "  total                                                                  CHF  9.87",
+        "  S-1/uptime/2026-11                   CHF  3.29",
+        "  S-1/outage/2026-11-10T09:00:00.000Z  CHF  6.58",
+        "  total                                CHF  9.87",
         "",
         "Corrected by a person",
         "  server-1  down  Fri 20 Nov 2026 10:00:00 CET to Fri 20 Nov 2026 11:00:00 CET",
