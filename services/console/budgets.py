@@ -109,9 +109,10 @@ class BudgetWording:
     def cause_title(self, cause: BudgetCause) -> str:
         if cause.target is None:
             return self.text("unused", left=self.time(cause.left_ms or 0))
+        name = cause.target_name or cause.target
         if cause.left_ms is None:
-            return self.text("cause_gone", target=cause.target)
-        return self.text("cause_left", target=cause.target, left=self.time(cause.left_ms))
+            return self.text("cause_gone", target=name)
+        return self.text("cause_left", target=name, left=self.time(cause.left_ms))
 
     def cause_detail(self, cause: BudgetCause, *, with_left: bool = False) -> str:
         """Whom it concerns, and the money. `with_left` is for a line whose title does not say that."""

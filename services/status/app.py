@@ -49,6 +49,7 @@ from services.status.targets.declared_targets import keep_declared_targets
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
 from services.status.targets.routes import target_routes
+from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.terms_api import terms_routes
 from services.status.text_watcher import TextWatcher
@@ -151,7 +152,7 @@ async def _run(
         account_routes(replica, clock),
         report_routes(report, clock),
         account_budget_routes(replica, clock),
-        budget_routes(budgets),
+        budget_routes(budgets, lambda target: name_of_target(projection.state, target)),
         alert_routes(engine, lambda: projection.state.terms.zone, settings.console_url, clock),
     )
     api = build_api(

@@ -85,6 +85,7 @@ class BudgetCause(Figures):
     """The budgets that one target is using now, or has used most of. Each budget has one cause."""
 
     target: str | None = Field(description="Null for the budgets of which nothing is used")
+    target_name: str | None = Field(default=None, description="Null where it has none")
     periods: list[str]
     customers: int
     subscriptions: int

@@ -105,7 +105,8 @@ def test_a_target_s_page_has_the_budgets_of_those_who_depend_on_it(read, served,
     details = {**answers["targets"][0], **{name: [] for name in lists}, **dict.fromkeys(unknown)}
     served.api.add_api_route("/targets/db", lambda: details)
     served.api.add_api_route("/dependents", lambda: [])
-    assert "Show by customer db: 3 h 26 min of error budget left 1 customer" in read("/targets/db")
+    assert "Show by customer Database: 3 h 26 min of error budget left 1 customer" in read("/targets/db")
+    assert "Error budgets: Database 1 customer" in read("/budgets?cause=db")
 
 
 def test_a_long_list_of_budgets_comes_in_pages(read, served):

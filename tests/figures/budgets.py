@@ -34,7 +34,7 @@ class ServedBudgets:
         self.story, self.replica, self.api = story, replica_of(story), new_api("figures")
         self.book = BudgetBook(self.replica)
         self.book.update(story.now)
-        self.api.include_router(budget_routes(self.book))
+        self.api.include_router(budget_routes(self.book, lambda target: {"db": "Database"}.get(target, "")))
         self.api.include_router(account_budget_routes(self.replica, lambda: story.now))
         answer_errors(self.api, {NotFound: 404, Unavailable: 503})
 

@@ -49,6 +49,7 @@ def show(
         rows=rows and rows[:_SHOWN_MOST],
         causes=found["causes"] or (),
         target=cause or target,
+        names={one.target: one.target_name for one in found["causes"] or ()},
         more=urlencode({**first, "after": after + _SHOWN_MOST}) if len(rows or ()) > _SHOWN_MOST else "",
         first=f"?{urlencode(first)}",
         whole=f"/budgets?{urlencode(chosen)}" if tight else "",

@@ -20,6 +20,7 @@ from services.status.alerts.checkpoints import (
     first_start,
 )
 from services.status.history.projection import ProjectionState
+from services.status.targets.target_name import name_of_target
 from shared.calendar import local_date
 from shared.events import Evidence
 from shared.time import HOUR, MINUTE
@@ -63,15 +64,13 @@ def find_recent_outages(
         ):
             yield None
         elif outages := _outages_since(line, state.terms, since, now):
-            declared, configured = state.declared.get(target), state.configured.get(target)
-            name = configured.event.name if configured else declared.name if declared else ""
             failure = history.last_failure
             failed = failure.because if failure and failure.at >= outages[-1].starts_at else ()
             windows = [
                 (each.starts_at, min(each.ends_at, each.cancelled_at or each.ends_at))
                 for each in line.maintenance.values()
             ]
-            yield TargetOutages(target, name.strip() or target, outages, failed, windows)
+            yield TargetOutages(target, name_of_target(state, target) or target, outages, failed, windows)
 
 
 def _is_removed(state: ProjectionState, target: str, changed_at: int) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from itertools import islice
 from typing import Annotated
@@ -55,7 +55,8 @@ class AccountBudgetPage(BudgetPage):
     account: Text | None = None
 
 
-def budget_routes(book: BudgetBook) -> APIRouter:
+def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: "") -> APIRouter:
+    """`name_of` gives a target's name, empty where it has none."""
     routes = APIRouter(tags=["figures"])
 
     @routes.get("/budgets", responses=PAGED)
@@ -76,7 +77,10 @@ def budget_routes(book: BudgetBook) -> APIRouter:
         """The budgets summed up by the target that uses them, the most urgent first."""
         end = page.after + page.limit
         shown = cut(group_by_cause(page.select(book))[page.after : end + 1], page, lambda _: end)
-        return [sum_up(groups) for groups in shown]
+        return [
+            one.model_copy(update={"target_name": name_of(one.target) or None}) if one.target else one
+            for one in map(sum_up, shown)
+        ]
 
     return routes
 
