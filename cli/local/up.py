@@ -12,7 +12,7 @@ import signal
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib import import_module
 from pathlib import Path
 
@@ -37,6 +37,7 @@ from cli.local.programs import demo_history, garant_programs, mail_server, porta
 from cli.local.run_state import Run, lock_home, write_run
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program, Supervisor
+from shared.api_client import SUPPORT
 from shared.errors import OperatorError
 from shared.kafka import wait_for_broker
 from shared.private_files import home_folder
@@ -46,6 +47,7 @@ from shared.topic_admin import ensure_topics
 _STARTING_S, _RUNNING_S = 0.05, 1.0
 """How often programs are checked."""
 _READY_S = 90.0
+_HISTORY_ACCOUNT = "alpine-analytics"
 _NEEDED_BYTES = 100 * 1024 * 1024
 _USED_BY_SERVICES = (
     "alembic.command",
@@ -100,8 +102,9 @@ def up(empty: bool = False) -> None:
         if is_new:
             supervisor.start([demo_history(home, demo)], env)
         notes = _list_notes(home, is_empty=is_empty, demo_terms=is_demo or has_demo_terms, own_mail=own_mail)
-        portal = _describe_portal(settings, own_mail=own_mail, is_demo=is_demo)
-        _print_next_steps(settings, console, notes, portal, is_demo=is_demo, with_history=is_new)
+        contact = _choose_contact(with_history=is_new) if own_mail and is_demo else None
+        portal = _describe_portal(settings, contact, own_mail=own_mail)
+        _print_next_steps(settings, console, notes, portal, contact, is_demo=is_demo, with_history=is_new)
         _watch(supervisor, kafka, home)
 
 
@@ -257,11 +260,19 @@ def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool)
     return notes
 
 
-def _describe_portal(settings: LocalSettings, *, own_mail: bool, is_demo: bool) -> str:
+def _choose_contact(*, with_history: bool) -> str:
+    """The address of the contact whose portal has most to show. An earlier start may have created her."""
+    with suppress(OperatorError):
+        if with_history or SUPPORT.get("/contacts", account=_HISTORY_ACCOUNT):
+            return f"emily.ward@{_HISTORY_ACCOUNT}.example"
+    return CUSTOMER
+
+
+def _describe_portal(settings: LocalSettings, contact: str | None, *, own_mail: bool) -> str:
     """The portal's address, and how one gets in."""
     address = escape(f"{portal_url(settings)}/")
-    if own_mail and is_demo:
-        return f"{address}  (sign in as {CUSTOMER}; `garant demo inbox` shows her link)"
+    if contact:
+        return f"{address}  (sign in as {contact})"
     if own_mail:
         return f"{address}  (`garant demo inbox ADDRESS` shows a contact's link to sign in)"
     if settings.portal_public_url or os.environ.get("GARANT_SUPPORT_PORTAL_URL"):
@@ -274,6 +285,7 @@ def _print_next_steps(
     console: Console,
     notes: list[str],
     portal: str,
+    contact: str | None,
     *,
     is_demo: bool,
     with_history: bool,
@@ -286,6 +298,11 @@ def _print_next_steps(
     ]
     if notes:
         lines += ["", *notes]
+    if contact:
+        lines += [
+            "\nRead the email with the portal's link, in another terminal in this folder:",
+            f"  {escape(_activation())}garant demo inbox {contact}",
+        ]
     if is_demo:
         lines += [
             "\nSee an outage become a credit, in another terminal in this folder:",

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import Struct
 
 from services.console.people import Role
-from shared.demonstration import DEMO_TERMS
+from shared.demonstration import DEMO_TERMS, DEMO_TERMS_WITH_CLAIMS
 
 SKIPPING_ROLES = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
 
@@ -24,7 +24,8 @@ class Step(Struct, frozen=True):
 
 def has_demo_terms(terms: Sequence[dict[str, Any]] | None) -> bool:
     """Whether the demonstration's terms apply, or are about to."""
-    return any(one["version"] == DEMO_TERMS and one["state"] in ("in force", "coming") for one in terms or ())
+    versions = (DEMO_TERMS, DEMO_TERMS_WITH_CLAIMS)
+    return any(one["version"] in versions and one["state"] in ("in force", "coming") for one in terms or ())
 
 
 def list_steps(

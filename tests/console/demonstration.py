@@ -3,15 +3,35 @@ installation."""
 
 from __future__ import annotations
 
+import re
 from itertools import product
+from pathlib import Path
 from urllib.parse import quote
 
+import httpx
+
+from cli.local.ports import HOST
 from services.console.people import LOCAL_PEOPLE
 from services.console.screens.credits.screen import address_of
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.locale import LANGUAGES
-from tests.console.console import form_token
+from tests.console.console import OWN, form_token
 from tests.console.crawler import Page, crawl, find_route, signed_in_client
+from tests.garant_up import garant_in
+from tests.waiting import WITHIN_S, eventually
+
+
+def portal_address(environment):
+    return f"http://{HOST}:{environment['GARANT_PORTAL_PORT']}"
+
+
+def ask_for_link(environment):
+    """The link to the portal for the contact whom `garant up` names, read with the command that it prints."""
+    printed = Path(f"{environment['GARANT_HOME']}.output").read_text()
+    command = re.search(r"garant (demo inbox \S+)", printed)[1].split()
+    form = f"{portal_address(environment)}/sign-in"
+    httpx.post(form, data={"address": command[-1]}, headers=OWN, timeout=WITHIN_S).raise_for_status()
+    return eventually(lambda: re.search(r"http\S+/sign-in\S+", garant_in(environment)(*command)))[0]
 
 
 def check_links_and_searches(address):
@@ -19,6 +39,7 @@ def check_links_and_searches(address):
     links, problems = crawl(address, ["backerei", "2", "%_\\(ü"])
     assert problems == []
     assert {
+        "/budgets",
         "/credits/{credit:path}",
         "/customers/{account}/contacts/{contact}",
         "/invoices/{number}/pdf",

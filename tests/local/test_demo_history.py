@@ -3,14 +3,17 @@ have published it."""
 
 from __future__ import annotations
 
+import re
 from datetime import date
 from itertools import islice
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 
 from cli.audit.replay import replay_lines
+from cli.local.demo.claim_history import plan_claimed_outage
 from cli.local.demo.probe_history import make_results, plan_near_miss, plan_outages
 from cli.local.find_broker import find_kafka
 from cli.platform.asyncapi import document
@@ -23,8 +26,10 @@ from shared.settings import KafkaSettings
 from shared.time import HOUR, MINUTE, parse_instant
 from shared.topics import DEAD_LETTERS, REJECTED, TOPICS
 from tests.console.conftest import console_address
-from tests.console.demonstration import check_links_and_searches
+from tests.console.console import OWN, form_token
+from tests.console.demonstration import ask_for_link, check_links_and_searches, portal_address
 from tests.garant_up import Garant, garant_in, running_with_history
+from tests.waiting import WITHIN_S, eventually
 
 MOST_RECORDS = 3_000
 """So many of each topic are compared with the AsyncAPI document."""
@@ -66,11 +71,27 @@ def test_an_outage_of_yesterday_leaves_13_minutes_of_the_month(now, minutes):
     assert plan_near_miss(parse_instant("2027-01-01T20:00:00.000Z")) is None
 
 
+@pytest.mark.parametrize(
+    ("now", "starts_at", "ends_at"),
+    [
+        ("2026-12-31T22:59:49", "2026-12-31T20:59:00", "2026-12-31T21:39:00"),
+        ("2026-12-31T22:59:55", "2026-12-31T23:00:00", "2026-12-31T23:00:10"),
+        ("2026-12-31T23:07:00", "2026-12-31T23:00:00", "2026-12-31T23:07:00"),
+    ],
+)
+def test_the_outage_to_claim_begins_on_the_day_of_its_terms(now, starts_at, ends_at):
+    """Midnight in Zurich is at 23:00."""
+    outage = plan_claimed_outage(parse_instant(f"{now}.000Z"))
+    assert outage.starts_at == parse_instant(f"{starts_at}.000Z")
+    assert outage.ends_at == parse_instant(f"{ends_at}.000Z")
+
+
 def test_a_new_installation_starts_with_a_history_and_creates_it_once(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:
     with running_with_history(tmp_path / "home") as environment:
         _check_history(garant_in(environment))
+        _check_portal(environment)
         _check_against_asyncapi(find_kafka())
         check_links_and_searches(console_address(environment))
 
@@ -84,9 +105,22 @@ def _check_history(garant: Garant) -> None:
     assert "replay agrees" in garant("explain", held["credit"])
     (incident,) = STATUS.get("/incidents")
     assert incident["resolved_at"] is not None
+    eventually(lambda: STATUS.get("/report")["total"]["responses"]["late"] == 1)
     garant("verify")
     assert [record for one in (REJECTED, DEAD_LETTERS) for record in read_topic(find_kafka(), one)] == []
     assert "customers or tickets" in garant("demo", "history", status=1)
+
+
+def _check_portal(environment):
+    """The contact whom `garant up` names finds a credit to claim."""
+    with httpx.Client(base_url=portal_address(environment), headers=OWN, timeout=WITHIN_S) as portal:
+        portal.post("/sign-in/link", data={"link": ask_for_link(environment)})
+        assert 'id="claim-' in portal.get("/").text
+        (credit,) = BILLING.get("/credits", account="alpine-analytics")
+        page = portal.get(f"/credits/{credit['credit']}").text
+        claim = re.search(r'action="(\S+/claim)"', page)[1]
+        assert portal.post(claim, data={"form": form_token(page)}).status_code == 303
+    assert [one["status"] for one in BILLING.get("/credits", account="alpine-analytics")] == ["open"]
 
 
 def _check_against_asyncapi(kafka: KafkaSettings) -> None:

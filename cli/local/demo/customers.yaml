@@ -33,7 +33,7 @@
 - account: alpine-analytics
   address: {name: Alpine Analytics AG, street: Hardstrasse, building_number: "201", postal_code: "8005", town: Zürich}
   language: en
-  subscription: {target: cloud-zurich, price: "6000.00", term: year, months: 5}
+  subscription: {target: alpine-cloud, price: "6000.00", term: year, months: 5}
   people:
     emily.ward: Emily Ward
     lukas.frei: Lukas Frei

@@ -71,7 +71,7 @@ def _read_inbox(address: str) -> list[bytes]:
             "runs one, unless support has a mailbox of its own."
         ) from None
     except IMAPClient.Error:
-        raise DemoFailed(f"{address} has no mailbox here.") from None
+        raise DemoFailed(f"{address} has no mailbox here: it gets one with its first email.") from None
     return [emails[uid][b"BODY[]"] for uid in sorted(emails)]
 
 

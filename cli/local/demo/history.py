@@ -15,6 +15,7 @@ import click
 import yaml
 
 from cli.local.demo.billing_history import Customer, issue_invoices, read_customers, start_subscriptions
+from cli.local.demo.claim_history import earn_credit, plan_claimed_outage, publish_plan
 from cli.local.demo.probe_history import (
     HISTORY_DAYS,
     SERVERS,
@@ -25,6 +26,7 @@ from cli.local.demo.probe_history import (
     plan_near_miss,
     plan_outages,
 )
+from cli.local.demo.status_posts import post_as_olga
 from cli.local.demo.subscription import ACCOUNT, TARGET
 from cli.local.demo.ticket_history import create_tickets
 from cli.local.demo.wait import DemoFailed, wait_until
@@ -38,7 +40,7 @@ from services.support.tables import SUPPORT_DATABASE
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import day_start, local_date
 from shared.codec import decode_entry, decode_event
-from shared.database import open_engine
+from shared.database import open_engine, wall_clock
 from shared.events import TargetsObserved, TargetStateChanged
 from shared.kafka import open_reader, read_topic
 from shared.private_files import home_folder
@@ -58,7 +60,8 @@ def create_history(now_ms: int) -> None:
         raise DemoFailed("This installation has customers or tickets: a made-up history would mix with them.")
     customers, outages = read_customers(), plan_outages(now_ms)
     kafka, home, port = find_kafka(), home_folder(), LocalSettings().status_port
-    near_miss = plan_near_miss(now_ms)
+    near_miss, claimed = plan_near_miss(now_ms), plan_claimed_outage(wall_clock())
+    publish_plan(kafka, claimed)
     probed = outages | ({near_miss.target: near_miss.probed} if near_miss else {})
     asyncio.run(publish_events(kafka, make_results(now_ms, port, probed), _SOURCE))
     began = Instant(now_ms - HISTORY_DAYS * DAY)
@@ -90,6 +93,7 @@ def create_history(now_ms: int) -> None:
         _WAIT_S,
     )
     issue_invoices(billing, billing_settings.rules, customers, outages, now_ms)
+    earn_credit(claimed, _WAIT_S)
     click.echo(f"created {HISTORY_DAYS} days of {len(customers)} customers")
 
 
@@ -108,7 +112,7 @@ def _known_accounts() -> set[str]:
 
 
 def _write_status_page(outages: dict[str, Outage], now_ms: int) -> None:
-    texts, olga = yaml.safe_load(_STATUS_PAGE.read_text()), STATUS._replace(author="olga")
+    texts = yaml.safe_load(_STATUS_PAGE.read_text())
     incident, maintenance = texts["incident"], texts["maintenance"]
     updates = [
         {
@@ -121,13 +125,13 @@ def _write_status_page(outages: dict[str, Outage], now_ms: int) -> None:
     components = [incident["down"]]
     opening = {"title": incident["title"], "impact": "critical", "components": components, **updates[0]}
     wait_until(_has_components, "The status page does not show the servers", _WAIT_S)
-    opened = olga.post("/incidents", opening)
+    opened = post_as_olga("/incidents", opening)
     for update in updates[1:]:
-        olga.post(f"/incidents/{opened['incident']}/updates", update)
+        post_as_olga(f"/incidents/{opened['incident']}/updates", update)
     day = local_date(now_ms, BUILT_IN.zone) + timedelta(days=maintenance["in_days"])
     starts_at = day_start(day, BUILT_IN.zone) + maintenance["hour"] * HOUR
     ends_at = starts_at + maintenance["minutes"] * MINUTE
-    olga.post(
+    post_as_olga(
         "/maintenance",
         {
             "title": maintenance["title"],
@@ -146,7 +150,7 @@ def _correct_beginning(near_miss: NearMiss) -> None:
         "state": "down",
         "reason": "The load balancer's log shows that requests failed before the probes did.",
     }
-    STATUS._replace(author="olga").post(f"/targets/{near_miss.target}/corrections", correction)
+    post_as_olga(f"/targets/{near_miss.target}/corrections", correction)
 
 
 def _has_components() -> bool:

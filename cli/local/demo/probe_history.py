@@ -1,4 +1,4 @@
-"""The probe results of the demonstration's history: 90 days of three servers, each with an outage."""
+"""The probe results of the demonstration's history: 90 days of four servers, and their outages."""
 
 from __future__ import annotations
 
@@ -51,6 +51,7 @@ SERVERS = (
     Server("cloud-zurich", "Cloud Zürich", "demo"),
     Server("cloud-geneva", "Cloud Genève", "demo"),
     Server("walser-dispo", "Spedition Walser, Disposition"),
+    Server("alpine-cloud", "Alpine Analytics, dedicated cloud"),
 )
 
 

@@ -24,6 +24,7 @@ from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS
 ACCOUNT = "demo"
 SUBSCRIPTION = TARGET = "demo-app"
 TERMS = DEMO_TERMS
+EVERY_OUTAGE = replace(BUILT_IN, outage=replace(BUILT_IN_OUTAGE, longer_than_hours=0))
 PRICE = "290.00"
 ADDRESS = {
     "name": "Demo AG",
@@ -47,8 +48,7 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
             BILLING.post("/invoices", {"through": today.isoformat()})
     kafka = find_kafka()
     if not are_terms_published(kafka):
-        outage = replace(BUILT_IN_OUTAGE, longer_than_hours=0)
-        terms = TermsPublished(TERMS, today, major=False, terms=replace(BUILT_IN, outage=outage))
+        terms = TermsPublished(TERMS, today, major=False, terms=EVERY_OUTAGE)
         asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
     anna = {"account": ACCOUNT, "addresses": [CUSTOMER], "name": "Anna Keller", "language": "en"}
     SUPPORT.put("/contacts/anna", {**anna, "subscription": SUBSCRIPTION})

@@ -151,6 +151,27 @@
         The import is in your test environment: 39,874 entries, and 126 without a project that I have listed for you. If it looks right, I will run it on the live system tonight.
   work: 190
   state: closed
+- from: lukas.frei
+  days: 44
+  time: "08:20"
+  subject: Timesheets cannot be approved
+  severity: serious
+  kind: bug
+  text: |
+    Hello,
+
+    Since this morning the Approve button does nothing for any of our team leads. We invoice our clients tomorrow and need the approved hours for that.
+
+    Lukas Frei
+  thread:
+    - after: 325 # four hours were promised
+      by: anna
+      text: |
+        Hello Lukas,
+
+        I am sorry that you had to wait so long for an answer. Last night’s update broke approvals for teams with a deputy. The fix is installed, and you can approve again.
+  work: 35
+  state: closed
 - from: reto.walser
   down: walser-dispo
   after: 24

@@ -1,0 +1,63 @@
+"""A credit that waits for the customer's claim in the portal. Terms cannot take effect in the past, so the
+plan that asks for claims begins today, and the outage is of today."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from datetime import date
+
+from msgspec.structs import replace
+
+from cli.local.demo.probe_history import Outage
+from cli.local.demo.status_posts import post_as_olga
+from cli.local.demo.subscription import EVERY_OUTAGE
+from cli.local.demo.wait import wait_until
+from cli.publish import publish_events
+from shared.api_client import BILLING
+from shared.calendar import day_start, local_date
+from shared.database import wall_clock
+from shared.demonstration import DEMO_TERMS_WITH_CLAIMS
+from shared.events import terms_event
+from shared.settings import KafkaSettings
+from shared.terms import BUILT_IN, Claim, CreditTerms, Plan
+from shared.time import HOUR, MINUTE, SECOND, Instant, format_instant
+
+_SUBSCRIPTION, _TARGET, _PLAN = "alpine-analytics", "alpine-cloud", "dedicated"
+_MARGIN_MS = 10 * SECOND
+_DOWN_MS = 40 * MINUTE
+
+
+def plan_claimed_outage(now_ms: int) -> Outage:
+    """It lies within the day on which terms that are published now are sure to be recorded, or the next. So
+    it is shorter just after midnight, and around midnight it ends some seconds after `now_ms`."""
+    midnight = day_start(local_date(now_ms + _MARGIN_MS, BUILT_IN.zone), BUILT_IN.zone)
+    starts_at = max(midnight, now_ms // MINUTE * MINUTE - 2 * HOUR)
+    return Outage(starts_at, max(starts_at + _MARGIN_MS, min(starts_at + _DOWN_MS, now_ms)))
+
+
+def publish_plan(kafka: KafkaSettings, outage: Outage) -> None:
+    """Adds the plan to the demonstration's terms, from the day of the `outage`."""
+    plans = {_PLAN: Plan(credits=CreditTerms(claim=Claim(within_days=30)))}
+    terms = terms_event(DEMO_TERMS_WITH_CLAIMS, _day_of(outage), False, replace(EVERY_OUTAGE, plans=plans))
+    asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
+
+
+def earn_credit(outage: Outage, wait_s: float) -> None:
+    """Moves the customer to the plan, states the outage, and waits for its credit. Raises DemoFailed."""
+    path, change = f"/subscriptions/{_SUBSCRIPTION}", {"effective_on": str(_day_of(outage)), "plan": _PLAN}
+    bruno = BILLING._replace(author="bruno")
+    wait_until(lambda: bruno.post(f"{path}/changes", change), "Billing does not know the plan", wait_s)
+    time.sleep(max(0, outage.ends_at - wall_clock()) / SECOND)
+    correction = {
+        "starts_at": format_instant(Instant(outage.starts_at)),
+        "ends_at": format_instant(Instant(outage.ends_at)),
+        "state": "down",
+        "reason": "The server answered the probes, but nobody could log in.",
+    }
+    post_as_olga(f"/targets/{_TARGET}/corrections", correction)
+    wait_until(lambda: BILLING.get(f"{path}/credits"), "Billing has not booked the credit to claim", wait_s)
+
+
+def _day_of(outage: Outage) -> date:
+    return local_date(outage.starts_at, BUILT_IN.zone)

@@ -1,0 +1,28 @@
+"""What the demonstration's history tells the status service."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from cli.local.demo.wait import wait_until
+from shared.api_client import STATUS, RequestRefused
+
+_WAIT_S = 120.0
+
+
+def post_as_olga(path: str, body: dict[str, Any]) -> Any:
+    """Returns the answer. While 90 days of results keep Kafka busy, the service may ask for another try.
+    Raises DemoFailed and RequestRefused."""
+
+    def post() -> list[Any]:
+        try:
+            return [STATUS._replace(author="olga").post(path, body)]
+        except RequestRefused as refusal:
+            if refusal.status == 503:
+                raise
+            return [refusal]  # sent again, it might be there twice
+
+    (answer,) = wait_until(post, "The status service has not caught up", _WAIT_S)
+    if isinstance(answer, RequestRefused):
+        raise answer
+    return answer
