@@ -1,4 +1,4 @@
-"""Makes the pictures of the console in docs/images anew, from the demonstration's history.
+"""Makes the pictures of the console and the portal in docs/images anew, from the demonstration's history.
 
 .venv/bin/python -m tests.console.screenshots
 """
@@ -18,6 +18,7 @@ from cli.local.ports import HOST
 from services.console.screen import find_screens
 from shared.api_client import BILLING, SUPPORT, quote_path
 from tests.console.conftest import console_address
+from tests.console.demonstration import ask_for_link
 from tests.garant_up import running_with_history
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
@@ -51,6 +52,20 @@ def take_pictures(address: str, folder: Path, **options: Any) -> None:
             page.screenshot(path=folder / f"{name}.png")
 
 
+def take_portal_pictures(link: str, folder: Path, **options: Any) -> None:
+    """Signs in with `link`, and writes pictures of the overview and of the credit to claim to `folder`."""
+    with _open_page(**options) as page:
+        page.goto(link)
+        page.get_by_role("button", name="Sign in").click()
+        claim = page.locator("[id^=claim-] a")
+        claim.wait_for()
+        page.screenshot(path=folder / "overview.png", full_page=True)
+        claim.click()
+        page.wait_for_url("**/credits/**")
+        expect(page.locator(".htmx-request")).to_have_count(0, timeout=30_000)
+        page.screenshot(path=folder / "credit.png")
+
+
 @contextmanager
 def _open_page(**options: Any) -> Iterator[Page]:
     with sync_playwright() as play:
@@ -63,6 +78,7 @@ def main() -> None:
     """Runs an installation of its own."""
     with tempfile.TemporaryDirectory() as home, running_with_history(Path(home) / "home") as environment:
         take_pictures(console_address(environment), IMAGES / "console")
+        take_portal_pictures(ask_for_link(environment), IMAGES / "portal")
         with _open_page() as page:
             page.goto(f"http://{HOST}:{environment['GARANT_STATUS_PORT']}/en/")
             page.screenshot(path=IMAGES / "status-page.png")
