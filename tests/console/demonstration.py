@@ -21,17 +21,17 @@ from tests.garant_up import garant_in
 from tests.waiting import WITHIN_S, eventually
 
 
-def portal_address(environment):
+def portal_address(environment: dict[str, str]) -> str:
     return f"http://{HOST}:{environment['GARANT_PORTAL_PORT']}"
 
 
-def ask_for_link(environment):
+def ask_for_link(environment: dict[str, str]) -> str:
     """The link to the portal for the contact whom `garant up` names, read with the command that it prints."""
     printed = Path(f"{environment['GARANT_HOME']}.output").read_text()
-    command = re.search(r"garant (demo inbox \S+)", printed)[1].split()
+    command = re.findall(r"garant (demo inbox \S+)", printed)[0].split()
     form = f"{portal_address(environment)}/sign-in"
     httpx.post(form, data={"address": command[-1]}, headers=OWN, timeout=WITHIN_S).raise_for_status()
-    return eventually(lambda: re.search(r"http\S+/sign-in\S+", garant_in(environment)(*command)))[0]
+    return str(eventually(lambda: re.search(r"http\S+/sign-in\S+", garant_in(environment)(*command)))[0])
 
 
 def check_links_and_searches(address):
