@@ -32,19 +32,21 @@ class CreditExplanations:
         self._kafka = kafka
         self._tasks = BackgroundTasks[ExplanationTask]("explanation", _KEPT_MOST, _AT_A_TIME)
 
-    def explain(self, credit: str, revision: int, after: int = 0, wait_s: float = 0) -> ExplanationTask:
+    def explain(
+        self, credit: str, revision: int, after: int = 0, wait_s: float = 0, account: str | None = None
+    ) -> ExplanationTask:
         """Explains `revision` of a credit in the background, unless that has been done. Waits until more than
         the step `after` is there."""
         return self._tasks.request(
-            (credit, revision),
+            (account, credit, revision),
             ExplanationTask,
-            partial(self._explain, credit),
+            partial(self._explain, credit, account),
             wait_s=wait_s,
             is_enough=lambda task: task.step > after,
         )
 
-    def _explain(self, credit: str, task: ExplanationTask) -> None:
-        for found in explain_progressively(self._kafka, credit):
+    def _explain(self, credit: str, account: str | None, task: ExplanationTask) -> None:
+        for found in explain_progressively(self._kafka, credit, account):
             with self._tasks.changed:
                 task.found = found
                 task.step += 1

@@ -7,10 +7,12 @@ import io
 import os
 import re
 from pathlib import Path
+from types import SimpleNamespace
 from urllib.parse import quote, unquote, urlsplit
 
 import pytest
 from fastapi.routing import iter_route_contexts
+from msgspec.structs import replace
 from pypdf import PdfReader
 
 from cli.local.ports import free_port
@@ -18,6 +20,7 @@ from services.billing.claims.record import list_claims
 from services.console.screens.credits.customer_page import link_address
 from shared import api_client
 from shared.api_client import BILLING, STATUS, SUPPORT, quote_path, send_request
+from shared.codec import encode
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console
 from tests.console.console import sign_in as sign_staff_in
@@ -344,3 +347,23 @@ def test_staff_see_that_a_contact_can_sign_in_and_where(services, tmp_path, port
     page = console.get("/customers/A-1/contacts/C-1")
     assert (page.status_code, 'id="portal"' in page.text) == (200, bool(portal_url))
     assert not portal_url or f'<a href="{portal_url}">' in page.text
+
+
+def test_a_credit_is_not_explained_with_that_of_another_account_that_used_the_same_id(
+    services, topics, portal
+):
+    """The SLA service cannot refuse the id where the two accounts are in different journal partitions."""
+    credits = [one for one in services.story.emitted if getattr(one, "credit", None) == CLAIMABLE]
+    calculation = credits[-1].calculation | {
+        "days": [{"date": "2026-11-01", "price": "777.00", "term_days": 30}]
+    }
+    theirs = replace(credits[-1], account="B-1", calculation=calculation)
+    emitted, data = [*services.story.emitted, theirs], [*services.story.emitted_bytes, encode(theirs)]
+    publish_story(
+        topics, SimpleNamespace(entries=services.story.entries, emitted=emitted, emitted_bytes=data)
+    )
+
+    explanation = f"/credits/{CLAIMABLE}/explanation?after=9"
+    eventually(lambda: "hx-get" not in portal.get(explanation).text)
+    page = portal.get(explanation).text
+    assert ("777.00" in page, "Verified" in page) == (False, True)

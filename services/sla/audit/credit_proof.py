@@ -42,11 +42,11 @@ def prove_credit(
     return replace(explain_credit(revisions, replay), replay_notes=(*notes, *_describe(check.result)))
 
 
-def explain_from_checkpoints(settings: KafkaSettings, credit: str) -> Explanation:
+def explain_from_checkpoints(settings: KafkaSettings, credit: str, account: str | None = None) -> Explanation:
     """Explains a credit that a replay from checkpoints agrees with. Raises CheckpointUnusable for any other,
     and like `read_topic`."""
     try:
-        return explain_credit(*replay_from_checkpoints(settings, credit))
+        return explain_credit(*replay_from_checkpoints(settings, credit, account))
     except PermissionMissing as error:
         raise CheckpointUnusable("this Kafka user may not read all that checkpoints need") from error
 

@@ -80,26 +80,31 @@ class ReplayedCredit(Struct, frozen=True):
     them `history` has only the credit's subscription and its targets."""
 
 
-def find_revisions(settings: KafkaSettings, name: str, reader: Any = None) -> list[CreditRevision]:
+def find_revisions(
+    settings: KafkaSettings, name: str, reader: Any = None, account: str | None = None
+) -> list[CreditRevision]:
     """Returns every revision of the credit with the id `name` once, in order. `reader` is a connection from
     `open_reader`. Raises UnknownCredit."""
     names: dict[str, None] = {}
-    if revisions := revisions_in(read_topic(settings, CREDITS, reader=reader), name, names):
+    if revisions := revisions_in(read_topic(settings, CREDITS, reader=reader), name, names, account):
         return revisions
     raise UnknownCredit(f"There is no credit {name!r}. {_suggest(name, list(names))}")
 
 
 def revisions_in(
-    records: Iterable[Record], name: str, names: dict[str, None] | None = None
+    records: Iterable[Record], name: str, names: dict[str, None] | None = None, account: str | None = None
 ) -> list[CreditRevision]:
     """Returns every revision of the credit `name` among records of sla.credits once, in order. Adds the ids
-    of all credits to `names`."""
+    of all credits to `names`. With `account` only its credits count: two accounts in different journal
+    partitions can have used the same subscription id."""
     revisions: dict[bytes, Credit] = {}
     for record in records:
         data = record.value or b""
         try:
             credit = decode_credit(data)
         except Undecodable:
+            continue
+        if account not in (None, credit.account):
             continue
         if names is not None:
             names[credit.credit] = None

@@ -60,22 +60,27 @@ class Proof(Struct, frozen=True):
     entries: int
 
 
-def explain_progressively(settings: KafkaSettings, credit: str) -> Iterator[ExplainedCredit]:
+def explain_progressively(
+    settings: KafkaSettings, credit: str, account: str | None = None
+) -> Iterator[ExplainedCredit]:
     """Yields the explanation of the credit with this id each time more of it is known: what happened, what
-    each location saw, and the proof. All is computed in other processes.
+    each location saw, and the proof. All is computed in other processes. With `account`, no other account's
+    credit with that id is looked at.
 
     Raises UnknownCredit, CreditNotInJournal, and the errors of a replay.
     """
     explained, proof = None, None
-    for _, explained_part in run_tasks([partial(_explain_from_checkpoints, settings, credit)], 2, MODULES):
+    for _, explained_part in run_tasks(
+        [partial(_explain_from_checkpoints, settings, credit, account)], 2, MODULES
+    ):
         if explained_part is not None:
             explained = explained_part
             yield explained
     if explained is not None:
         return
     tasks: list[Callable[[], Iterator[ExplainedCredit | Proof]]] = [
-        partial(explain_from_snapshot, settings, credit),
-        partial(_prove, settings, credit),
+        partial(explain_from_snapshot, settings, credit, account),
+        partial(_prove, settings, credit, account),
     ]
     for _, part in run_tasks(tasks, len(tasks), MODULES):
         if isinstance(part, Proof):
@@ -86,10 +91,12 @@ def explain_progressively(settings: KafkaSettings, credit: str) -> Iterator[Expl
             yield explained if proof is None else _add_proof(explained, proof)
 
 
-def _explain_from_checkpoints(settings: KafkaSettings, credit: str) -> Iterator[ExplainedCredit]:
+def _explain_from_checkpoints(
+    settings: KafkaSettings, credit: str, account: str | None
+) -> Iterator[ExplainedCredit]:
     """Yields nothing if the checkpoints do not serve."""
     try:
-        explanation = explain_from_checkpoints(settings, credit)
+        explanation = explain_from_checkpoints(settings, credit, account)
     except CheckpointUnusable as error:
         log.info("explanation.full-replay", credit=credit, reason=str(error))
         return
@@ -108,17 +115,19 @@ def _add_proof(explained: ExplainedCredit, proof: Proof) -> ExplainedCredit:
     return replace(explained, explanation=proved)
 
 
-def _prove(settings: KafkaSettings, credit: str) -> Iterator[Proof]:
-    revisions = find_revisions(settings, credit)
+def _prove(settings: KafkaSettings, credit: str, account: str | None) -> Iterator[Proof]:
+    revisions = find_revisions(settings, credit, account=account)
     replay = replay_credit(settings, revisions)
     yield Proof(replay.revisions == [revision.data for revision in revisions], replay.entries)
 
 
-def explain_from_snapshot(settings: KafkaSettings, credit: str) -> Iterator[ExplainedCredit]:
+def explain_from_snapshot(
+    settings: KafkaSettings, credit: str, account: str | None = None
+) -> Iterator[ExplainedCredit]:
     """Yields the explanation twice: without the probe results behind it, and with them. The proof is
     missing."""
     with open_reader(settings) as reader:
-        revisions = find_revisions(settings, credit, reader)
+        revisions = find_revisions(settings, credit, reader, account)
         explanation = explain_credit(revisions, _restore_credit(settings, revisions, reader))
         yield ExplainedCredit(explanation, [], None)
         yield _add_results(settings, explanation, reader)

@@ -53,7 +53,7 @@ _ONLY_TIME = events.ClockAdvanced()
 
 
 def replay_from_checkpoints(
-    settings: KafkaSettings, name: str
+    settings: KafkaSettings, name: str, account: str | None = None
 ) -> tuple[list[CreditRevision], ReplayedCredit]:
     """Returns the published revisions of the credit with the id `name`, and a replay that agrees with them.
 
@@ -73,7 +73,7 @@ def replay_from_checkpoints(
         none_yet = CheckpointUnusable("there is no checkpoint for this credit yet")
         if not catalogs:
             raise next(iter(problems.values()), none_yet)
-        revisions = revisions_in(_read_credit(reader, catalogs, name), name)
+        revisions = revisions_in(_read_credit(reader, catalogs, name), name, account=account)
         if not revisions:
             raise none_yet
         partition = revisions[-1].credit.journal.partition

@@ -111,11 +111,10 @@ def add_explanation(
     """What `explanation.html` needs to explain the credit `record`. With `may_wait` it is waited for more
     than the `after` steps that the browser has already."""
     explanations: CreditExplanations = request.request.app.state.explanations
-    task = explanations.explain(
-        record["credit"], record["event"]["revision"], after, _WAIT_S if may_wait else 0
-    )
+    event, wait_s = record["event"], _WAIT_S if may_wait else 0
+    task = explanations.explain(record["credit"], event["revision"], after, wait_s, event["account"])
     found = task.found and task.found.explanation
-    credit = found.credit if found else decode_credit(msgspec.json.encode(record["event"]))
+    credit = found.credit if found else decode_credit(msgspec.json.encode(event))
     path = request.request.url.path
     if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
         path = path.rpartition("/")[0]
