@@ -90,6 +90,7 @@ def test_what_came_before_a_move_from_another_customer_stays_hidden_also_after_a
     assert thread(desk, moved) == [(True, "Hello")]
     assert "secret" not in ask(desk).text + ask(desk, f"/{moved}").text
     assert desk.http.get("/accounts/A-1/ticket-subjects", params={"ticket": moved}).json() == {}
+    assert desk.http.get("/accounts/B-1/ticket-subjects", params={"ticket": FIRST}).json() == {}
     assert ask(desk, account="B-1").json()["tickets"] == []
     assert ask(desk, f"/{FIRST}", "B-1").status_code == ask(desk, f"/{FIRST}").status_code == 404
 

@@ -22,10 +22,10 @@ def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) ->
 
     @routes.get("/accounts/{account}/ticket-subjects")
     def subjects(account: AnyId, ticket: Annotated[list[AnyId], Query(max_length=100)]) -> dict[str, str]:
-        """The subjects of those of the tickets that belong to the account and have one. `ticket` may be
-        repeated."""
+        """The subjects of those of the tickets that belong to the account and have one. One that was
+        withdrawn may have moved to another customer, and is left out. `ticket` may be repeated."""
         c = tickets.c
-        query = select(tickets).where(c.account == account, c.ticket.in_(ticket))
+        query = select(tickets).where(c.account == account, c.ticket.in_(ticket), c.status != "withdrawn")
         with read_transaction(engine) as connection:
             return read_own_subjects(connection, account, connection.execute(query).all())
 
