@@ -8,6 +8,7 @@ from sqlalchemy import delete, select, update
 
 from services.support.contacts.contacts import Contact, put_contact, remove_contact
 from services.support.contacts.erase_contact import erase_contact
+from services.support.email.outbox import select_due_emails
 from services.support.email.parse_email import parse_email
 from services.support.sign_in import links
 from services.support.sign_in.secret_values import LINK_SECRET, digest_of
@@ -210,3 +211,21 @@ def test_an_automatic_answer_that_quotes_the_link_does_not_lock_the_contact_out(
     assert [one.state for one in handled] == ["automatic", "sent-by-us"]
     assert [http.get(f"/messages/{number}").json()["text"] for number in (1, 2)] == [None, None]
     assert works(engine, start_session, secret_of(sent), clock())
+
+
+@pytest.mark.parametrize("ending", ["revoked", "expired"])
+def test_nothing_is_erased_for_quoting_a_link_that_no_longer_works(engine, clock, http, ending):
+    sent = ask(engine, clock() - (HOUR if ending == "expired" else 0))
+    if ending == "revoked":
+        do(engine, links.revoke_links, [digest_of(secret_of(sent))])
+    text = f"Please write to my deputy.\n{parse_email(sent.data).text}"
+    Inbox(engine, clock).receive(email("Out of office", text, more=["Auto-Submitted: auto-replied"]))
+    assert "my deputy" in http.get("/messages/1").json()["text"]
+
+
+def test_a_link_does_not_wait_behind_the_emails_to_all_subscribers(engine, clock):
+    earlier = ask(engine, clock() - 10 * MINUTE, "carla@other.example")
+    as_notification = {"id": "status/1", "purpose": "status", "next_attempt_at": earlier.created_at}
+    do(engine, lambda connection: connection.execute(update(outgoing_emails).values(as_notification)))
+    sent = ask(engine, clock())
+    assert [one.id for one in do(engine, select_due_emails, clock(), 2, ())] == [sent.id, "status/1"]

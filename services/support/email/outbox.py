@@ -39,6 +39,9 @@ TEXT_BYTES = 1_500_000
 GIVE_UP_MS = 5 * 24 * HOUR
 """An email that the relay does not accept for so long counts as refused."""
 
+_HEAD_START_MS = {SIGN_IN: 24 * HOUR, "alert": 24 * HOUR}
+"""By purpose. These are needed in an outage, when emails to all the page's subscribers are in the queue."""
+
 
 class ListedEmail(BaseModel):
     """An email that we send, without its text."""
@@ -112,7 +115,7 @@ def queue_email(
         "state": "waiting",
         "attempts": 0,
         "created_at": email.date_ms,
-        "next_attempt_at": email.date_ms,
+        "next_attempt_at": email.date_ms - _HEAD_START_MS.get(purpose, 0),
         "return_token": new_return_token(),
     }
     return bool(insert_missing(connection, outgoing_emails, [row]))

@@ -107,18 +107,18 @@ def _ingest(
         handled = _handle_email(connection, settings, email, number, clock)
         if email.fetched.problem and email.fetched.raw:
             handled = replace(handled, reason=f"{handled.reason}; {email.fetched.problem}")
-    handled = _protect_sign_in_links(connection, email, handled)
+    handled = _protect_sign_in_links(connection, email, handled, clock())
     failpoint("support.inbox.deciding")
     store_message(connection, mailbox, number, email, handled, clock)
     return number, handled
 
 
 def _protect_sign_in_links(
-    connection: Connection, email: ReceivedEmail, handled: HandledEmail
+    connection: Connection, email: ReceivedEmail, handled: HandledEmail, now: int
 ) -> HandledEmail:
     """Staff read what comes in, so a sign-in link that it quotes is revoked. A copy or an automatic answer is
     stored without its content instead: it would come again with every link, and nobody could sign in."""
-    if not (quoted := find_quoted_links(connection, email.fetched.raw, email.parsed.text)):
+    if not (quoted := find_quoted_links(connection, email.fetched.raw, email.parsed.text, now)):
         return handled
     if handled.state in ("sent-by-us", "automatic"):
         return replace(handled, reason=ERASED, erased=True)

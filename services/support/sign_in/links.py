@@ -9,7 +9,7 @@ from __future__ import annotations
 import secrets
 from typing import Any
 
-from sqlalchemy import Connection, Row, delete, func, insert, select, update
+from sqlalchemy import ColumnElement, Connection, Row, delete, func, insert, select, update
 
 from services.support.contacts.contacts import Contact, Recipient, find_by_address
 from services.support.email.outbox import queue_email
@@ -85,15 +85,20 @@ def _forget_old_links(connection: Connection, now: int) -> None:
 
 def use_link(connection: Connection, secret: str, now: int) -> Row[Any] | None:
     """Deletes the link and returns its row; None where it is unknown, used, revoked or expired."""
-    usable = (_c.digest == digest_of(secret)) & ~_c.revoked & (_c.created_at > now - LINK_MS)
+    usable = (_c.digest == digest_of(secret)) & _works_at(now)
     return connection.execute(delete(sign_in_links).where(usable).returning(sign_in_links)).one_or_none()
 
 
-def find_quoted_links(connection: Connection, raw: bytes, text: str) -> list[str]:
-    """The digests of our unused links that stand in an email that came in, with the text `text`."""
+def _works_at(now: int) -> ColumnElement[bool]:
+    return ~_c.revoked & (_c.created_at > now - LINK_MS)
+
+
+def find_quoted_links(connection: Connection, raw: bytes, text: str, now: int) -> list[str]:
+    """The digests of the links that still work and stand in an email that came in, with the text `text`."""
     unfolded = raw[:_SEARCHED_BYTES].decode("latin-1").replace("=\r\n", "").replace("=\n", "")
     digests = [digest_of(one) for one in dict.fromkeys(LINK_SECRET.findall(f"{text} {unfolded}"))][:500]
-    return list(connection.scalars(select(_c.digest).where(_c.digest.in_(digests)))) if digests else []
+    working = select(_c.digest).where(_c.digest.in_(digests), _works_at(now))
+    return list(connection.scalars(working)) if digests else []
 
 
 def revoke_links(connection: Connection, digests: list[str]) -> None:
