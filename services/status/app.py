@@ -39,6 +39,7 @@ from services.status.preview import preview_routes
 from services.status.public_server import serve_pages
 from services.status.publishing_turns import PublishingTurns
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
+from services.status.side_tasks import despite_faults
 from services.status.snapshot import open_projection
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.forms import PREFIXES, build_forms
@@ -198,9 +199,13 @@ async def _run(
         "dispatcher": partial(dispatcher.run, lambda: writer.complete_site, settings.gather_s),
         "notifications": partial(deliver_notifications, engine, support, clock),
         "alerts": partial(
-            alerts.run, lambda: consumer.caught_up and projection.consumed_until is None, settings.gather_s
+            despite_faults,
+            "alerts",
+            alerts.run,
+            lambda: consumer.caught_up and projection.consumed_until is None,
+            settings.gather_s,
         ),
-        "alert emails": partial(deliver_alerts, engine, support, clock),
+        "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),
         "webhooks": partial(deliver_calls, engine, rules, clock),
     }
     public = limit_bodies(serve_pages(pages, forms, PREFIXES))
@@ -209,7 +214,7 @@ async def _run(
         "consumer": consumer.run(writer.request_write),
         "results": results.run(),
         "figures": follow_journal(replica, kafka, clock),
-        "gauges": keep_gauges(consumer, projection, views, budgets, clock),
+        "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),
         "report": keep_report_ready(report, clock),
         "writer": writer.run(partial(heartbeat.beat, "writer")),

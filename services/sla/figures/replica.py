@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
+import structlog
 from msgspec import Struct
 
 from services.sla.projections.history import History
@@ -17,6 +18,8 @@ from services.sla.projections.sla_projection import SlaProjection
 from shared.codec import decode_entry_with_event
 from shared.errors import Unavailable
 from shared.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
+
+log = structlog.get_logger()
 
 Listener = Callable[[History, DecodedEntry | None, Sequence[EmittedEvent]], None]
 """Gets a partition's history after an entry, the entry, and the events that it caused. The entry is None
@@ -32,7 +35,7 @@ class AccountIds(Struct):
 
 class JournalReplica:
     """`problem` says why the replica cannot answer; None while it can. `generation` rises whenever it begins
-    anew: what was computed from it before is void then."""
+    anew, or a listener fails: what was computed from it before is void then."""
 
     def __init__(self) -> None:
         self.problem: str | None = "the journal is still being read"
@@ -76,7 +79,11 @@ class JournalReplica:
             elif isinstance(event, TicketOpened) and len(history.tickets) > tickets:
                 self._ids(event.account, partition).tickets.append(event.ticket)
             for listener in self._listeners:
-                listener(history, entry, emitted)
+                try:
+                    listener(history, entry, emitted)
+                except Exception as error:  # the history is whole, but what the listener keeps is not
+                    self.generation += 1
+                    log.error("replica.listener.failed", offset=offset, error=str(error), exc_info=error)
 
     @contextmanager
     def reading(self) -> Iterator[Mapping[int, History]]:

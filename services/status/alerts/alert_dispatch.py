@@ -89,11 +89,14 @@ class AlertDispatcher:
     async def dispatch(self) -> None:
         """Queues the alerts that are due. Raises DBAPIError."""
         state, now, targets = self._projection.state, self._clock(), list[TargetOutages]()
-        for number, target in enumerate(find_recent_outages(state, self._checkpoints, now), 1):
-            if target is not None:
-                targets.append(target)
-            if number % _TARGETS_AT_ONCE == 0:
-                await asyncio.sleep(0)
+        try:
+            for number, target in enumerate(find_recent_outages(state, self._checkpoints, now), 1):
+                if target is not None:
+                    targets.append(target)
+                if number % _TARGETS_AT_ONCE == 0:
+                    await asyncio.sleep(0)
+        except Exception as error:  # tickets need none of it
+            log.error("status.alerts.failed", kind="target", error=str(error), exc_info=error)
         if targets or state.journal.urgent_tickets:
             tickets = dict(state.journal.urgent_tickets)
             await asyncio.to_thread(self._dispatch_all, targets, tickets, state.terms.zone, now)
