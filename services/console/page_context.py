@@ -62,6 +62,11 @@ class PageContext(ABC):
     def form_token(self) -> str:
         """What each form sends along, as proof that it is ours."""
 
+    @property
+    @abstractmethod
+    def is_signed_in(self) -> bool:
+        """False on the page of a credit's link."""
+
     @abstractmethod
     def template_values(self) -> dict[str, Any]:
         """What templates have beside the values of `render_page`. `person` is None unless staff look."""

@@ -93,6 +93,10 @@ class RequestContext(PageContext):
         return Customers(self.billing, self.support)
 
     @property
+    def is_signed_in(self) -> bool:
+        return self.session is not None
+
+    @property
     def form_token(self) -> str:
         """What each form sends along, as proof that it is ours."""
         return "" if self.session is None else self.console.sessions.form_token(self.session)

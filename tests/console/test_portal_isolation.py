@@ -236,6 +236,7 @@ def test_pages_show_only_the_own_account_and_find_no_id_of_another(services, ids
     explanation = f"/credits/{CLAIMABLE}/explanation?after=9"  # it waits until it is complete
     eventually(lambda: "hx-get" not in portal.get(explanation).text)
     assert "Verified" in portal.get(explanation).text
+    assert "Component 1" not in portal.get(explanation).text  # it has the id that the overview shows
     eventually(lambda: portal.get("/evidence/file").status_code == 200)
     for route, kind in PAGES.items():
         for values in ids["A-1"][kind]:
@@ -324,6 +325,7 @@ def test_a_credit_link_works_at_the_portal_and_leads_to_nothing_else_of_the_cons
         for asset in re.findall(r'"(/static/[^"]+)"', page.text):
             assert portal.get(asset).status_code == 200
         eventually(lambda: "What happened" in portal.get(f"{link}/explanation").text)
+        assert "Component 1" in portal.get(f"{link}/explanation").text
         assert find_hidden(portal.get(link).content) == []
         forged = link[:-1] + ("A" if link[-1] != "A" else "B")
         for path in (

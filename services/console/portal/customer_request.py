@@ -89,6 +89,10 @@ class CustomerContext(PageContext):
         return self.vendor.zone
 
     @property
+    def is_signed_in(self) -> bool:
+        return self.session is not None
+
+    @property
     def form_token(self) -> str:
         return "" if self.session is None else self.session.form_token()
 

@@ -75,16 +75,16 @@ class _Scale(Struct, frozen=True):
 
 
 def draw_timeline(request: PageContext, explained: ExplainedCredit) -> Timeline:
-    """The picture of what a credit is for. Customers see their servers without our names for them."""
+    """The picture of what a credit is for. A link can be passed on, so its page only numbers the targets."""
     found = explained.explanation
     periods = found.target_periods
     start = min([found.starts_at, *(one.starts_at for one in periods)])
     end = max([found.ends_at, *(one.ends_at for one in periods)])
     scale = _Scale(start, end, request)
     targets = list(dict.fromkeys(period.target for period in periods))
-    is_staff, rows = request.template_values()["person"] is not None, []
+    rows = []
     for number, target in enumerate(targets, 1):
-        name = target if is_staff else request.locale.text("your_server", n=number)
+        name = target if request.is_signed_in else request.locale.text("your_server", n=number)
         own = [period for period in periods if period.target == target]
         is_month = found.figures is not None  # of which only the other states are known
         up = [scale.bar(start, end, "up")] if is_month else []
