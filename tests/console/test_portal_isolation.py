@@ -12,7 +12,7 @@ from urllib.parse import quote, unquote, urlsplit
 
 import pytest
 from fastapi.routing import iter_route_contexts
-from msgspec.structs import replace
+from msgspec.structs import asdict
 from pypdf import PdfReader
 
 from cli.local.ports import free_port
@@ -21,6 +21,7 @@ from services.console.screens.credits.customer_page import link_address
 from shared import api_client
 from shared.api_client import BILLING, STATUS, SUPPORT, quote_path, send_request
 from shared.codec import encode
+from shared.events import CreditAdjusted
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console
 from tests.console.console import sign_in as sign_staff_in
@@ -356,10 +357,7 @@ def test_a_credit_is_not_explained_with_that_of_another_account_that_used_the_sa
 ):
     """The SLA service cannot refuse the id where the two accounts are in different journal partitions."""
     credits = [one for one in services.story.emitted if getattr(one, "credit", None) == CLAIMABLE]
-    calculation = credits[-1].calculation | {
-        "days": [{"date": "2026-11-01", "price": "777.00", "term_days": 30}]
-    }
-    theirs = replace(credits[-1], account="B-1", calculation=calculation)
+    theirs = CreditAdjusted(**asdict(credits[-1]) | {"account": "B-1", "revision": 9})
     emitted, data = [*services.story.emitted, theirs], [*services.story.emitted_bytes, encode(theirs)]
     publish_story(
         topics, SimpleNamespace(entries=services.story.entries, emitted=emitted, emitted_bytes=data)
@@ -367,5 +365,4 @@ def test_a_credit_is_not_explained_with_that_of_another_account_that_used_the_sa
 
     explanation = f"/credits/{CLAIMABLE}/explanation?after=9"
     eventually(lambda: "hx-get" not in portal.get(explanation).text)
-    page = portal.get(explanation).text
-    assert ("777.00" in page, "Verified" in page) == (False, True)
+    assert "Verified" in portal.get(explanation).text, "the other account's revision was taken as the last"
