@@ -15,7 +15,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from sqlalchemy import Engine, Table, select, text, update
+from sqlalchemy import Engine, Table, delete, select, text, update
 
 from services.billing.closed_months import store_closed_months
 from services.billing.credit_ledger import book_credit
@@ -27,6 +27,7 @@ from services.billing.parties import Customer, Seller
 from services.billing.seller.store import store_seller
 from services.billing.settings import BillingSettings
 from services.billing.settlements import settle_credit
+from services.billing.statements.emails.tables import credit_queue, email_switches
 from services.billing.subscriptions import record_event
 from services.billing.tables import (
     BILLING_DATABASE,
@@ -59,7 +60,7 @@ _CREDIT_CHANCE = 0.535
 _TAG = "K0000-"
 """The part of every id and invoice number that each copy replaces with its own."""
 _SEQUENCES = {"sequence", "entry", "through_entry", "reverses", "journal_offset"}
-_NOT_COPIED = ("counters", "sellers", "positions")
+_NOT_COPIED = ("counters", "sellers", "positions", "email_switches")
 _SELLER = Seller.model_validate(
     {
         "name": "Beispiel Software AG",
@@ -89,6 +90,7 @@ def write_originals(file: Path, settings: BillingSettings) -> None:
             connection.execute(update(table).values(sent_at=year.now))
         has_address = invoice_emails.c.recipient.is_not(None)
         connection.execute(update(invoice_emails).where(has_address).values(sent_at=year.now, recipient=None))
+        connection.execute(delete(credit_queue))
     engine.dispose()
 
 
@@ -203,6 +205,7 @@ def copy_originals(file: Path, engine: Engine, copies: int) -> None:
     """Fills billing's empty tables with so many copies of what `write_originals` has written."""
     with closing(sqlite3.connect(file)) as originals, write_transaction(engine) as connection:
         driver: Any = connection.connection.driver_connection
+        connection.execute(delete(email_switches))  # a new database has them
         for table in metadata.sorted_tables:
             names = ", ".join(f'"{one.name}"' for one in table.c)
             found = originals.execute(f"SELECT {names} FROM {table.name} ORDER BY rowid").fetchall()  # noqa: S608
