@@ -8,17 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import date
+from threading import Lock
 from typing import Annotated, Any
 
 from fastapi import APIRouter, FastAPI, Query, Response
 from fastapi.exceptions import RequestValidationError
 from msgspec import json
-from sqlalchemy import Engine, Row
+from sqlalchemy import Connection, Engine, Row
 
 from services.billing import api_requests as requests
 from services.billing import api_responses as responses
 from services.billing import metrics
 from services.billing.accepted_terms import accepted_terms
+from services.billing.change_cache import ChangeCache
 from services.billing.claims.api import claim_routes
 from services.billing.closed_months import describe_months, list_months
 from services.billing.connectors.connector import Connector
@@ -30,7 +32,12 @@ from services.billing.imports.api import import_routes, waiting_invoice_routes
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_email_api import invoice_email_routes
 from services.billing.invoice_preview import preview_invoice
-from services.billing.invoice_schedule import list_pending_invoices, next_term, scan_pending_invoices
+from services.billing.invoice_schedule import (
+    list_pending_ids,
+    list_pending_invoices,
+    next_term,
+    scan_pending_invoices,
+)
 from services.billing.invoices import Invoice, list_invoices, read_invoice
 from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
 from services.billing.overview import overview_routes
@@ -246,6 +253,9 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
             raise _wrong_plan(PlanMissing(plan, on, versions), "query")
         return responses.PromiseResponse.of(versions.on(on).terms.for_plan(plan or None))
 
+    # The page of a server that thousands share asks again with each of its results.
+    last_dependents, reading_dependents = ChangeCache[list[responses.TargetDependentsResponse]](), Lock()
+
     @routes.get("/dependents")
     def dependents(
         target: Annotated[list[AnyId], Query(min_length=1, max_length=100)],
@@ -253,9 +263,14 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         limit: Annotated[int, Query(ge=1, le=1_000, description="How many to name for each target")] = 20,
     ) -> list[responses.TargetDependentsResponse]:
         """Lists the subscriptions that depend on each target today. `target` may be repeated."""
-        with read_transaction(engine) as connection:
-            found = find_dependents(connection, list(dict.fromkeys(target)), today(), or_later=or_later)
-        return [responses.TargetDependentsResponse.of(*one, limit) for one in found.items()]
+        targets, day = tuple(dict.fromkeys(target)), today()
+
+        def read() -> list[responses.TargetDependentsResponse]:
+            found = find_dependents(connection, targets, day, or_later=or_later)
+            return [responses.TargetDependentsResponse.of(*one, limit) for one in found.items()]
+
+        with reading_dependents, read_transaction(engine) as connection:
+            return last_dependents.read(connection, clock(), (targets, day, or_later, limit), read)
 
     @routes.get(
         "/subscription-events", responses=PAGED, response_model=list[responses.SubscriptionEventResponse]
@@ -339,6 +354,16 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
             blocked = {one.blocked_by for one in pending if one.blocked_by and is_chosen(one.subscription.id)}
         return responses.IssuedResponse(issued=issued, waiting=waiting, blocked=sorted(blocked))
 
+    last_finals, reading_finals = ChangeCache[list[str]](), Lock()
+
+    def list_finals(connection: Connection, through: date | None) -> list[str]:
+        """Every open Today asks for them."""
+        day = through or local_date(clock(), rules.zone)
+        with reading_finals:
+            return last_finals.read(
+                connection, clock(), day, lambda: list_pending_ids(connection, rules, day, only_final=True)
+            )
+
     @routes.get("/drafts", responses=PAGED)
     def drafts(
         page: Annotated[requests.DraftQuery, Query()], cut: CutPage
@@ -347,6 +372,7 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
         would be issued now, and what it waits for. Those whose terms begin first come first. A final invoice
         is listed from the end of its subscription on."""
         with read_transaction(engine) as connection:
+            is_of_all = page.only_final and page.account is None
             pending = list_pending_invoices(
                 connection,
                 rules,
@@ -356,6 +382,7 @@ def _invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIR
                 page.after,
                 page.limit + 1,
                 only_final=page.only_final,
+                among=list_finals(connection, page.through) if is_of_all else None,
             )
             return [
                 responses.PendingInvoiceResponse.of(

@@ -151,13 +151,17 @@ def scan_pending_invoices(
             yield from _describe_pending(connection, rules, today, found, held)
 
 
-def list_pending_ids(connection: Connection, rules: InvoicingRules, today: date) -> list[str]:
+def list_pending_ids(
+    connection: Connection, rules: InvoicingRules, today: date, *, only_final: bool = False
+) -> list[str]:
     """The subscriptions that have a pending invoice, in the order of `list_pending_invoices`. Who they are
     does not depend on the time of day, on closed months, the seller or the customers' details."""
     if rules.credits_only:
         return []
-    pages = _read_maybe_uninvoiced(connection, today, None)
-    ids = {_place_of(one): one[0].id for one in _find_pending(connection, rules, today, pages)}
+    pages = (
+        [read_candidates(connection, None)] if only_final else _read_maybe_uninvoiced(connection, today, None)
+    )
+    ids = {_place_of(one): one[0].id for one in _find_pending(connection, rules, today, pages, only_final)}
     return [ids[place] for place in sorted(ids)]
 
 

@@ -285,6 +285,7 @@ def test_a_waiver_does_not_swallow_a_later_discount(billing: Billing) -> None:
 
 
 def test_the_api_shows_issues_and_waives_it(billing: Billing, http: TestClient) -> None:
+    assert http.get("/drafts?through=2026-02-01&only_final=true").json() == []
     raise_and_cancel(billing)
     billing.start("S-2", starts_on="2026-01-16")
     (draft,) = http.get("/drafts?through=2026-02-01&only_final=true").json()

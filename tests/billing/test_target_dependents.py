@@ -17,6 +17,8 @@ def test_a_target_has_the_subscriptions_that_depend_on_it_today(tmp_path: Path) 
             body = {"account": f"of-{name}", "subscription": name, "deployment": "cloud", "targets": targets}
             more = {"price": "100.00", "term": "year", "starts_on": "2026-01-01", "language": "de"}
             assert api.post("/subscriptions", json=body | more).status_code == 201
+        before = api.get("/dependents", params={"target": ["a", "b", "c"]}).json()
+        assert [one["count"] for one in before] == [1, 3, 0]
         ended = api.post("/subscriptions/s-2/cancellation", json={"ends_on": "2026-01-02"})
         assert ended.status_code in (200, 201), ended.text
         changed = api.post(
