@@ -15,11 +15,11 @@ def find_unmeasured(
 ) -> list[dict[str, Any]]:
     """Those of billing's `dependents` whose target nobody measures, each with its `reason`: missing, unknown,
     removed or silent. Those with the most subscriptions come first."""
-    judged = (
+    unmeasured = (
         {**one, "reason": measuring.get(one["target"], "unknown") if one["target"] else "missing"}
         for one in dependents
+        if measuring.get(one["target"]) != "measured"
     )
-    unmeasured = (one for one in judged if one["reason"] != "measured")
     return sorted(unmeasured, key=lambda one: (-one["subscriptions"], one["target"] or ""))
 
 

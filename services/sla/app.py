@@ -59,8 +59,8 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
         await gauges.update()
         return Response(generate_latest(), media_type=CONTENT_TYPE_LATEST)
 
-    async def targets(_: Request) -> Response:
-        return JSONResponse(target_states(uptime))
+    async def targets(request: Request) -> Response:
+        return JSONResponse(target_states(uptime, request.query_params.get("state")))
 
     async def work_periodically(worker: SlaWorker | UptimeWorker) -> None:
         while True:
@@ -108,8 +108,9 @@ def _respond(ok: bool) -> Response:
     return JSONResponse({"ok": ok}, 200 if ok else 503)
 
 
-def target_states(uptime: UptimeWorker) -> list[dict[str, Any]]:
-    """The targets of this instance: the state of each, since when, and the last slot that was decided."""
+def target_states(uptime: UptimeWorker, only: str | None = None) -> list[dict[str, Any]]:
+    """The targets of this instance: the state of each, since when, and the last slot that was decided.
+    With `only`, those in that state."""
     targets = [
         {
             "target": target,
@@ -119,6 +120,7 @@ def target_states(uptime: UptimeWorker) -> list[dict[str, Any]]:
         }
         for partition in uptime.partitions.values()
         for target, state in partition.states.items()
+        if only in (None, state.status.state)
     ]
     return sorted(targets, key=itemgetter("target"))
 

@@ -39,6 +39,7 @@ from services.status.preview import preview_routes
 from services.status.public_server import serve_pages
 from services.status.publishing_turns import PublishingTurns
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
+from services.status.short_collections import short_collections
 from services.status.side_tasks import despite_faults
 from services.status.snapshot import open_projection
 from services.status.subscribers.dispatch import Dispatcher
@@ -95,7 +96,7 @@ async def serve(
     await asyncio.to_thread(make_private_folder, home)
     await asyncio.to_thread(settings.folder_path(home).mkdir, parents=True, exist_ok=True)
     engine = open_engine(settings.engine_url(home), DATABASE)
-    with lock_database_file(engine, DATABASE):
+    with lock_database_file(engine, DATABASE), short_collections():
         await _run(settings, config, kafka, engine, home, clock)
     engine.dispose()
 

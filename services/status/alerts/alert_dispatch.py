@@ -43,7 +43,7 @@ log = structlog.get_logger()
 _CHECK_EVERY_S = 1.0
 _LOOK_EVERY = 10
 """Without an event, every tenth check is a look: budgets are used up as time passes."""
-_TARGETS_AT_ONCE = 1_000
+_TARGETS_AT_ONCE = 200
 
 _Finder = Callable[[Checkpoints], Iterable[Finding]]
 

@@ -52,16 +52,17 @@ class TargetOutages(Struct, frozen=True):
 def find_recent_outages(
     state: ProjectionState, checkpoints: Checkpoints, now: int
 ) -> Iterator[TargetOutages | None]:
-    """The targets with an outage that may still cause an alert. Yields None for each of the others, so that
-    whoever calls it can pause."""
+    """The targets with an outage that may still cause an alert. Yields None for others that took a closer
+    look, so that whoever calls it can pause."""
     since = max(first_start(checkpoints), now - STALE_MS)
-    for target, history in list(state.targets.items()):
+    changed = [
+        (target, history)
+        for target, history in state.targets.items()
+        if (line := history.timeline).states and (line.changed_at[-1] > since or line.states[-1] != "up")
+    ]
+    for target, history in changed:
         line = history.timeline
-        if (
-            not line.states
-            or _is_done(line, target, checkpoints, since)
-            or _is_removed(state, target, line.changed_at[-1])
-        ):
+        if _is_done(line, target, checkpoints) or _is_removed(state, target, line.changed_at[-1]):
             yield None
         elif outages := _outages_since(line, state.terms, since, now):
             failure = history.last_failure
@@ -77,11 +78,9 @@ def _is_removed(state: ProjectionState, target: str, changed_at: int) -> bool:
     return target not in state.configured and state.removed.get(target, 0) > changed_at
 
 
-def _is_done(line: Timeline, target: str, checkpoints: Checkpoints, since: int) -> bool:
+def _is_done(line: Timeline, target: str, checkpoints: Checkpoints) -> bool:
     if line.states[-1] != "up":
         return False
-    if line.changed_at[-1] <= since:
-        return True
     alerted = checkpoint_of(checkpoints, "target", target, TargetAlerted())
     counted = checkpoint_of(checkpoints, "counted", target, Reached(0))
     return line.changed_at[-1] <= min(alerted.until, counted.at)

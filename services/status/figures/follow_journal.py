@@ -7,6 +7,7 @@ the public page alone: the replica says why it cannot answer, and begins again.
 from __future__ import annotations
 
 import asyncio
+import gc
 import threading
 
 import structlog
@@ -97,6 +98,8 @@ async def _apply_journal(
     replica: JournalReplica, histories: list[History], kafka: KafkaSettings, clock: Clock
 ) -> None:
     replica.restart(histories)
+    if replica.generation > 1:
+        gc.unfreeze()  # or the projections before, which have cycles, would stay: see `short_collections`
     follower = TopicFollower(kafka, _CLIENT, (JOURNAL,), clock)
 
     def apply(records: Records) -> None:

@@ -22,10 +22,12 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
     async def measuring() -> dict[str, Measuring]:
         """Every target that is known, by id. `silent`: no location says whether it is up or down."""
         state, now = projection.state, clock()
-        found = (views.find(name, now) for name in {*state.targets, *state.configured, *state.declared})
         removed = {name for name in state.removed if name not in state.configured}
+        reported = {name for name, one in state.targets.items() if one.timeline.states}
+        up = reported.difference(views.perhaps_not_up(now), removed)  # thousands, which need no closer look
+        found = (views.find(name, now) for name in {*state.targets, *state.configured, *state.declared} - up)
         known = {view.target: _judge(view, is_removed=view.target in removed) for view in found if view}
-        return {**dict.fromkeys(removed, "removed"), **known}
+        return {**dict.fromkeys(removed, "removed"), **dict.fromkeys(up, "measured"), **known}
 
     return routes
 

@@ -102,9 +102,10 @@ def target_routes(
     @routes.get("/targets", responses=PAGED)
     async def list_(page: Annotated[TargetPage, Query()], cut: CutPage) -> list[TargetResponse]:
         """The targets that are probed: those that are down first."""
+        listing = views.list_down if page.state is Condition.DOWN else views.list_targets
         found = [
             view
-            for view in views.list_targets(clock())
+            for view in listing(clock())
             if (page.state is None or view.condition == page.state)
             and (
                 not page.q

@@ -86,11 +86,19 @@ class TargetViews:
         version = now_ms // SECOND, sum(state.positions.values()), len(state.declared)
         if self._listed[0] == version:
             return self._listed[1]
-        found = (self.find(name, now_ms) for name in {**state.targets, **state.configured, **state.declared})
+        self._listed = version, self._list({**state.targets, **state.configured, **state.declared}, now_ms)
+        return self._listed[1]
+
+    def list_down(self, now_ms: int) -> list[TargetView]:
+        """Those of `list_targets` that are down. It is quick however many are up."""
+        return [
+            one for one in self._list(self.perhaps_not_up(now_ms), now_ms) if one.condition is Condition.DOWN
+        ]
+
+    def _list(self, names: Iterable[str], now_ms: int) -> list[TargetView]:
+        found = (self.find(name, now_ms) for name in names)
         listed = (one for one in found if one and _is_listed(one, now_ms))
-        in_order = sorted(listed, key=lambda one: (_ORDER[one.condition], one.name.casefold(), one.target))
-        self._listed = version, in_order
-        return in_order
+        return sorted(listed, key=lambda one: (_ORDER[one.condition], one.name.casefold(), one.target))
 
     def perhaps_not_up(self, now_ms: int) -> list[str]:
         """The targets but those that were reported up lately. It is quick with thousands of them."""

@@ -51,7 +51,7 @@ class SubscriptionDetails(Struct, frozen=True):
     coming: list[str]
     """What will change, and when."""
     targets: list[tuple[str, str | None]]
-    """Each with its state: up, down, unmeasured, or None where it was never probed."""
+    """Each with its state, if that is down."""
     quarters: list[tuple[str, Row]] = []
     """Those that are judged as a whole, each with its name."""
 
@@ -84,9 +84,8 @@ def show(request: StaffRequest, account: str) -> Response:
             "contacts": _rows(support.get, "/contacts", account=account),
             "quotas": _rows(support.get, f"/accounts/{quote_path(account)}/quotas"),
             "tickets": _rows(support.get, "/tickets", account=account, limit=_SHOWN_MOST),
-            "targets": _rows(request.sla.get, "/targets"),
+            "targets": _rows(request.sla.get, "/targets", state="down"),
             "measuring": _rows(request.status.get, "/measuring"),
-            "promises": _rows(request.status.get, "/targets", limit=1),
             "budgets": partial(
                 read_budgets, request.status, Budget, f"/accounts/{quote_path(account)}/budgets"
             ),
@@ -130,8 +129,19 @@ def show(request: StaffRequest, account: str) -> Response:
         contacts=rows["contacts"],
         tickets=rows["tickets"],
         measuring=found["measuring"],
-        promised=next((one["promised_percent"] for one in rows["promises"]), None),
+        promised=_find_common_promise(request, rows),
     )
+
+
+def _find_common_promise(request: RequestContext, rows: Mapping[str, list[Any]]) -> str | None:
+    """The uptime promised to subscriptions of which billing names none. The list of targets is the last
+    resort, because it is slow with thousands of them."""
+    without = {one["subscription"] for one in rows["subscriptions"] if "promised_percent" not in one}
+    promised = next((one.target_percent for one in rows["budgets"] if one.subscription in without), None)
+    if promised is None and without:
+        targets = request.call_all({"targets": _rows(request.status.get, "/targets", limit=1)})["targets"]
+        promised = targets[0]["promised_percent"] if targets else None
+    return promised
 
 
 def _rows(call: Callable[..., Any], path: str, **query: Any) -> Callable[[], Any]:

@@ -1,0 +1,31 @@
+"""Keeps the garbage collector's pauses short. It stops every thread, and so the public page; with the figures
+of 10,000 customers a full collection would take a third of a second."""
+
+from __future__ import annotations
+
+import gc
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+
+_LONG_S = 0.02
+
+
+@contextmanager
+def short_collections(long_s: float = _LONG_S) -> Iterator[None]:
+    """Later collections leave out what has survived a full one of `long_s`. It is still freed with its last
+    reference, so only cycles stay, and budgets have none."""
+    began = 0.0
+
+    def note(phase: str, info: Mapping[str, int]) -> None:
+        nonlocal began
+        if phase == "start":
+            began = time.thread_time()
+        elif info["generation"] == 2 and time.thread_time() - began >= long_s:
+            gc.freeze()
+
+    gc.callbacks.append(note)
+    try:
+        yield
+    finally:
+        gc.callbacks.remove(note)
