@@ -1,118 +1,195 @@
 """How long the pages with customers' figures take: `python -m bench.figures [CUSTOMERS]`.
 
-The history is the year of `shared_server.py`, with three tickets of each customer. The status service's
-routes and the console answer in this process; billing is away, so customers have no names.
+The console, the portal, support and the services of `figures_services.py` all answer in this process, so its
+processor time is that of a whole page.
 """
 
 from __future__ import annotations
 
+import asyncio
+import secrets
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from heapq import merge
-from operator import itemgetter
+from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 from typing import Any
+from unittest.mock import patch
 
 from fastapi.testclient import TestClient
+from sqlalchemy import Engine
+from structlog.testing import capture_logs
 
+from bench import tickets
+from bench.figures_services import Services, fill_billing, give_each_a_server
 from bench.row import Row
-from bench.shared_server import history
-from services.sla.figures.replica import JournalReplica
-from services.sla.figures.report_store import ReportStore
-from services.status.figures.report_api import report_routes
-from shared import events, logs
-from shared.codec import encode, encode_entry
-from shared.time import DAY, HOUR, MINUTE, Instant, format_instant, parse_instant
-from tests.console.console import new_console, sign_in
+from services.status.short_collections import short_collections
+from services.support.api import build_api as build_support
+from services.support.settings import SupportSettings
+from shared import logs
+from shared.calendar import add_months, local_date, month_of
+from shared.database import wall_clock
+from shared.time import SECOND
+from tests.billing.helper import billing_database
+from tests.commands.helper import TOKEN, serve_api
+from tests.console import console, portal
 from tests.databases import SetClock
-from tests.status.served_routes import serve_status
+from tests.support.helper import support_database
 
-_FIRST_TICKET = parse_instant("2026-02-01T00:00:00.000Z")
-_TICKETS_EACH = 3
-_SEVERITIES: tuple[events.Severity, ...] = ("down", "serious", "moderate", "limited")
-_ROUNDS = 21
+PART = "figures"
+_ROUNDS = 5
 _GOAL_MS = 100
+_OUTAGE_MINUTES = 200
+_DOWN_ONE_IN = 10
+_VISITOR = 5
+"""The number of the customer whose pages are asked for: one with monthly invoices and credits."""
 
 
-def fill_replica(replica: JournalReplica, customers: int) -> SetClock:
-    """Applies the year, whose accounts are a0, a1 and so on. Returns a clock at its end."""
-    for offset, (at, event) in enumerate(merge(history(customers), _tickets(customers), key=itemgetter(0))):
-        replica.apply(0, offset, encode_entry(at, encode(event), None))
-    replica.problem = None
-    return SetClock(format_instant(at))
+def measure(customers: int = 10_000) -> list[dict[str, Any]]:
+    """A line for all customers on one server, and one for a server each."""
+    logs.configure(level=40)
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="garant-bench-")))
+        environment = {"GARANT_HOME": str(folder), "GARANT_PORTAL_TOKEN": secrets.token_urlsafe(32)}
+        stack.enter_context(patch.dict("os.environ", environment))
+        stack.enter_context(short_collections())
+        support, clock = stack.enter_context(support_database("sqlite", folder)), SetClock()
+        clock.now = wall_clock()
+        settings = SupportSettings(portal_url="http://127.0.0.1")
+        stack.enter_context(serve_api(build_support(support, settings, TOKEN, clock, list, list), "support"))
+        billing, lines = stack.enter_context(billing_database("sqlite", folder)), []
+        fill_billing(billing, folder, customers)
+        for servers in ("one server", "a server each"):
+            if lines:
+                give_each_a_server(billing)
+            with ExitStack() as running:
+                (home := folder / servers).mkdir()
+                services = Services(running, home, clock, billing)
+                if not lines:
+                    tickets.fill(support, customers, clock(), [one.account for one in services.started])
+                found = _measure_services(services, home, support)
+                lines.append({"part": PART, "customers": customers, "servers": servers, **found})
+        return lines
 
 
-def _tickets(customers: int) -> Iterator[tuple[int, events.Event]]:
-    count = _TICKETS_EACH * customers
-    for number in range(count):
-        at, whose = _FIRST_TICKET + 330 * DAY * number // count, number % customers
-        account, ticket, severity = f"a{whose}", f"t{number}", _SEVERITIES[number % 7 % 4]
-        waited = 30 * HOUR if number % 11 == 0 else 10 * MINUTE
-        yield at, events.TicketOpened(account, f"s{whose}", ticket, severity, "account", Instant(at - waited))
-        yield at, events.FirstResponseSent(account, ticket, Instant(at))
-        yield at, events.WorkLogged(account, ticket, "1", 15 + number % 60, Instant(at))
+def _measure_services(services: Services, home: Path, support: Engine) -> dict[str, Any]:
+    clock, visitor = services.clock, services.started[_VISITOR]
+    staff, customer = console.new_console(home, clock), portal.new_portal(clock=clock)
+    console.sign_in(staff)
+    portal.sign_in(customer, support, f"anna@{visitor.account.lower()}.example")
+    month = month_of(local_date(clock(), "UTC"))
+    earlier, last = (f"{add_months(month, -back):%Y-%m}" for back in (8, 2))
+    pages = {
+        "Today": (staff, "/today"),
+        "Error budgets": (staff, "/budgets"),
+        "budgets of a cause": (staff, f"/budgets?cause={visitor.targets[0]}"),
+        "unused budgets": (staff, "/budgets?cause="),
+        "a customer": (staff, f"/customers/{visitor.account}"),
+        "a target": (staff, f"/targets/{visitor.targets[0]}"),
+        "Reports": (staff, "/reports"),
+        "Reports, another period": (staff, f"/reports?from={earlier}&to={last}"),
+        "Reports, a later page": (staff, f"/reports?offset={len(services.started) // 2}"),
+        "Reports, a search": (staff, "/reports?q=K000"),
+        "Reports, one customer": (staff, f"/reports?account={visitor.account}"),
+        "portal, overview": (customer, "/"),
+        "portal, a closed month": (customer, f"/months/{last}"),
+        **{
+            f"portal, {one}": (customer, f"/{one}")
+            for one in ("tickets", "invoices", "statements", "credits")
+        },
+    }
+
+    def update_budgets() -> Awaitable[None]:
+        return asyncio.to_thread(services.budgets.update, clock())
+
+    services.alerts.start()
+    work = {
+        "report": _time_work(lambda: asyncio.to_thread(services.report.refresh, clock(), 3_600)),
+        "budgets": _time_work(update_budgets),
+        "no alert": _time_work(services.alerts.dispatch),
+    }
+    at_rest = {name: median(_time_page(*page, clock)) for name, page in pages.items()}
+    begun = time.process_time()
+    assert staff.get("/reports/csv?by=customer").text.count("\n") > 0.9 * len(services.started)
+    csv_s = round(time.process_time() - begun, 1)
+    services.go_down(services.targets[_VISITOR::_DOWN_ONE_IN] or services.targets, _OUTAGE_MINUTES)
+    work["outage"], work["alerts"] = _time_work(update_budgets), _time_work(services.alerts.dispatch)
+    clock.now += 10 * SECOND
+    work["outage goes on"] = _time_work(update_budgets)
+    work["alerted already"] = _time_work(services.alerts.dispatch)
+    console.sign_in(staff)  # hours have passed
+    in_outage = {name: _time_page(*page, clock) for name, page in pages.items()}
+    return {
+        "at_rest_ms": at_rest,
+        "in_outage_ms": {name: median(times) for name, times in in_outage.items()},
+        "first_ms": {name: times[0] for name, times in in_outage.items()},
+        "csv_s": csv_s,
+        "work_ms": work,
+    }
 
 
-def time_page(browser: TestClient, path: str) -> float:
-    """The median processor time (ms) of all threads that answer."""
+def _time_page(browser: TestClient, path: str, clock: SetClock) -> list[float]:
+    """For each of some requests, the processor time (ms) of all threads that answer."""
     times = []
     for _ in range(_ROUNDS):
-        begun = time.process_time()
-        response = browser.get(path)
-        times.append(1_000 * (time.process_time() - begun))
-        assert response.status_code == 200, response.text
-    return round(median(times), 1)
+        clock.now += SECOND  # the status service keeps its list of targets for so long
+        with capture_logs() as logged:
+            begun = time.process_time()
+            response = browser.get(path)
+            times.append(round(1_000 * (time.process_time() - begun), 1))
+        assert response.status_code == 200, f"{path}: {response.text}"
+        assert not [one for one in logged if one["event"] == "console.part_missing"], logged
+    return times
 
 
-def measure_report(customers: int = 10_000) -> dict[str, Any]:
-    logs.configure(level=40)
-    replica = JournalReplica()
-    store = ReportStore(replica)
-    clock = fill_replica(replica, customers)
-    begun = time.process_time()
-    store.refresh(clock(), 3_600)
-    prepare_s = time.process_time() - begun
-    pages = {
-        "twelve months": "/reports",
-        "another period": "/reports?from=2026-03&to=2026-08",
-        "a later page": f"/reports?offset={customers // 2}",
-        "a search": "/reports?q=a1",
-        "one customer": "/reports?account=a1",
-    }
-    with (
-        tempfile.TemporaryDirectory(prefix="garant-bench-") as folder,
-        serve_status(report_routes(store, clock)),
-    ):
-        browser = new_console(Path(folder), clock)
-        sign_in(browser)
-        times = {name: time_page(browser, path) for name, path in pages.items()}
-        begun = time.process_time()
-        assert browser.get("/reports/csv?by=customer").text.count("\n") == customers + 1
-        csv_s = time.process_time() - begun
-    seconds = {"prepare_s": round(prepare_s, 1), "csv_s": round(csv_s, 1)}
-    return {"part": "report", "customers": customers, "ms": times, **seconds}
+def _time_work(work: Callable[[], Awaitable[None]]) -> dict[str, int]:
+    """The processor time (ms) of some work in the background, and the most of it that passed between two
+    turns of the event loop."""
+
+    async def watch() -> dict[str, int]:
+        begun = last = time.process_time()
+        running, held = asyncio.ensure_future(work()), 0.0
+        while not running.done():
+            await asyncio.wait({running}, timeout=0.005)
+            held, last = max(held, time.process_time() - last), time.process_time()
+        running.result()
+        return {"all": round(1_000 * (last - begun)), "held": round(1_000 * held)}
+
+    return asyncio.run(watch())
 
 
 def rows(line: dict[str, Any]) -> list[Row]:
     """The rows for a line of this module."""
-    if line["part"] != "report":
+    if line["part"] != PART:
         return []
-    ms, slowest = max((ms, page) for page, ms in line["ms"].items())
-    what = f"The slowest page of Reports with {line['customers']:,} customers and a year of history, median"
+    found, work = [], line["work_ms"]
+    for key, what in (
+        ("at_rest_ms", "The slowest page with {customers:,} customers and {servers}, median"),
+        ("in_outage_ms", "The slowest page with {servers} during an outage, median"),
+        ("first_ms", "The slowest first request with {servers}, of which billing has kept nothing"),
+    ):
+        ms, page = max((ms, page) for page, ms in line[key].items())
+        found.append(Row(what.format(**line), f"< {_GOAL_MS} ms", f"{ms} ms ({page})", ms < _GOAL_MS))
+    portal_ms = max(ms for page, ms in line["in_outage_ms"].items() if page.startswith("portal"))
+    held = max(one["held"] for one in work.values())
+    prepared = f"{work['report']['all'] / 1_000:.1f} s and {work['budgets']['all'] / 1_000:.1f} s"
+    outage = f"{work['outage goes on']['all']} ms and {work['alerts']['all']} ms"
     return [
-        Row(what, f"< {_GOAL_MS} ms", f"{ms} ms ({slowest})", ms < _GOAL_MS),
-        Row("Its CSV with a row for each customer", "", f"{line['csv_s']} s", None),
+        *found,
         Row(
-            "Preparing it in the background, after a start or a month's close",
-            "",
-            f"{line['prepare_s']} s",
-            None,
+            "The portal's slowest page during the outage, median",
+            f"< {_GOAL_MS} ms",
+            f"{portal_ms} ms",
+            portal_ms < _GOAL_MS,
         ),
+        Row("The report's CSV with a row for each customer", "", f"{line['csv_s']} s", None),
+        Row("Preparing the report and the budgets after a start", "", prepared, None),
+        Row("Renewing the budgets in the outage, and queueing its alerts", "", outage, None),
+        Row("The longest that any of this work holds up the public page", "", f"{held} ms", None),
     ]
 
 
 if __name__ == "__main__":
-    print(measure_report(*map(int, sys.argv[1:])))
+    print(*measure(*map(int, sys.argv[1:])), sep="\n")

@@ -134,7 +134,7 @@ def _explain(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
 
 
 def _figures(_: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
-    yield alone(figures.measure_report, chosen.customers)
+    yield from alone(figures.measure, chosen.customers)
 
 
 def _billing_rest(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:

@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 from collections import defaultdict
+from collections.abc import Sequence
 from datetime import date
 from pathlib import Path
 from typing import Any
@@ -47,6 +48,7 @@ from tests.console.console import new_console, sign_in
 from tests.support.helper import TOKEN, SetClock, serve_api, support_database
 
 CUSTOMERS = 2_000
+_ACCOUNTS = [f"customer-{number}" for number in range(CUSTOMERS)]
 _OPEN = 1_000
 """How many tickets are open, the newest ones; a tenth of them has no first response yet."""
 _AT_ONCE = 1_000
@@ -56,15 +58,15 @@ _ROUNDS = 30
 Rows = dict[Table, list[dict[str, Any]]]
 
 
-def fill(engine: Engine, count: int, now: int) -> None:
+def fill(engine: Engine, count: int, now: int, accounts: Sequence[str] = _ACCOUNTS) -> None:
     """Adds the customers, and `count` tickets with three emails each."""
     written = yaml.safe_load(_DEMONSTRATION.read_text())
     sentences = [part for one in written for part in re.split(r"(?<=[.?!])\s+", one["text"])]
     chance, rows = random.Random(1), defaultdict[Table, list[dict[str, Any]]](list)
-    for number in range(CUSTOMERS):
-        _add_customer(rows, number, now)
+    for number, account in enumerate(accounts):
+        _add_customer(rows, number, account, now)
     for number in range(1, count + 1):
-        _add_ticket(rows, number, count, now, lambda: " ".join(chance.choices(sentences, k=6)))
+        _add_ticket(rows, number, count, accounts, now, lambda: " ".join(chance.choices(sentences, k=6)))
         if number % _AT_ONCE == 0:
             _insert(engine, rows)
     _insert(engine, rows)
@@ -80,23 +82,23 @@ def _insert(engine: Engine, rows: Rows) -> None:
     rows.clear()
 
 
-def _add_customer(rows: Rows, number: int, now: int) -> None:
-    account, contact = f"customer-{number}", f"person-{number}"
+def _add_customer(rows: Rows, number: int, account: str, now: int) -> None:
+    contact = f"person-{number}"
     whose = {"account": account, "subscription": account}
     rows[contacts].append(
         {"contact": contact, **whose, "name": f"Anna Muster{number}", "language": "de"}
         | {"notifications": True, "created_at": now}
     )
-    rows[addresses].append({"address": f"anna@{account}.example", "contact": contact, "place": 0})
+    rows[addresses].append({"address": f"anna@{account.lower()}.example", "contact": contact, "place": 0})
     rows[subscriptions].append({**whose, "language": "de", "starts_on": date(2024, 1, 1)})
     rows[quotas].append(
         {**whose, "year_starts_on": date(2026, 1, 1), "quota_minutes": 600, "used_minutes": 60, "warned": ""}
     )
 
 
-def _add_ticket(rows: Rows, number: int, count: int, now: int, write: Any) -> None:
-    ticket, account = f"T-{number:06d}", f"customer-{number % CUSTOMERS}"
-    contact, sender = f"person-{number % CUSTOMERS}", f"anna@{account}.example"
+def _add_ticket(rows: Rows, number: int, count: int, accounts: Sequence[str], now: int, write: Any) -> None:
+    ticket, account = f"T-{number:06d}", accounts[number % len(accounts)]
+    contact, sender = f"person-{number % len(accounts)}", f"anna@{account.lower()}.example"
     at = now - (count - number) * 3 * 365 * DAY // count - HOUR
     is_open, is_answered = number > count - _OPEN, number <= count - _OPEN // 10
     subject, *texts = " ".join(write()[:60].split()), write(), write(), write()
