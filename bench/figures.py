@@ -59,7 +59,8 @@ def measure(customers: int = 10_000) -> list[dict[str, Any]]:
         clock.now = wall_clock()
         settings = SupportSettings(portal_url="http://127.0.0.1")
         stack.enter_context(serve_api(build_support(support, settings, TOKEN, clock, list, list), "support"))
-        billing, lines = stack.enter_context(billing_database("sqlite", folder)), []
+        billing = stack.enter_context(billing_database("sqlite", folder))
+        lines: list[dict[str, Any]] = []
         fill_billing(billing, folder, customers)
         for servers in ("one server", "a server each"):
             if lines:
@@ -76,9 +77,9 @@ def measure(customers: int = 10_000) -> list[dict[str, Any]]:
 
 def _measure_services(services: Services, home: Path, support: Engine) -> dict[str, Any]:
     clock, visitor = services.clock, services.started[_VISITOR]
-    staff, customer = console.new_console(home, clock), portal.new_portal(clock=clock)
+    staff, customer = console.new_console(home, clock), portal.new_portal(clock=clock)  # type: ignore[no-untyped-call]
     console.sign_in(staff)
-    portal.sign_in(customer, support, f"anna@{visitor.account.lower()}.example")
+    portal.sign_in(customer, support, f"anna@{visitor.account.lower()}.example")  # type: ignore[no-untyped-call]
     month = month_of(local_date(clock(), "UTC"))
     earlier, last = (f"{add_months(month, -back):%Y-%m}" for back in (8, 2))
     pages = {

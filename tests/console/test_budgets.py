@@ -99,6 +99,15 @@ def test_a_customer_s_page_says_when_the_budget_runs_out_and_what_that_costs(rea
     ) in read("/customers/A-3")
 
 
+def test_a_customer_s_page_has_the_promise_of_the_budget_or_else_of_any_target(read, served, answers):
+    month = {"subscription": "S-4", "month": "2026-10", "uptime_percent": "100.000", "met": True}
+    served.api.add_api_route("/months", lambda: [month | {"down_ms": 0, "revision": 1}])
+    answers["targets"][0]["promised_percent"] = "99.1"
+    assert "SLA: 99.5" in read("/customers/A-3")
+    served.replica.problem = "the journal is still being read"
+    assert "SLA: 99.1" in read("/customers/A-3")
+
+
 def test_a_target_s_page_has_the_budgets_of_those_who_depend_on_it(read, served, answers):
     lists = ("checks", "locations", "results", "components", "months", "days", "outages", "corrections")
     unknown = ("source", "host", "interval_s", "configured_at", "reported_at")
