@@ -35,6 +35,12 @@ def test_targets_that_are_not_simply_up_get_a_closer_look():
         **dict.fromkeys(("old", "old-down"), "silent"),
         "gone": "removed",
     }
+    everything, names = (
+        TestClient(api).get("/measuring").json(),
+        ["up", "a", "old", "gone", "never", "nowhere"],
+    )
+    some = TestClient(api).get("/measuring", params={"target": names}).json()
+    assert some == {name: everything[name] for name in names[:4]}
 
 
 def test_budgets_that_the_collector_leaves_out_are_freed_all_the_same():

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
-from fastapi import APIRouter
+from fastapi import APIRouter, Query
 
 from services.status.history.projection import PageProjection
 from services.status.site import Condition
 from services.status.targets.target_view import TargetView, TargetViews
 from shared.database import Clock
+from shared.http import AnyId
 
 Measuring = Literal["measured", "silent", "removed"]
 
@@ -19,13 +20,16 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
     routes = APIRouter(tags=["targets"])
 
     @routes.get("/measuring")
-    async def measuring() -> dict[str, Measuring]:
-        """Every target that is known, by id. `silent`: no location says whether it is up or down."""
-        state, now = projection.state, clock()
-        removed = {name for name in state.removed if name not in state.configured}
-        reported = {name for name, one in state.targets.items() if one.timeline.states}
-        up = reported.difference(views.perhaps_not_up(now), removed)  # thousands, which need no closer look
-        found = (views.find(name, now) for name in {*state.targets, *state.configured, *state.declared} - up)
+    async def measuring(target: Annotated[list[AnyId] | None, Query()] = None) -> dict[str, Measuring]:
+        """Every target that is known, by id, or those of them that `target` names. `silent`: no location says
+        whether it is up or down."""
+        state, now, up = projection.state, clock(), set[str]()
+        names = set(target or (*state.targets, *state.configured, *state.declared, *state.removed))
+        removed = {name for name in state.removed if name in names and name not in state.configured}
+        if not target:  # thousands, which need no closer look
+            reported = {name for name, one in state.targets.items() if one.timeline.states}
+            up = reported.difference(views.perhaps_not_up(now), removed)
+        found = (views.find(name, now) for name in names - up)
         known = {view.target: _judge(view, is_removed=view.target in removed) for view in found if view}
         return {**dict.fromkeys(removed, "removed"), **dict.fromkeys(up, "measured"), **known}
 

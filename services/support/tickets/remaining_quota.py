@@ -43,12 +43,14 @@ def list_remaining_quotas(
     one account, or one subscription, if it is given. One whose present year has no quota is left out."""
     versions = accepted_terms(connection)
     today, lists_all = local_date(now, versions.zone), is_always_promised(versions, "quota")
+    wanted = {"account": account, "subscription": subscription}
+    of_wanted = [quotas.c[name] == value for name, value in wanted.items() if value is not None]
     latest = (
         select(quotas.c.subscription, func.max(quotas.c.year_starts_on).label("year"))
+        .where(*of_wanted)
         .group_by(quotas.c.subscription)
         .subquery()
     )
-    wanted = {"account": account, "subscription": subscription}
     used, included = quotas.c.used_minutes, quotas.c.quota_minutes
     used_share = case((included > 0, used * 1.0 / included), (used > 0, _FULL), else_=0.0)
     rows = connection.execute(
@@ -59,7 +61,7 @@ def list_remaining_quotas(
         )
         .outerjoin(subscriptions, subscriptions.c.subscription == quotas.c.subscription)
         .where(subscriptions.c.ends_on.is_(None) | (subscriptions.c.ends_on > today))
-        .where(*(quotas.c[name] == value for name, value in wanted.items() if value is not None))
+        .where(*of_wanted)
         .order_by(used_share.desc(), included - used, quotas.c.subscription)
         .limit(limit if lists_all else None)
     )

@@ -25,6 +25,8 @@ _MONTHS = 12
 _SHOWN_MOST = 5
 """How many credits, invoices and tickets are shown; the others are behind a link."""
 _HISTORY_MOST = 20
+_NAMED_MOST = 20
+"""So many ids of targets fit into the address of a request."""
 
 Row = Mapping[str, Any]
 
@@ -85,7 +87,6 @@ def show(request: StaffRequest, account: str) -> Response:
             "quotas": _rows(support.get, f"/accounts/{quote_path(account)}/quotas"),
             "tickets": _rows(support.get, "/tickets", account=account, limit=_SHOWN_MOST),
             "targets": _rows(request.sla.get, "/targets", state="down"),
-            "measuring": _rows(request.status.get, "/measuring"),
             "budgets": partial(
                 read_budgets, request.status, Budget, f"/accounts/{quote_path(account)}/budgets"
             ),
@@ -128,9 +129,18 @@ def show(request: StaffRequest, account: str) -> Response:
         ],
         contacts=rows["contacts"],
         tickets=rows["tickets"],
-        measuring=found["measuring"],
+        measuring=_read_measuring(request, subscriptions),
         promised=_find_common_promise(request, rows),
     )
+
+
+def _read_measuring(request: RequestContext, subscriptions: Iterable[SubscriptionDetails]) -> Any:
+    """Whether their targets are measured. The answer for all targets is slow with thousands of them."""
+    names = sorted({target for one in subscriptions for target, _ in one.targets})
+    if not names:
+        return {}
+    read = _rows(request.status.get, "/measuring", target=names if len(names) <= _NAMED_MOST else None)
+    return request.call_all({"measuring": read})["measuring"]
 
 
 def _find_common_promise(request: RequestContext, rows: Mapping[str, list[Any]]) -> str | None:
