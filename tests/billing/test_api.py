@@ -42,7 +42,8 @@ def test_every_route_but_health_requires_the_token(http: TestClient) -> None:
                 assert response.status_code == 200
             else:
                 assert response.status_code == 401, path
-                assert "GARANT_BILLING_TOKEN" in response.json()["detail"]
+                token = "GARANT_PORTAL_TOKEN" if path.startswith("/portal/") else "GARANT_BILLING_TOKEN"
+                assert token in response.json()["detail"]
                 refused.append(path)
     assert len(refused) >= 18
 

@@ -58,7 +58,8 @@ def test_every_route_but_health_and_the_webhook_wants_the_token(http: httpx.Clie
             else:
                 assert response.status_code == 401, path
                 assert "401" in route["responses"], path
-                assert "GARANT_SUPPORT_TOKEN" in response.json()["detail"]
+                token = "GARANT_PORTAL_TOKEN" if path.startswith("/portal/") else "GARANT_SUPPORT_TOKEN"
+                assert token in response.json()["detail"]
                 checked += 1
     assert checked >= 25
 
