@@ -89,7 +89,7 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
 
     @routes.post("/sessions/end", status_code=204, response_class=Response)
     def end_session(body: Secret) -> None:
-        """Sign out."""
+        """Sign out: end the session, also for copies of its cookie."""
         with write_transaction(engine) as connection:
             sessions.end_session(connection, body.secret)
 
