@@ -87,7 +87,7 @@ def test_each_mistake_of_each_service_is_a_line_and_the_others_are_fine(prepared
     assert billing.startswith("billing: The broker at ")
     assert f"does not know user {prepared.prefix}garant-billing with this password" in billing
     assert support.startswith("support: no token for its callers: put it under the key token into")
-    assert found.output.splitlines() == ["ok: sla", "ok: status", "ok: console", "ok: probe"]
+    assert found.output.splitlines() == ["ok: sla", "ok: status", "ok: console", "ok: portal", "ok: probe"]
 
 
 def test_what_is_wrong_with_kafka_itself_is_reported_once(prepared: Installation) -> None:
