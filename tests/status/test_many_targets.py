@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import weakref
 
 from fastapi.testclient import TestClient
 
@@ -45,18 +46,15 @@ def test_targets_that_are_not_simply_up_get_a_closer_look():
 
 def test_budgets_that_the_collector_leaves_out_are_freed_all_the_same():
     served = ServedBudgets(tight_november())
+    earlier = [weakref.ref(one) for group in served.book.groups() for one in (group, group.time_budget)]
     try:
         with short_collections(long_s=0):
             gc.collect()
         assert not any(one is served.book for one in gc.get_objects())
         served.story.at("2026-11-21 12:00").record(state("2026-11-21 12:00", "up", "db"))
         served.catch_up()
+        present = [one for group in served.book.groups() for one in (group, group.time_budget)]
+        replaced = [one() for one in earlier if one() not in present]
+        assert set(replaced) == {None}
     finally:
         gc.unfreeze()
-    gc.set_debug(gc.DEBUG_SAVEALL)
-    try:
-        gc.collect()
-        assert not [one for one in gc.garbage if type(one).__module__.startswith("services.sla")]
-    finally:
-        gc.set_debug(0)
-        gc.garbage.clear()
