@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import gc
 import threading
 
 import structlog
@@ -99,7 +98,6 @@ async def _apply_journal(
     replica: JournalReplica, histories: list[History], kafka: KafkaSettings, clock: Clock
 ) -> None:
     replica.restart(histories)
-    gc.unfreeze()  # projections have cycles, so `short_collections` would keep the earlier ones for ever
     if replica.generation > 1:
         gc.unfreeze()  # or the projections before, which have cycles, would stay: see `short_collections`
     follower = TopicFollower(kafka, _CLIENT, (JOURNAL,), clock)
