@@ -20,6 +20,7 @@ from shared.alerts.messages import (
     TrialAlert,
     UrgentTickets,
 )
+from shared.format_duration import format_downtime
 from shared.locale import Language, Locale, read_translations
 from shared.money import format_amount
 from shared.terms_wording.locale import terms_locale
@@ -192,8 +193,9 @@ class _Writer:
         yield from self._money("outage_costs", about.at_stake)
         for one in about.subscriptions:
             times = {"since": self.time(one.starts_at), "at": self.time(one.earns_credit_at)}
-            threshold = self._locale.rough_duration(one.threshold_ms)
-            yield _whose(one.account, one.subscription), self.text("earns_at", threshold=threshold, **times)
+            key = "earns_at" if one.threshold_ms else "earns_at_once"
+            threshold = format_downtime(one.threshold_ms).replace(" ", "\N{NO-BREAK SPACE}")
+            yield _whose(one.account, one.subscription), self.text(key, threshold=threshold, **times)
         yield from self._others(about.count, about.subscriptions)
 
     def _causes(self, targets: Sequence[str]) -> Iterator[Row]:

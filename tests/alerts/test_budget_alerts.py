@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
+import pytest
 from msgspec.structs import replace
 
 from shared import events
@@ -158,6 +159,25 @@ def test_an_outage_is_reported_once_at_three_quarters_of_its_credit_threshold(en
     assert "The threshold of 24 h falls on 11 Nov 2026, 12:00." in words(alert)
     here.start()
     assert here.alerts(10 * 60) == []
+
+
+@pytest.mark.parametrize(
+    ("terms", "minutes", "sentence"),
+    [
+        (terms_with(longer_than_hours=0), 1, "The terms set no minimum length."),
+        (terms_with(longer_than_hours=60), 45 * 60, "The threshold of 60 h falls"),
+        (
+            replace(terms_with(target_percent="99.99", uptime_credit=PerDay(150, Decimal(24))), outage=None),
+            120,
+            "The threshold of 2 h 30 min falls",
+        ),
+    ],
+)
+def test_a_threshold_is_not_rounded(engine, terms, minutes, sentence):
+    here = Installation(engine, published(terms), started())
+    here.down()
+    (alert,) = here.alerts(minutes, "outage")
+    assert sentence in words(alert)
 
 
 def test_the_first_start_reports_no_outage_that_is_past_its_threshold(engine):
