@@ -11,16 +11,30 @@ from sqlalchemy import event
 
 from services.billing.api import build_api
 from services.billing.claims.record import list_claims
+from services.status.figures.account_api import account_routes
+from services.status.figures.budget_api import account_budget_routes
 from shared.api_client import send_request
+from shared.http import add_portal_routes, new_api
 from shared.locale import LANGUAGES
 from tests.billing.helper import DEFAULT_LIMITS, RULES, credit
 from tests.commands.helper import TOKEN, garant, serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import form_token, new_console, sign_in
 from tests.console.portal import new_portal, portal_app
-from tests.console.portal_services import CLAIMABLE, EXPIRED, FOREIGN, SUBJECT, portal_services, publish_story
+from tests.console.portal_services import (
+    CLAIMABLE,
+    EXPIRED,
+    FOREIGN,
+    NOW,
+    SUBJECT,
+    portal_services,
+    publish_story,
+)
 from tests.console.test_invoices import others_away
-from tests.sla.story import instant
+from tests.figures.replicas import replica_of
+from tests.sla.other_terms import publish
+from tests.sla.story import Story, instant, started, state, terms_with
+from tests.sla.support_story import answered, opened
 
 pytestmark = pytest.mark.usefixtures("kafka")  # it cannot start once the browser runs
 
@@ -80,13 +94,41 @@ def test_an_earlier_month_has_its_corrections_work_responses_and_credits(read):
 
     assert "10 Nov 2026, 10:00 – 15:00 Corrected or imported app 5 h" in words
     assert "1 h 30 min used of 10 h Checkout &lt;b&gt;fails" in words
-    assert "1 of 1 in time" in words
+    assert "1 of 1 on time" in words
     assert "Uptime in November 2026" in words
     assert "Assessed per quarter" in words
     assert "Uptime in October" not in words
     assert "allowed" not in words
     for month in ("2026-09", "2027-01", "2026-13", "current"):
         read(f"/months/{month}", status=404)
+
+
+@contextmanager
+def figures_of(story, clock):
+    api, replica = new_api("status"), replica_of(story)
+    add_portal_routes(api, account_routes(replica, clock), account_budget_routes(replica, clock))
+    with serve_api(api, "status"):
+        yield
+
+
+def test_a_late_response_is_not_rounded_down_to_its_deadline(services, read):
+    story = Story().at("2026-12-01 08:00")
+    story.record(started(), opened("2026-12-01 08:00", "serious", "T-000001"))
+    story.at("2026-12-01 12:25").record(answered("2026-12-01 12:25", "T-000001"))
+    with figures_of(story, services.clock):
+        assert "Answered after 4 h 25 min · Due: 1 Dec 2026, 12:00 Late" in read("/")
+
+
+def test_the_credit_for_a_breach_comes_on_top_of_one_that_is_expected(services, read):
+    story = Story().at("2026-11-01 00:00")
+    story.record(publish(terms_with(longer_than_hours=0)), started(), state("2026-11-01 00:00", "up"))
+    for at, now in (("2026-12-02 10:00", "down"), ("2026-12-02 10:40", "up"), (NOW, "up")):
+        story.at(at).record(state(at, now))
+    with figures_of(story, services.clock):
+        words = read("/")
+    assert (
+        "a credit of CHF 3.29. If we exceed the allowance, that earns you at least another CHF 3.29." in words
+    )
 
 
 @pytest.mark.parametrize(
