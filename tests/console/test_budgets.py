@@ -8,13 +8,21 @@ from functools import partial
 import pytest
 from playwright.sync_api import expect
 
+from services.status.event_publisher import EventPublisher
+from services.status.targets.latest_results import LatestResults
+from services.status.targets.routes import target_routes
+from services.status.targets.target_view import TargetViews
 from shared.api_client import STATUS
+from shared.events import TargetDeclared
+from shared.settings import KafkaSettings
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
 from tests.figures.budgets import ServedBudgets, tight_november
 from tests.sla.story import started, state
+from tests.status.projected_page import SILENT_AFTER, ProjectedPage
+from tests.status.test_gauges import CHECKS, NOON, changed
 from tests.waiting import eventually
 
 SUBSCRIPTION = {
@@ -88,6 +96,26 @@ def test_today_has_one_line_for_each_cause_and_the_worst_ticket_first(read, answ
         "app: 13 min of error budget left 2 customers · CHF 9.87 + EUR 3.29 at stake "
         "Awaiting reply 1 Slow"
     ) in read("/today")
+
+
+def test_today_counts_all_of_a_wide_outage_and_still_shows_its_incident(read, answers, served):
+    page, clock = ProjectedPage({"shop": ["app"]}), lambda: NOON
+    for name in (f"server-{number}" for number in range(150)):
+        page.record(changed(name, "down"))
+        page.projection.note_declaration(TargetDeclared(name, name, 60, CHECKS, ("zurich",), 2, 2, NOON))
+    results = LatestResults(KafkaSettings(), clock, page.projection.note_declaration)
+    views = TargetViews(page.projection, results, SILENT_AFTER)
+    real = target_routes(page.projection, views, results, EventPublisher(KafkaSettings(), clock), clock)
+    served.api.router.routes[:0] = real.routes
+    updates = [{"at": "2026-11-20T10:30:00.000Z"}]
+    answers["incidents"] = [{"incident": "I-1", "title": {"en": "Power cut"}, "updates": updates}]
+
+    words = read("/today")
+
+    assert "Happening now 151 " in words
+    assert words.count(" is down") == 29
+    assert "Power cut" in words
+    assert "and 121 more" in words
 
 
 def test_a_customer_s_page_says_when_the_budget_runs_out_and_what_that_costs(read):

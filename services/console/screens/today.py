@@ -46,7 +46,7 @@ def show(request: StaffRequest) -> Response:
             "held": partial(request.billing.get, "/held", limit=_SHOWN_MOST),
             "transfers": partial(_read_transfer_problems, request),
             "finals": partial(_read_final_invoices, request),
-            "targets": partial(request.status.get, "/targets", state="down"),
+            "targets": partial(_read_targets_down, request),
             "budgets": partial(
                 read_budgets, request.status, BudgetCause, "/budget-causes", **TIGHT, limit=_SHOWN_MOST
             ),
@@ -77,17 +77,19 @@ def show(request: StaffRequest) -> Response:
     late.sort(key=lambda ticket: ticket["severity"] != "down")
     in_time = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
     coming = [ticket for ticket in in_time if ticket["severity"] != "down"]
-    down, wording = found["targets"] or (), BudgetWording(request.locale.language)
+    urgent = [_ticket(request, ticket, "down") for ticket in in_time if ticket["severity"] == "down"]
+    troubles = [
+        *_open_incidents(request, found["incidents"] or ()),
+        *_services_not_well(request, found["health"]),
+    ]
+    down, down_count = found["targets"] or ((), 0)
+    down = down[: max(_SHOWN_MOST - len(urgent) - len(troubles), 0)]  # a wide outage must not hide the rest
+    wording = BudgetWording(request.locale.language)
     causes = {one.target: one for one in found["budgets"] or ()}
-    down_names = {target["target"] for target in down[:_SHOWN_MOST]}
+    down_names = {target["target"] for target in down}
     groups = {
         "late": [_ticket(request, ticket, "down") for ticket in late],
-        "now": [
-            *(_ticket(request, ticket, "down") for ticket in in_time if ticket["severity"] == "down"),
-            *_targets_down(request, down, causes, wording),
-            *_open_incidents(request, found["incidents"] or ()),
-            *_services_not_well(request, found["health"]),
-        ],
+        "now": [*urgent, *_targets_down(request, down, causes, wording), *troubles],
         "budgets": [_budget(one, wording) for one in causes.values() if one.target not in down_names],
         "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
         "next": [
@@ -111,7 +113,8 @@ def show(request: StaffRequest) -> Response:
     return request.render(
         "today.html",
         groups=groups,
-        counts={name: len(tasks) for name, tasks in groups.items()} | {"unmeasured": len(unmeasured)},
+        counts={name: len(tasks) for name, tasks in groups.items()}
+        | {"now": len(urgent) + down_count + len(troubles), "unmeasured": len(unmeasured)},
         steps=list_steps(
             **{name: found[name] for name in ("terms", "seller", "measuring", "overview", "setup")}
         ),
@@ -155,6 +158,13 @@ def _ticket(request: StaffRequest, ticket: dict[str, Any], tone: str) -> Task:
         None if due is None else parse_instant(due),
         tone,
     )
+
+
+def _read_targets_down(request: StaffRequest) -> tuple[list[dict[str, Any]], int]:
+    """The first ones, and how many there are. An older status service does not say."""
+    answer = request.status.request("GET", "/targets", query={"state": "down", "limit": _SHOWN_MOST})
+    targets = answer.json()
+    return targets, int(answer.headers.get("Garant-Total", len(targets)))
 
 
 def _targets_down(

@@ -6,7 +6,7 @@ from __future__ import annotations
 import secrets
 from typing import Annotated, Any
 
-from fastapi import APIRouter, Path, Query
+from fastapi import APIRouter, Path, Query, Response
 
 from services.status.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.history.projection import PageProjection
@@ -100,8 +100,11 @@ def target_routes(
         )
 
     @routes.get("/targets", responses=PAGED)
-    async def list_(page: Annotated[TargetPage, Query()], cut: CutPage) -> list[TargetResponse]:
-        """The targets that are probed: those that are down first."""
+    async def list_(
+        page: Annotated[TargetPage, Query()], cut: CutPage, response: Response
+    ) -> list[TargetResponse]:
+        """The targets that are probed: those that are down first. The header `Garant-Total` says how many
+        there are on all pages."""
         listing = views.list_down if page.state is Condition.DOWN else views.list_targets
         found = [
             view
@@ -112,6 +115,7 @@ def target_routes(
                 or matches(page.q, f"{view.name} {view.target} {getattr(view.settings, 'host', '')}")
             )
         ]
+        response.headers["Garant-Total"] = str(len(found))
         rows = list(enumerate(found, 1))[page.after : page.after + page.limit + 1]
         return [respond(view) for _, view in cut(rows, page, lambda row: row[0])]
 
