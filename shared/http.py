@@ -69,7 +69,8 @@ def guarded(token: Token, value: str) -> list[Any]:
     token."""
     bearer = HTTPBearer(auto_error=False, description=token.setting)
 
-    def allowed(shown: HTTPAuthorizationCredentials | None = Depends(bearer)) -> None:  # noqa: B008
+    # A coroutine, because handing it to a thread would take longer than the check.
+    async def allowed(shown: HTTPAuthorizationCredentials | None = Depends(bearer)) -> None:  # noqa: B008
         _check_bearer(token, value, "" if shown is None else shown.credentials)
 
     return [Depends(allowed), Depends(_note_author)]

@@ -69,4 +69,9 @@ class _PageCutter:
         return rows[: page.limit]
 
 
-CutPage = Annotated[_PageCutter, Depends()]
+async def _new_cutter(request: Request, response: Response) -> _PageCutter:
+    """FastAPI would call the class itself in another thread."""
+    return _PageCutter(request, response)
+
+
+CutPage = Annotated[_PageCutter, Depends(_new_cutter)]

@@ -23,15 +23,14 @@ def measuring_routes(projection: PageProjection, views: TargetViews, clock: Cloc
     async def measuring(target: Annotated[list[AnyId] | None, Query()] = None) -> dict[str, Measuring]:
         """Every target that is known, by id, or those of them that `target` names. `silent`: no location says
         whether it is up or down."""
-        state, now, up = projection.state, clock(), set[str]()
+        state, now = projection.state, clock()
         names = set(target or (*state.targets, *state.configured, *state.declared, *state.removed))
         removed = {name for name in state.removed if name in names and name not in state.configured}
-        if not target:  # thousands, which need no closer look
-            reported = {name for name, one in state.targets.items() if one.timeline.states}
-            up = reported.difference(views.perhaps_not_up(now), removed)
-        found = (views.find(name, now) for name in names - up)
+        # Thousands, which need no closer look.
+        sure: dict[str, Measuring] = {} if target else dict.fromkeys(views.surely_measured(now), "measured")
+        found = (views.find(name, now) for name in names.difference(sure) | removed)
         known = {view.target: _judge(view, is_removed=view.target in removed) for view in found if view}
-        return {**dict.fromkeys(removed, "removed"), **dict.fromkeys(up, "measured"), **known}
+        return {**sure, **dict.fromkeys(removed, "removed"), **known}
 
     return routes
 

@@ -110,6 +110,17 @@ class TargetViews:
             and (states[-1] != "up" or one.timeline.through < silent_before)
         ]
 
+    def surely_measured(self, now_ms: int) -> list[str]:
+        """The targets that were reported up or down lately. It is quick with thousands of them."""
+        silent_before = now_ms - self._silent_after_ms
+        return [
+            name
+            for name, one in self._projection.state.targets.items()
+            if (states := one.timeline.states)
+            and states[-1] in ("up", "down")
+            and one.timeline.through >= silent_before
+        ]
+
     def _is_probed(self, declared: TargetDeclared | None, results: Results, now_ms: int) -> bool:
         """Whether agents still probe a target, as far as is known: they never say that they have stopped. Of
         one that they have named, their locations must have reported for a while without it."""
