@@ -9,7 +9,6 @@ from datetime import date
 from pathlib import Path
 
 import pytest
-from kafka import KafkaProducer
 from sqlalchemy import Engine
 
 from cli.archive.align_database import align_database
@@ -33,6 +32,7 @@ from shared.settings import KafkaSettings
 from shared.time import Instant
 from tests.billing.helper import RULES, book, credit, started
 from tests.databases import SetClock, migrated_database
+from tests.ordered_producer import ordered_producer
 
 NewDatabase = Callable[[DatabaseConfig], Engine]
 
@@ -55,7 +55,7 @@ def new_database(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ne
 
 def publish(kafka: KafkaSettings, engine: Engine, *outboxes: EventOutbox) -> None:
     """Publishes what is in the outboxes."""
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, retries=300)
+    producer = ordered_producer(kafka.bootstrap)
     for outbox in outboxes:
         with write_transaction(engine) as connection:
             events = outbox.read_unsent(connection)

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import pytest
 from aiokafka import AIOKafkaProducer
 from click.testing import CliRunner
-from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
+from kafka import KafkaAdminClient, KafkaConsumer, TopicPartition
 
 from cli.archive import restore_archive
 from cli.archive.manifest import MANIFEST, read_manifest
@@ -33,6 +33,7 @@ from tests.archive.s3_server import S3Server
 from tests.audit.test_journal_replay import save_snapshot
 from tests.faults.small_disk import SmallDisk, mounted, small_disk
 from tests.faults.two_outages import delete_records
+from tests.ordered_producer import ordered_producer
 
 Garant = Callable[..., "Ran"]
 RESULTS = encode(
@@ -97,7 +98,7 @@ NOW = time.time_ns() // 1_000_000
 
 
 def put(settings: KafkaSettings, topic: Topic, count: int, **more: Any) -> None:
-    producer = KafkaProducer(bootstrap_servers=settings.bootstrap, retries=300)
+    producer = ordered_producer(settings.bootstrap)
     for number in range(count):
         value = more.get("value", json.dumps({"type": "Stranger", "number": number}).encode())
         producer.send(

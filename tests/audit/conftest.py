@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import pytest
-from kafka import KafkaProducer
 from sqlalchemy import Engine
 
 from services.billing.tables import BILLING_DATABASE
@@ -14,6 +13,7 @@ from shared.kafka import Record
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, Topic
 from tests.databases import migrated_database
+from tests.ordered_producer import ordered_producer
 
 Publish = Callable[..., str]
 
@@ -21,7 +21,7 @@ Publish = Callable[..., str]
 @pytest.fixture
 def publish(topics: KafkaSettings) -> Iterator[Publish]:
     """`publish(topic, value, partition=None, headers={})` puts a record on a topic; returns where it is."""
-    producer = KafkaProducer(bootstrap_servers=topics.bootstrap, retries=300)
+    producer = ordered_producer(topics.bootstrap)
 
     def put(
         topic: Topic, value: bytes, partition: int | None = None, headers: dict[str, str] | None = None

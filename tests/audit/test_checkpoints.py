@@ -10,7 +10,6 @@ from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
-from kafka import KafkaProducer
 from msgspec.structs import replace
 
 from cli.main import app
@@ -52,6 +51,7 @@ from tests.audit.example_journal import (
     started,
     terms,
 )
+from tests.ordered_producer import ordered_producer
 from tests.waiting import eventually
 
 OUTAGE_END = parse_instant("2026-10-11T06:00:00.000Z")
@@ -94,8 +94,7 @@ def short_intervals(monkeypatch):
 
 
 def in_order(settings):
-    options = {"retries": 300, "max_in_flight_requests_per_connection": 1}
-    return closing(KafkaProducer(bootstrap_servers=settings.bootstrap, **options))
+    return closing(ordered_producer(settings.bootstrap))
 
 
 def send(settings, topic, values, partition=0):

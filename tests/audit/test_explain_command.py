@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 from click.testing import CliRunner, Result
-from kafka import KafkaProducer
 
 from cli.archive.read_archive import read_since
 from cli.archive.storage import Storage
@@ -36,6 +35,7 @@ from shared.topics import CREDITS, PROBE_RESULTS
 from tests.audit.conftest import Publish
 from tests.audit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages
 from tests.faults.two_outages import delete_records
+from tests.ordered_producer import ordered_producer
 
 FIRST = parse_instant("2026-10-10T00:00:00.000Z")
 
@@ -151,7 +151,7 @@ def test_results_that_kafka_has_deleted_are_read_from_the_archive(
     results = tuple(
         CheckOutcome(target, "tcp:443", "down", None, "refused") for target in ("shop", "another")
     )
-    producer = KafkaProducer(bootstrap_servers=topics.bootstrap, retries=300)
+    producer = ordered_producer(topics.bootstrap)
     for slot in (FIRST, Instant(FIRST + MINUTE)):
         data = encode(ProbeResults("zurich", slot, results))
         producer.send(topics.topic(PROBE_RESULTS), data, partition=1)

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kafka import KafkaConsumer, KafkaProducer, TopicPartition
+from kafka import KafkaConsumer, TopicPartition
 from sqlalchemy import text
 from structlog.testing import capture_logs
 
@@ -53,6 +53,7 @@ from tests.billing.helper import credit, month_closed, quota_warning, started
 from tests.billing.restores import Restorable
 from tests.billing.service import Service, make_settings, run_service, wait_for
 from tests.databases import SetClock, empty_url
+from tests.ordered_producer import ordered_producer
 from tests.waiting import WITHIN_S
 
 SUBSCRIPTION = {
@@ -91,7 +92,7 @@ async def wait_until_consumed(kafka: KafkaSettings) -> None:
 
 def publish(kafka: KafkaSettings, topic: Topic, values: Iterable[object]) -> None:
     """Publishes events, or bytes as they are, with the key of one account."""
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, retries=300)
+    producer = ordered_producer(kafka.bootstrap)
     for value in values:
         data = value if isinstance(value, bytes) else encode(value)
         producer.send(kafka.topic(topic), key=b"A-1", value=data)

@@ -14,7 +14,6 @@ from decimal import Decimal
 from types import SimpleNamespace
 
 import pytest
-from kafka import KafkaProducer
 from msgspec.structs import replace
 
 from services.billing.api import build_api as build_billing
@@ -39,6 +38,7 @@ from tests.billing.seller import rules_with_seller
 from tests.commands.helper import TOKEN, serve_api
 from tests.databases import SetClock
 from tests.figures.replicas import replica_of
+from tests.ordered_producer import ordered_producer
 from tests.sla import other_terms
 from tests.sla.story import Story, cancelled, corrected, instant, observed, started, state
 from tests.sla.support_story import answered, logged, opened
@@ -103,8 +103,7 @@ def write_story():
 
 def publish_story(kafka, story):
     """Writes the journal and the credits, from which explanations and evidence are made."""
-    in_order = {"retries": 300, "max_in_flight_requests_per_connection": 1}  # a new topic may refuse a batch
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, **in_order)
+    producer = ordered_producer(kafka.bootstrap)
     sent = [producer.send(kafka.topic(JOURNAL), entry, partition=0) for entry in story.entries]
     for event, data in zip(story.emitted, story.emitted_bytes, strict=True):
         if isinstance(event, events.Credit):

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import httpx
-from kafka import KafkaConsumer, KafkaProducer, TopicPartition
+from kafka import KafkaConsumer, TopicPartition
 from sqlalchemy import Engine, delete, func, select
 
 from cli.local.ports import HOST, free_port
@@ -50,6 +50,7 @@ from tests.faults.service_environment import (
 )
 from tests.mail.relay import Relay
 from tests.mail.servers import MailServer
+from tests.ordered_producer import ordered_producer
 from tests.support.helper import ANNA, OUR_SERVER, add_customers
 from tests.support.test_status_notifications import notification
 from tests.waiting import WITHIN_S, eventually
@@ -73,7 +74,7 @@ class SlaService:
 
     def __init__(self, kafka: KafkaSettings) -> None:
         self._kafka = kafka
-        self._producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, retries=300)
+        self._producer = ordered_producer(kafka.bootstrap)
         self._published: list[events.EmittedEvent] = []
         self._lock = threading.Lock()
         self._is_over = threading.Event()
@@ -240,7 +241,7 @@ class SupportService:
 
     def publish(self, topic: Topic, value: bytes) -> None:
         """Publish a record."""
-        producer = KafkaProducer(bootstrap_servers=self.kafka.bootstrap, retries=300)
+        producer = ordered_producer(self.kafka.bootstrap)
         producer.send(self.kafka.topic(topic), key=b"A-1", value=value).get(WITHIN_S)
         producer.close()
 

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from kafka import KafkaProducer
 from pydantic import SecretStr
 from sqlalchemy import select
 
@@ -35,6 +34,7 @@ from tests.faults.small_disk import SmallDisk, mounted, small_disk
 from tests.faults.support_service import Servers, make_template, support_service
 from tests.mail.relay import Relay
 from tests.mail.servers import MailServer
+from tests.ordered_producer import ordered_producer
 from tests.waiting import WITHIN_S
 
 
@@ -144,7 +144,7 @@ def test_on_a_full_disk_billing_ends_and_books_each_credit_once_there_is_room(
         "GARANT_BILLING_PORT": str(port),
     }
     engine = open_engine(f"sqlite:///{disk.folder / 'billing.db'}", BILLING_DATABASE)
-    producer = KafkaProducer(bootstrap_servers=kafka, retries=300)
+    producer = ordered_producer(kafka)
     granted: list[str] = []
 
     def grant_credits() -> None:

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 
 import pytest
-from kafka import KafkaProducer
 
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import STATE_VERSION
@@ -18,6 +17,7 @@ from shared.database import wall_clock
 from shared.errors import Unavailable
 from shared.kafka import service_broker
 from shared.topics import JOURNAL, SLA_STATE
+from tests.ordered_producer import ordered_producer
 from tests.sla.story import Story, started
 from tests.waiting import until
 
@@ -29,7 +29,7 @@ def story_with(*accounts):
 
 
 def write_journal(kafka, entries):
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, retries=300)
+    producer = ordered_producer(kafka.bootstrap)
     for entry in entries:
         producer.send(kafka.topic(JOURNAL), entry, partition=0).get(60)
     producer.close()

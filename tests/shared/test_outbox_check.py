@@ -7,7 +7,6 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from kafka import KafkaProducer
 from sqlalchemy import Engine, insert
 
 from cli.archive.align_database import align_database
@@ -20,6 +19,7 @@ from shared.settings import KafkaSettings
 from shared.time import DAY, Instant
 from shared.topics import SUBSCRIPTION_EVENTS, Topic
 from tests.billing.helper import billing_database, started
+from tests.ordered_producer import ordered_producer
 
 NewDatabase = Callable[[], Engine]
 
@@ -41,7 +41,7 @@ def produce(
     kafka: KafkaSettings, topic: Topic, key: bytes | None, value: bytes, headers: dict[str, str]
 ) -> None:
     """Publishes a record."""
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap, retries=300)
+    producer = ordered_producer(kafka.bootstrap)
     encoded = [(name, text.encode()) for name, text in headers.items()]
     producer.send(kafka.topic(topic), key=key, value=value, headers=encoded).get(60)
     producer.close()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from datetime import date
 
-from kafka import KafkaProducer
 from msgspec.structs import replace
 
 from cli.publish import publish_events
@@ -28,6 +27,7 @@ from shared.topics import (
     UPTIME_CHANGES,
     Topic,
 )
+from tests.ordered_producer import ordered_producer
 from tests.sla.conftest import StartSla
 from tests.sla.service import (
     EXPECTED_CREDITS,
@@ -45,7 +45,7 @@ from tests.waiting import until
 
 def produce(settings: KafkaSettings, *records: tuple[Topic, bytes, bytes | None]) -> None:
     """Appends records as any program could: a topic, a value, and an origin header."""
-    producer = KafkaProducer(bootstrap_servers=settings.bootstrap, retries=1_000)
+    producer = ordered_producer(settings.bootstrap, retries=1_000)
     for topic, value, origin in records:
         headers = [] if origin is None else [("origin", origin)]
         producer.send(settings.topic(topic), key=b"A-1", value=value, headers=headers)

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
-from kafka import KafkaAdminClient, KafkaProducer
+from kafka import KafkaAdminClient
 
 from cli.local.ports import free_port
 from cli.publish import publish_events
@@ -25,6 +25,7 @@ from shared.time import DAY, HOUR, MINUTE, Instant
 from shared.topic_admin import ensure_topics
 from shared.topics import UPTIME_CHANGES
 from tests.conftest import StartKafka
+from tests.ordered_producer import ordered_producer
 from tests.sla.story import instant
 from tests.status.projected_page import SILENT_AFTER, changes_of, page_config
 from tests.waiting import until
@@ -87,7 +88,7 @@ async def test_the_next_start_goes_on_from_the_snapshot(topics: KafkaSettings, t
 
 
 async def test_unusable_records_are_skipped(topics: KafkaSettings, tmp_path: Path) -> None:
-    producer = KafkaProducer(**blocking_arguments(topics), acks="all", retries=300)
+    producer = ordered_producer(topics.bootstrap)
     for value in (None, b"", b"\xff", b'{"type":"Nonsense"}', encode(changed("up", NOW - DAY))):
         producer.send(topics.topic(UPTIME_CHANGES), value, key=b"app", headers=[("origin", b"nowhere")])
     producer.send(topics.topic(UPTIME_CHANGES), encode(changed("down", NOW - HOUR)), key=b"app")

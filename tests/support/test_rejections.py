@@ -10,7 +10,6 @@ import httpx
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from kafka import KafkaProducer
 from msgspec import json
 from sqlalchemy import Engine
 
@@ -28,6 +27,7 @@ from shared.settings import KafkaSettings
 from shared.time import format_instant
 from shared.topic_admin import ensure_topics
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED, SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES
+from tests.ordered_producer import ordered_producer
 from tests.sla.service import sla_service, subscription, values
 from tests.waiting import until
 
@@ -49,7 +49,7 @@ async def following(kafka: KafkaSettings, engine: Engine) -> AsyncIterator[None]
 
 
 def send(kafka, topic, *records, headers=None):
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap)
+    producer = ordered_producer(kafka.bootstrap)
     for value in records:
         key = b"A-1" if topic is SUBSCRIPTION_EVENTS else None
         producer.send(kafka.topic(topic), key=key, value=value, headers=headers)

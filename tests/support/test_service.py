@@ -14,7 +14,6 @@ from typing import Any
 
 import httpx
 import pytest
-from kafka import KafkaProducer
 from sqlalchemy import select
 
 from cli.local.ports import free_port
@@ -35,6 +34,7 @@ from shared.topics import DEAD_LETTERS, DEADLINES, QUOTA, TERMS_EVENTS, TICKET_E
 from tests.mail.servers import BOUNCING_DOMAIN, MailServer
 from tests.observability.collector import Collector
 from tests.observability.test_traces import collector
+from tests.ordered_producer import ordered_producer
 from tests.sla.service import sla_service
 from tests.support.helper import mailbox_settings
 
@@ -44,7 +44,7 @@ __all__ = ["collector"]  # a fixture
 def publish_wrong_records(kafka: KafkaSettings) -> None:
     """Publish two records that do not belong on their topic, and an event that the SLA service rejects."""
     misplaced = TicketUncovered("A-1", "T-1", JournalPosition(0, 10, 0, "00"))
-    producer = KafkaProducer(bootstrap_servers=kafka.bootstrap)
+    producer = ordered_producer(kafka.bootstrap)
     for value in (b"no json", encode(misplaced)):
         producer.send(kafka.topic(QUOTA), key=b"A-1", value=value)
     producer.send(kafka.topic(TERMS_EVENTS), value=b'{"type":"TermsSung"}')

@@ -6,7 +6,6 @@ from datetime import date, timedelta
 from decimal import Decimal
 
 import pytest
-from kafka import KafkaProducer
 from msgspec.structs import replace
 
 from cli.local.ports import free_port
@@ -27,6 +26,7 @@ from shared.terms import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Plan
 from shared.terms_wording.describe import describe_terms
 from shared.time import MINUTE
 from shared.topics import NOTICES
+from tests.ordered_producer import ordered_producer
 from tests.stored_terms import store_terms
 from tests.support.test_email_templates import OTHER_TERMS, render_terms
 from tests.support.test_notifications import YEAR, Support, notice, subscribed
@@ -184,7 +184,7 @@ async def test_the_service_writes_the_email_from_what_is_on_the_topics(topics, t
     day = local_date(wall_clock(), BUILT_IN.zone) + timedelta(days=30)
     new = terms_event("v2", day, True, terms(gold="99.9"))
     await publish_events(topics, [on_plan("gold"), new], "/garant/test")
-    producer = KafkaProducer(bootstrap_servers=topics.bootstrap)
+    producer = ordered_producer(topics.bootstrap)
     producer.send(topics.topic(NOTICES), key=b"A-1", value=encode(replace(notice(), effective_on=day)))
     producer.close()
     service = asyncio.create_task(serve(settings, topics, tmp_path))
