@@ -30,7 +30,7 @@ from services.support.api import build_api as build_support
 from services.support.settings import SupportSettings
 from shared import logs
 from shared.calendar import add_months, local_date, month_of
-from shared.database import wall_clock
+from shared.clock import wall_clock
 from shared.time import SECOND
 from tests.billing.helper import billing_database
 from tests.commands.helper import TOKEN, serve_api

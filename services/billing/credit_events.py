@@ -16,8 +16,8 @@ from sqlalchemy import Connection, insert, select
 from services.billing.credit_balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
 from services.billing.statements.emails.switches import queue_credits
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
+from shared.clock import Clock
 from shared.codec import decode_billing_event
-from shared.database import Clock
 from shared.events import CreditApproved, CreditSettled
 from shared.events.billing import SettledBy
 from shared.money import Amount

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from services.console.settings import ConsoleSettings
-from shared.database import Clock
+from shared.clock import Clock
 from shared.terms_zone import ask_zone
 from shared.time import MINUTE, SECOND
 

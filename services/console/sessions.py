@@ -19,7 +19,7 @@ from joserfc.jwk import OctKey
 from msgspec import Struct, structs
 
 from services.console.people import Person
-from shared.database import Clock
+from shared.clock import Clock
 from shared.time import HOUR, MINUTE, SECOND
 
 LONGEST_MS, UNUSED_MS = 12 * HOUR, HOUR

@@ -25,7 +25,7 @@ from services.console.sessions import Session, Sessions
 from services.console.settings import ConsoleSettings
 from shared.api_client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
 from shared.author import CONTACT_PREFIX
-from shared.database import Clock
+from shared.clock import Clock
 from shared.time import parse_instant
 
 log = structlog.get_logger()

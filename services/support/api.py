@@ -26,7 +26,7 @@ from services.support.tickets.api import attachment_routes, ticket_routes, workl
 from services.support.tickets.portal_api import portal_ticket_routes
 from services.support.tickets.reply_templates import reply_template_routes
 from services.support.zammad.webhook import BODY_BYTES, PATH, webhook_routes
-from shared.database import Clock
+from shared.clock import Clock
 from shared.http import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
 from shared.http_limits import MAX_BODY_BYTES
 

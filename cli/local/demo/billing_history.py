@@ -17,7 +17,7 @@ from services.billing.issue_invoices import issue_through
 from services.billing.parties import InvoicingRules
 from services.billing.subscriptions import record_event, set_invoice_from
 from shared.calendar import add_months, day_start, local_date, month_of
-from shared.database import Clock
+from shared.clock import Clock
 from shared.events import SubscriptionStarted
 from shared.locale import Language
 from shared.money import parse_amount

@@ -16,7 +16,7 @@ from cli.local.demo.wait import wait_until
 from cli.publish import publish_events
 from shared.api_client import BILLING
 from shared.calendar import day_start, local_date
-from shared.database import wall_clock
+from shared.clock import wall_clock
 from shared.demonstration import DEMO_TERMS_WITH_CLAIMS
 from shared.events import terms_event
 from shared.settings import KafkaSettings

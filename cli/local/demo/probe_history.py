@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from cli.local.ports import HOST
 from shared.calendar import add_months, day_start, local_date, month_of, next_month
-from shared.database import Clock, wall_clock
+from shared.clock import Clock, wall_clock
 from shared.events import Check, CheckOutcome, Event, ProbeResults, TargetConfigured, TargetDeclared
 from shared.terms import BUILT_IN, BUILT_IN_UPTIME
 from shared.time import DAY, HOUR, MINUTE, Instant

@@ -11,7 +11,7 @@ from sqlalchemy.types import BigInteger
 from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller, find_seller
 from services.billing.tables import metadata
 from shared.author import author_column
-from shared.database import Clock
+from shared.clock import Clock
 
 NO_SELLER = "there is no seller yet; enter one in the console, or with `garant seller set`"
 

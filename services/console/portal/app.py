@@ -28,7 +28,7 @@ from services.console.portal.settings import PortalSettings
 from services.sla.audit.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared import health
-from shared.database import Clock, wall_clock
+from shared.clock import Clock, wall_clock
 from shared.http import add_health
 from shared.metrics import register_process_metrics
 from shared.settings import KafkaSettings

@@ -20,7 +20,7 @@ from services.console.screen import SignInNeeded
 from services.console.staff_request import ForeignForm
 from shared import api_client
 from shared.api_client import ServiceClient, quote_path
-from shared.database import Clock
+from shared.clock import Clock
 from shared.tokens import PORTAL_TOKEN
 
 BILLING, SUPPORT, STATUS = (

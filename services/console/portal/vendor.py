@@ -8,7 +8,7 @@ import msgspec
 from msgspec import Struct
 
 from shared.api_client import RequestRefused, ServiceClient
-from shared.database import Clock
+from shared.clock import Clock
 from shared.terms import BUILT_IN
 from shared.time import SECOND
 from shared.tokens import TokenMissing

@@ -17,7 +17,7 @@ from imapclient.exceptions import IMAPClientAbortError, IMAPClientError, LoginEr
 from msgspec import Struct
 
 from services.support.email.mail_login import NotEncrypted, is_this_machine
-from shared.database import wall_clock
+from shared.clock import wall_clock
 from shared.oauth import AccessToken, AccessTokens
 from shared.time import DAY, Instant, plausible_instant
 

@@ -39,7 +39,7 @@ from services.support.tickets.ticket_events import (
     record_event,
 )
 from shared.author import current_author
-from shared.database import Clock
+from shared.clock import Clock
 from shared.email_address import domain_of
 from shared.errors import InvalidRequest, NotFound
 from shared.events import Severity, TicketReopened

@@ -16,7 +16,7 @@ from services.support.inbox.own_addresses import is_our_mailbox
 from services.support.inbox.sender_authentication import authenticate_sender
 from services.support.inbox.severity import parse_severity
 from services.support.settings import SupportSettings
-from shared.database import Clock
+from shared.clock import Clock
 from shared.events import Severity
 
 _LARGE = 4_000_000

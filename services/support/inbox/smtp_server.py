@@ -19,7 +19,7 @@ from services.support.email.mailbox import FetchedEmail
 from services.support.email.mime_parts import parse_headers
 from services.support.inbox.ingest_email import NO_UID, ingest_email
 from services.support.settings import SupportSettings
-from shared.database import Clock
+from shared.clock import Clock
 from shared.failpoints import failpoint
 from shared.time import DAY, SECOND, Instant
 

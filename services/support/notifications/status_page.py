@@ -20,7 +20,7 @@ from services.support.email.write_email import AUTOMATIC_HEADERS, write_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.translations import email_locale, format_duration, format_instant
-from shared.database import Clock
+from shared.clock import Clock
 from shared.failpoints import failpoint
 from shared.locale import Language
 from shared.status_notifications import (

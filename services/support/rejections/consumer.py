@@ -19,9 +19,9 @@ from sqlalchemy import Engine
 from services.support import metrics
 from services.support.rejections.rejection import NewRejection, describe_rejection
 from services.support.rejections.rejection_store import LastRecord, read_last_records, store_rejections
+from shared.clock import Clock
 from shared.cloudevents import DEAD_LETTER_REASON, origin_of
 from shared.codec import Undecodable, decode_emitted_event, decode_entry
-from shared.database import Clock
 from shared.errors import OperatorError
 from shared.events import EventRejected, JournalEntry, Source
 from shared.kafka_permissions import explain_error, permission_missing

@@ -21,7 +21,7 @@ from services.support.tickets.participants import read_participants
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.translations import format_instant, severity_keywords, severity_names
-from shared.database import Clock
+from shared.clock import Clock
 from shared.time import HOUR
 
 AcknowledgementResult = Literal["written", "unwanted", "too-many", "nobody"]

@@ -42,8 +42,8 @@ from services.support.tickets.ticket_events import (
     record_event,
 )
 from shared import events
+from shared.clock import Clock
 from shared.codec import decode_event
-from shared.database import Clock
 from shared.errors import Conflict, InvalidRequest
 from shared.time import Instant
 

@@ -17,7 +17,7 @@ from services.support.tickets.participants import read_participants
 from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.tickets.ticket_events import get_ticket, lock_ticket
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import Conflict, InvalidRequest
 
 _PURPOSE = "reply"

@@ -20,7 +20,7 @@ from services.support.inbox.threads import link_message, reply_subject
 from services.support.settings import SupportSettings
 from services.support.tables import messages
 from services.support.tickets.ticket_events import get_ticket, opening_email
-from shared.database import Clock
+from shared.clock import Clock
 from shared.email_address import InvalidAddress
 from shared.errors import NotFound
 

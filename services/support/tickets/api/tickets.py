@@ -1,4 +1,4 @@
-"""The API's routes about tickets: open them, record what happens to them, read them.
+"""The routes that open tickets, record what happens to them, and read them.
 
 Routes that record an event answer 201 where it was new, 200 where it was known. What is done to a ticket that
 was moved is done to the one that it is now, unless it could hit something else there.
@@ -11,19 +11,33 @@ from typing import Annotated, Literal
 
 from fastapi import APIRouter, Path, Query, Response
 from msgspec.structs import replace
-from pydantic import AfterValidator, Base64Bytes, BaseModel, Field, StringConstraints, model_validator
 from sqlalchemy import Connection, Engine
 
-from services.support.api_fields import ID, EmailAddress, Id, Line, RequestBody, RequestTime, StaffId
+from services.support.api_fields import ID
 from services.support.email.compose_email import AttachedFile
-from services.support.email.encoded_words import sanitize_header
-from services.support.email.outbox import ListedEmail
 from services.support.settings import SupportSettings
 from services.support.tickets import ticket_commands
-from services.support.tickets.find_tickets import TicketCounts, TicketFilter, count_tickets, list_tickets
+from services.support.tickets.api.models import (
+    AddNote,
+    AssignTicket,
+    ChangeSeverity,
+    ChangeTicket,
+    ChooseParticipant,
+    ClassifyTicket,
+    CorrectWork,
+    LoggedWork,
+    LogWork,
+    MergeTickets,
+    NewAttachment,
+    OpenTicket,
+    ReassignTicket,
+    ReportViewer,
+    Respond,
+)
+from services.support.tickets.find_tickets import TicketFilter, list_tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
-from services.support.tickets.notes import add_note, download_note_attachment
+from services.support.tickets.notes import add_note
 from services.support.tickets.participants import choose_participant
 from services.support.tickets.remaining_quota import work_has_quota
 from services.support.tickets.replies import answer_ticket
@@ -38,13 +52,6 @@ from services.support.tickets.ticket_events import (
 )
 from services.support.tickets.ticket_queries import Ticket, TicketDetails, read_ticket, read_ticket_details
 from services.support.tickets.viewers import Viewer, list_viewers, report_viewer
-from services.support.tickets.worklist import (
-    OpenTickets,
-    Worklist,
-    read_open_tickets,
-    read_undelivered,
-    read_worklist,
-)
 from shared import events
 from shared.author import current_author
 from shared.database import Clock, read_transaction, write_transaction
@@ -61,174 +68,12 @@ _STATUS_EVENTS: dict[
     "reopen": events.TicketReopened,
     "withdraw": events.TicketWithdrawn,
 }
-Minutes = Annotated[int, Field(ge=0, le=100_000, strict=True)]
 
 
 def _refuse_moved(ticket: str, current: str) -> None:
     """Raises Conflict where `ticket` has become another one, the `current`."""
     if current != ticket:
         raise Conflict(f"ticket {ticket} is now {current}: check there whether this still applies")
-
-
-def _check_not_blank(text: str) -> str:
-    if not text.strip():
-        raise ValueError("there is no text; leave the field out where there is nothing to say")
-    return text
-
-
-LongText = Annotated[
-    str, StringConstraints(max_length=100_000, pattern=r"^[^\x00]*$"), AfterValidator(_check_not_blank)
-]
-
-
-class NewAttachment(RequestBody):
-    """A file. The end of its name says what kind of file it is."""
-
-    name: Annotated[str, StringConstraints(min_length=1, max_length=300), AfterValidator(sanitize_header)]
-    content: Base64Bytes
-
-
-Attachments = Annotated[list[NewAttachment], Field(max_length=100)]
-
-
-class OpenTicket(RequestBody):
-    """A ticket to open, for what did not come by email."""
-
-    account: Id
-    subscription: Id | None = Field(
-        default=None, description="By default the contact's, or the active one that began first"
-    )
-    severity: events.Severity
-    kind: events.TicketKind = "unclassified"
-    received_at: RequestTime | None = Field(default=None, description="When it reached you; by default now")
-    contact: Id | None = Field(default=None, description="Who asks; needed to answer in writing")
-    subject: Line | None = None
-    text: LongText | None = Field(default=None, description="What was said, as a note")
-    attachments: Attachments = Field(default=[], description="Files to keep with that note")
-    ticket: Id | None = Field(default=None, description="An id of your own; by default the next number")
-    acknowledge: bool = Field(
-        default=True, description="Email the contact when the first response is due, once that is known"
-    )
-
-
-class ChangeTicket(RequestBody):
-    """`at`: when it happened, by default now."""
-
-    at: RequestTime | None = None
-
-
-class ClassifyTicket(ChangeTicket):
-    """What kind of ticket it is: only work on tickets of the kind `account` counts towards the quota."""
-
-    kind: events.TicketKind
-
-
-class ChangeSeverity(ChangeTicket):
-    """The severity from `at` on. A higher one can only bring the deadline forward, a lower one only move it
-    back."""
-
-    severity: events.Severity
-
-
-class Respond(ChangeTicket):
-    """A response by a person. A `text` is emailed to the person who asked, now; without one it is only
-    recorded that somebody answered, at `at`."""
-
-    text: LongText | None = None
-    attachments: Attachments = Field(default=[], description="Files to send with it")
-    copies_to: list[EmailAddress] | None = Field(
-        default=None,
-        max_length=50,
-        description="Exactly who else gets the text, each in an email of their own; by default the ticket's "
-        "`copies_to`",
-    )
-
-    @model_validator(mode="after")
-    def _text_is_sent_now(self) -> Respond:
-        if self.text is not None and self.at is not None:
-            raise ValueError(
-                "a text goes out now: leave `at` out, or leave the text out if you answered before"
-            )
-        if self.text is None and (self.attachments or self.copies_to):
-            raise ValueError("attachments and copies need a text that goes out")
-        return self
-
-
-class ChooseParticipant(RequestBody):
-    """Whether one of the ticket's `others` gets its replies from now on."""
-
-    address: EmailAddress
-    gets_replies: bool
-
-
-class LogWork(ChangeTicket):
-    """Minutes of work, done at `at`. `entry` is an id of your own; by default the next number."""
-
-    entry: Id | None = None
-    minutes: Minutes
-
-
-class CorrectWork(ChangeTicket):
-    """What a work entry says from now on; without `at` its date stays."""
-
-    entry: Id
-    minutes: Minutes
-
-
-class ReassignTicket(RequestBody):
-    """The account that the ticket really belongs to."""
-
-    account: Id
-    subscription: Id | None = Field(
-        default=None, description="By default the contact's, or the active one that began first"
-    )
-    contact: Id | None = None
-
-
-class MergeTickets(RequestBody):
-    """Another ticket of the same customer, about the same matter."""
-
-    ticket: Id
-
-
-class AddNote(ChangeTicket):
-    """What happened at `at`, or what colleagues should know: a text, files, or both."""
-
-    text: LongText | None = None
-    attachments: Attachments = Field(default=[])
-
-    @model_validator(mode="after")
-    def _check_not_empty(self) -> AddNote:
-        if self.text is None and not self.attachments:
-            raise ValueError("write a text, or attach a file")
-        return self
-
-
-class ReportViewer(RequestBody):
-    """Whether the person types an answer."""
-
-    is_typing: bool = False
-
-
-class AssignTicket(RequestBody):
-    """Who takes care of the ticket; null: nobody yet."""
-
-    assignee: StaffId | None = None
-
-
-class Limits(BaseModel):
-    """What requests may hold."""
-
-    max_attachment_bytes: int = Field(description="How large the files of an answer or a note may be in all")
-
-
-class LoggedWork(Ticket):
-    """A ticket, and the entry that was logged."""
-
-    entry: str
-    has_quota: bool = Field(
-        default=True, description="Whether the terms give a quota in the year of the work"
-    )
 
 
 def _logged_work(connection: Connection, ticket: Ticket, entry: str) -> LoggedWork:
@@ -438,54 +283,5 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
             return _STATUS_EVENTS[change](account, current, at)
 
         return record(ticket, response, key, body.at, make_event)
-
-    return routes
-
-
-def attachment_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
-    """The routes about files."""
-    routes = APIRouter(tags=["tickets"])
-
-    @routes.get("/limits")
-    def limits() -> Limits:
-        """How large attachments may be."""
-        return Limits(max_attachment_bytes=settings.max_attachment_bytes)
-
-    @routes.get("/notes/{note:path}/attachments/{number}", response_class=Response)
-    def download(note: str, number: Annotated[int, Path(ge=1, le=1_000)]) -> Response:
-        """One of the files of a note."""
-        with read_transaction(engine) as connection:
-            return download_note_attachment(connection, note, number)
-
-    return routes
-
-
-def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes of the work list."""
-    routes = APIRouter(tags=["work list"])
-
-    @routes.get("/ticket-counts")
-    def counts() -> TicketCounts:
-        """How many tickets are open, and how many of them are yours, overdue, or waiting for the customer."""
-        with read_transaction(engine) as connection:
-            return count_tickets(connection, current_author(), clock())
-
-    @routes.get("/worklist/tickets")
-    def open_tickets() -> OpenTickets:
-        """Only the tickets of the work list: those without a first response, and those that were answered."""
-        with read_transaction(engine) as connection:
-            return read_open_tickets(connection, clock())
-
-    @routes.get("/worklist/emails")
-    def undelivered_emails() -> list[ListedEmail]:
-        """Only the emails of the work list: ours that did not arrive."""
-        with read_transaction(engine) as connection:
-            return read_undelivered(connection)
-
-    @routes.get("/worklist")
-    def worklist() -> Worklist:
-        """What is due next, overdue tickets and those at risk first; quota left; what waits for a person."""
-        with read_transaction(engine) as connection:
-            return read_worklist(connection, clock())
 
     return routes

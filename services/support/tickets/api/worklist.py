@@ -1,0 +1,49 @@
+"""The routes of the work list."""
+
+from __future__ import annotations
+
+from fastapi import APIRouter
+from sqlalchemy import Engine
+
+from services.support.email.outbox import ListedEmail
+from services.support.tickets.find_tickets import TicketCounts, count_tickets
+from services.support.tickets.worklist import (
+    OpenTickets,
+    Worklist,
+    read_open_tickets,
+    read_undelivered,
+    read_worklist,
+)
+from shared.author import current_author
+from shared.database import Clock, read_transaction
+
+
+def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """The routes of the work list."""
+    routes = APIRouter(tags=["work list"])
+
+    @routes.get("/ticket-counts")
+    def counts() -> TicketCounts:
+        """How many tickets are open, and how many of them are yours, overdue, or waiting for the customer."""
+        with read_transaction(engine) as connection:
+            return count_tickets(connection, current_author(), clock())
+
+    @routes.get("/worklist/tickets")
+    def open_tickets() -> OpenTickets:
+        """Only the tickets of the work list: those without a first response, and those that were answered."""
+        with read_transaction(engine) as connection:
+            return read_open_tickets(connection, clock())
+
+    @routes.get("/worklist/emails")
+    def undelivered_emails() -> list[ListedEmail]:
+        """Only the emails of the work list: ours that did not arrive."""
+        with read_transaction(engine) as connection:
+            return read_undelivered(connection)
+
+    @routes.get("/worklist")
+    def worklist() -> Worklist:
+        """What is due next, overdue tickets and those at risk first; quota left; what waits for a person."""
+        with read_transaction(engine) as connection:
+            return read_worklist(connection, clock())
+
+    return routes

@@ -1,0 +1,15 @@
+"""The clock. Code that needs the time takes a `Clock`, so that a test can set it."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from shared.time import Instant
+
+Clock = Callable[[], Instant]
+
+
+def wall_clock() -> Instant:
+    """Now, in ms since the epoch."""
+    return Instant(time.time_ns() // 1_000_000)

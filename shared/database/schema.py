@@ -1,0 +1,90 @@
+"""Migrates a database, and checks which schema it has."""
+
+from __future__ import annotations
+
+import time
+
+import structlog
+from alembic import command
+from alembic.config import Config
+from alembic.runtime.migration import MigrationContext
+from alembic.script import ScriptDirectory
+from sqlalchemy import (
+    Connection,
+    Engine,
+    func,
+    select,
+)
+from sqlalchemy.exc import DBAPIError, OperationalError
+
+from shared.database.config import DatabaseConfig, DatabaseUnusable, redacted_url
+from shared.database.errors import (
+    database_message,
+    database_unusable,
+    pooler_advice,
+)
+from shared.database.locks import (
+    LOCK_NAMESPACE,
+    MIGRATING,
+)
+
+log = structlog.get_logger()
+
+_RETRY_S = 0.5
+
+
+def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
+    """Migrates the schema to this version. Instances that start together wait for one another.
+
+    Raises DatabaseUnusable where the database cannot be reached within `wait_s`, and where a newer version
+    has changed it.
+    """
+    _wait(engine, config, wait_s)
+    alembic = Config()
+    alembic.set_main_option("script_location", str(config.migrations).replace("%", "%%"))
+    try:
+        with engine.begin() as connection:
+            if connection.dialect.name == "postgresql":
+                connection.execute(select(func.pg_advisory_xact_lock(LOCK_NAMESPACE, MIGRATING)))
+            refuse_newer(connection, config)
+            alembic.attributes["connection"] = connection
+            command.upgrade(alembic, "head")
+    except DBAPIError as error:
+        raise database_unusable(engine.url, config, error) from error
+
+
+def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:
+    """Returns once the database accepts connections, or `wait_s` is over; then the next use of it raises
+    why."""
+    deadline, logged = time.monotonic() + wait_s, False
+    while time.monotonic() < deadline:
+        try:
+            engine.connect().close()
+            return
+        except OperationalError as error:
+            if pooler_advice(error):
+                return
+            if not logged:
+                logged = True
+                log.warning(f"{config.name}.database.waiting", error=database_message(error), up_to_s=wait_s)
+        except DBAPIError:
+            return
+        time.sleep(_RETRY_S)
+
+
+def refuse_newer(connection: Connection, config: DatabaseConfig) -> None:
+    """Raises DatabaseUnusable where a newer version has changed the schema."""
+    present = set(MigrationContext.configure(connection).get_current_heads())
+    known = {one.revision for one in ScriptDirectory(str(config.migrations)).walk_revisions()}
+    if unknown := present - known:
+        where = redacted_url(connection.engine.url)
+        raise DatabaseUnusable(
+            f"The {config.name} database {where} has schema {', '.join(sorted(unknown))}, which this "
+            "version does not know: a newer one has used it. Nothing was changed. Start that version again, "
+            f"or set {config.setting} to a backup from before the upgrade."
+        )
+
+
+def wanted_schema(config: DatabaseConfig) -> set[str]:
+    """The schema that this version of the service needs."""
+    return set(ScriptDirectory(str(config.migrations)).get_heads())
