@@ -1,0 +1,34 @@
+"""`garant backup check` and `restore`: they take backups of format 1, and today's archives."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from cli.archive import command as archive
+from cli.format1.locations import convert_backup, is_old_backup
+
+_cut_option = click.option("--cut", help="A cut of a backup of format 1; by default the newest.")
+
+
+@click.command()
+@click.argument("folder")
+@_cut_option
+@click.pass_context
+def check(context: click.Context, folder: str, cut: str | None) -> None:
+    """Read every file, and compare checksums and running digests."""
+    context.invoke(archive.verify, location=_find_archive(context, folder, cut), records=True)
+
+
+@click.command()
+@click.argument("folder")
+@_cut_option
+@click.pass_context
+def restore(context: click.Context, folder: str, cut: str | None) -> None:
+    """Write the records to a broker without topics."""
+    context.invoke(archive.restore, location=_find_archive(context, folder, cut))
+
+
+def _find_archive(context: click.Context, folder: str, cut: str | None) -> str:
+    return convert_backup(context, Path(folder), cut) if cut or is_old_backup(folder) else folder

@@ -1,0 +1,143 @@
+"""The records of format 1 as they are written today, each at its old partition and offset.
+
+A digest covers the journal's bytes, which change. So the SLA service's events are computed again, and each
+must say what the old one said.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from cli.archive.record_files import ArchivedRecord
+from cli.format1.events import RENAMED_EVENTS, convert_entry, convert_event
+from cli.format1.old_topics import NotConverted, OldTopics
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
+from shared.codec import Undecodable, decode_emitted_event
+from shared.topics import CREDITS, DEAD_LETTERS, DEADLINES, JOURNAL, MONTHS, NOTICES, QUOTA, REJECTED, Topic
+
+_OUTPUTS = (REJECTED, CREDITS, MONTHS, DEADLINES, QUOTA, NOTICES)
+_TYPE_HEADERS = {f"garant.{old}".encode(): f"garant.{new}".encode() for old, new in RENAMED_EVENTS.items()}
+Position = tuple[int, int, int]
+
+
+class ConvertedHistory:
+    """`outputs` has the SLA service's events by their journal position."""
+
+    def __init__(self, old: OldTopics, outputs: dict[Position, bytes]) -> None:
+        self.old = old
+        self._outputs = outputs
+
+    def output(self, partition: int, offset: int, index: int) -> bytes | None:
+        """Returns the event with this journal position as it is written today, with its new digest."""
+        return self._outputs.get((partition, offset, index))
+
+    def read(self, topic: Topic, partition: int, start: int = 0) -> Iterator[ArchivedRecord]:
+        """Yields the converted records of a partition from offset `start` on."""
+        for record in self.old.read(topic, partition, start):
+            if record.value is None or topic is DEAD_LETTERS:
+                yield record
+            elif topic is JOURNAL:
+                yield _with_value(record, convert_entry(record.value))
+            elif topic in _OUTPUTS:
+                yield _with_value(record, self._convert_output(record.value))
+            else:
+                yield _with_value(record, convert_event(record.value))
+
+    def _convert_output(self, old: bytes) -> bytes:
+        """A record that the journal does not cause stays, for `garant verify` to name."""
+        renamed = convert_event(old)
+        new = self._outputs.get(position) if (position := _position(renamed)) else None
+        return new if new is not None and _meaning(new) == _meaning(renamed) else renamed
+
+
+def convert_history(old: OldTopics) -> ConvertedHistory:
+    """Replays the journal. Raises NotConverted if it is not of format 1, is incomplete, or has another
+    meaning today."""
+    for topic, ranges in old.ranges.items():
+        for number, (first, _) in ranges.items():
+            if first > 0 and topic.kept_ms is None:
+                raise NotConverted(
+                    f"{topic.name}/{number} begins at offset {first}: records that are kept for ever are "
+                    "missing. Convert a backup that has them, with --backup."
+                )
+    outputs = dict(pair for number in old.ranges[JOURNAL] for pair in _replay(old, number))
+    _check_same_meaning(old, outputs)
+    return ConvertedHistory(old, outputs)
+
+
+def _replay(old: OldTopics, partition: int) -> Iterator[tuple[Position, bytes]]:
+    projection = SlaProjection(History(partition=partition))
+    for record in old.read(JOURNAL, partition):
+        entry = convert_entry(record.value or b"")
+        try:
+            emitted = projection.apply(record.offset, entry)
+        except JournalCorrupted as error:
+            raise NotConverted(str(error)) from None
+        if record.offset == 0 and entry == record.value:
+            raise NotConverted(
+                "These topics have today's format, and need no conversion. To convert others, set "
+                "GARANT_HOME and GARANT_KAFKA_PREFIX as the old services had them."
+            )
+        for index, (_, data) in enumerate(emitted):
+            yield (partition, record.offset, index), data
+
+
+def _check_same_meaning(old: OldTopics, outputs: dict[Position, bytes]) -> None:
+    """Of several records with one position, one is enough: billing has quarantined the others."""
+    confirmed: set[Position] = set()
+    differing: dict[Position, bytes] = {}
+    for topic in _OUTPUTS:
+        for number in old.ranges[topic]:
+            for record in old.read(topic, number):
+                value = convert_event(record.value or b"")
+                if (position := _position(value)) is None or position not in outputs:
+                    continue
+                if _meaning(outputs[position]) == _meaning(value):
+                    confirmed.add(position)
+                else:
+                    differing[position] = value
+    # The old service may have stopped before it published the events of its last entries, but it never left
+    # out a rejection and went on.
+    reached = {partition: offset for partition, offset, _ in sorted(confirmed)}
+    for position, data in outputs.items():
+        is_new_rejection = data.startswith(b'{"type":"EventRejected"') and position[1] < reached.get(
+            position[0], 0
+        )
+        if position not in confirmed and (position in differing or is_new_rejection):
+            before = differing.get(position, b"nothing").decode()
+            raise NotConverted(
+                f"The entry at offset {position[1]} of {JOURNAL.name}/{position[0]} has another effect "
+                f"today, which could change credits.\n  then:  {before}\n  today: {data.decode()}\nNothing "
+                "was written. Run the old version until `garant reconcile` agrees, and try again. If the "
+                "difference remains, keep that version and report these lines."
+            )
+
+
+def _position(value: bytes) -> Position | None:
+    try:
+        journal = decode_emitted_event(value).journal
+    except Undecodable:
+        return None
+    return journal.partition, journal.offset, journal.index
+
+
+def _meaning(value: bytes) -> dict[str, Any]:
+    """An event without its digest, and without the words of a rejection."""
+    fields = msgspec.json.decode(value, type=dict[str, Any])
+    return {name: one for name, one in fields.items() if name not in ("journal", "reason")}
+
+
+def _with_value(record: ArchivedRecord, value: bytes) -> ArchivedRecord:
+    """`ce_id` stays, so that a consumer that has seen the old record knows the new one."""
+    if value == record.value:
+        return record
+    headers = tuple(
+        (name, _TYPE_HEADERS.get(one or b"", one) if name == "ce_type" else one)
+        for name, one in record.headers
+    )
+    return replace(record, value=value, headers=headers)

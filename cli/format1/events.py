@@ -1,0 +1,79 @@
+"""Events, journal entries and lines of replay files of format 1, as they are written today.
+
+What needs no change keeps its bytes, and so does what cannot be read: it is rejected today as it was then.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+import msgspec
+from msgspec import Raw
+
+RENAMED_EVENTS = {
+    "RequestOpened": "TicketOpened",
+    "RequestClassified": "TicketClassified",
+    "RequestClosed": "TicketClosed",
+    "RequestReopened": "TicketReopened",
+    "RequestWithdrawn": "TicketWithdrawn",
+    "RequestUncovered": "TicketUncovered",
+    "FactRejected": "EventRejected",
+}
+_MAX_ERROR, _MAX_TEXT, _MAX_VOTES = 200, 1_000, 50
+_LONGEST = {
+    "TargetDeclared": {"name": _MAX_TEXT},
+    "ProbeResult": {"error": _MAX_ERROR},
+    "DowntimeCorrected": {"reason": _MAX_TEXT, "author": _MAX_TEXT},
+    "SubscriptionStarted": {"language": 35},
+}
+"""Texts that had no limit. A longer one would make the whole event invalid today, and change credits."""
+_UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
+_MAY_BE_OLD = re.compile(rb'"fact"\s*:')
+_decode_fields = msgspec.json.Decoder(dict[str, Raw]).decode
+_decode, _encode = msgspec.json.decode, msgspec.json.encode
+
+
+def convert_event(value: bytes) -> bytes:
+    """Returns an event with today's name, and with its free texts cut to today's limits."""
+    try:
+        fields = _decode_fields(value)
+        name = _decode(fields.get("type", b"null"), type=str)
+        changes = _fit_texts(fields, _LONGEST.get(name, {}))
+        if name in RENAMED_EVENTS:
+            changes["type"] = RENAMED_EVENTS[name]
+        elif name == "TargetStateChanged":
+            votes = _decode(fields.get("because", b"[]"), type=list[dict[str, Raw]])
+            fitted = [vote | _fit_texts(vote, {"error": _MAX_ERROR}) for vote in votes[:_MAX_VOTES]]
+            if fitted != votes:
+                changes["because"] = fitted
+    except _UNREADABLE:
+        return value
+    return _encode(fields | changes) if changes else value
+
+
+def _fit_texts(fields: dict[str, Raw], longest: dict[str, int]) -> dict[str, object]:
+    """Returns those of the texts that must change."""
+    changes: dict[str, object] = {}
+    for name, limit in longest.items():
+        text = _decode(fields.get(name, b"null"))
+        if isinstance(text, str) and (len(text) > limit or "\0" in text):
+            changes[name] = text[:limit].replace("\0", "\N{REPLACEMENT CHARACTER}")
+    return changes
+
+
+def convert_entry(value: bytes) -> bytes:
+    """Returns a journal entry, or a line of a replay file, with `event` in the place of `fact`."""
+    try:
+        fields = _decode_fields(value)
+    except _UNREADABLE:
+        return value
+    if "fact" not in fields or "event" in fields:
+        return value
+    fields["event"] = Raw(convert_event(bytes(fields.pop("fact"))))
+    return _encode(fields)
+
+
+def convert_lines(lines: Iterable[bytes]) -> Iterator[bytes]:
+    """Yields the lines of a replay file of either format as today's."""
+    return (convert_entry(line) if _MAY_BE_OLD.search(line) else line for line in lines)

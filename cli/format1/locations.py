@@ -1,0 +1,40 @@
+"""Lets every command that reads an archive read a backup of format 1, too."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import click
+
+
+def list_cuts(folder: Path) -> list[str]:
+    """Returns the names of the moments that a backup can restore, oldest first."""
+    return sorted(path.stem for path in (folder / "cuts").glob("*.json"))
+
+
+def is_old_backup(location: str) -> bool:
+    """An archive that was written into the same folder since is newer, and counts instead."""
+    return bool(list_cuts(Path(location))) and not Path(location, "manifest.json").exists()
+
+
+def readable_archive(context: click.Context, _: click.Parameter, location: str | None) -> str | None:
+    """A parameter's callback. Returns `location`, or for a backup of format 1 that of its converted copy."""
+    if location is None or context.resilient_parsing or not is_old_backup(location):
+        return location
+    return convert_backup(context, Path(location))
+
+
+def convert_backup(context: click.Context, folder: Path, cut: str | None = None) -> str:
+    """Returns the location of an archive with the backup's history, which lasts until the command ends."""
+    # Only the archive needs pyarrow.
+    from cli.archive.storage import Storage
+    from cli.format1.converted_archive import write_converted_archive
+    from cli.format1.converted_history import convert_history
+    from cli.format1.old_backup import OldBackup
+
+    backup = OldBackup(folder, cut)
+    click.echo(f"{folder} is a backup of format 1: reading a converted copy. Digests begin anew.", err=True)
+    location = context.find_root().with_resource(TemporaryDirectory(prefix="garant-"))
+    write_converted_archive(convert_history(backup), Storage(location), backup.began_at, lambda _: None)
+    return location
