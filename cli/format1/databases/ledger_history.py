@@ -1,0 +1,62 @@
+"""Adds to a converted ledger what billing records today, and format 1 did not."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from functools import partial
+
+from sqlalchemy import Connection, select
+
+from services.billing.credit_balances import PRICE, CreditBalance, LedgerEntry, compute_balances
+from services.billing.credit_events import publish_approved, record_use
+from services.billing.credit_ledger import read_entries
+from services.billing.price_settlement import read_changes_of_all
+from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
+from services.billing.tables import CREDIT_OUTBOX, ledger_entries
+from shared.database import wall_clock
+from shared.events.billing import CreditSettled, SettledBy
+from shared.money import Amount
+from shared.time import Instant
+
+_SETTLED_BY: dict[str, SettledBy] = {"deduction": "invoice", "reversal": "void", "settlement": "hand"}
+_PRICE_NOTE = "neither charged nor paid out: before the upgrade, a new price counted from the next term"
+
+
+def publish_ledger(connection: Connection) -> None:
+    """Puts what was approved and settled into the outbox of billing.credits. An audit compares that topic
+    with the ledger, and a lost database learns from it which credits are used up."""
+    c = ledger_entries.c
+    keys = dict(connection.execute(select(c.sequence, c.settlement_key).where(c.kind == "settlement")).all())
+    for subscription in connection.scalars(select(c.subscription).distinct().order_by(c.subscription)).all():
+        by_credit = defaultdict[str, list[LedgerEntry]](list)
+        for entry in read_entries(connection, subscription):
+            by_credit[entry.credit].append(entry)
+            clock = partial(Instant, entry.booked_at)
+            if entry.kind == "credit":
+                publish_approved(connection, compute_balances(by_credit[entry.credit])[0], clock)
+                continue
+            event = CreditSettled(
+                account=entry.account,
+                subscription=subscription,
+                credit=entry.credit,
+                amount=Amount(-entry.amount),
+                currency=entry.currency,
+                document=entry.invoice or keys[entry.sequence],
+                by=_SETTLED_BY[entry.kind],
+            )
+            CREDIT_OUTBOX.add(connection, event, clock, None, subscription=subscription)
+
+
+def close_price_changes(connection: Connection) -> None:
+    """Settles the price changes inside terms that are invoiced. In format 1 they counted from the next term
+    on; today's next invoice would charge or refund every one of them, by the day."""
+    now = wall_clock()
+    for page in read_subscription_pages(connection, list_subscription_ids(connection)):
+        for id, changes in read_changes_of_all(connection, page).items():
+            account, currency = page[id].payer
+            for change in changes:
+                period = change.term_start.isoformat()
+                credit = CreditBalance(account, id, f"{id}/{PRICE}/{period}", PRICE, period, currency)
+                key = f"waiver/{period}/format-1"
+                entry = {"kind": "settlement", "settlement_key": key, "note": _PRICE_NOTE}
+                record_use(connection, now, key, credit, change.amount, **entry)

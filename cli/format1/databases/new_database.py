@@ -1,0 +1,58 @@
+"""Fills a new database in one transaction: first the schema of release 0.1.0, which never changes, then the
+released migrations."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from itertools import islice
+
+from alembic import command
+from alembic.config import Config
+from sqlalchemy import JSON, Connection, LargeBinary, MetaData, Table, func, select
+
+from cli.format1.databases.old_database import OldDatabase, Values
+from cli.format1.databases.old_schema import OLD_TABLES
+from cli.format1.events import convert_event
+from shared.database import DatabaseConfig
+from shared.failpoints import failpoint
+
+FIRST_REVISION = "0001"
+
+
+class NewDatabase:
+    """The transaction in which the database of `config` is filled."""
+
+    def __init__(self, connection: Connection, config: DatabaseConfig) -> None:
+        self.connection, self._config, self._schema = connection, config, MetaData()
+
+    def migrate(self, revision: str = "head") -> None:
+        alembic = Config(attributes={"connection": self.connection})
+        alembic.set_main_option("script_location", str(self._config.migrations).replace("%", "%%"))
+        command.upgrade(alembic, revision)
+        self._schema.clear()
+
+    def copy(self, old: OldDatabase, table: str, change: Callable[[Values], Values] = lambda _: {}) -> None:
+        """Copies an old table to its successor. `change` gets each row with today's names, and returns the
+        values that are different or new."""
+        rows = (old.rename(table, row) for row in old.rows(table))
+        self.insert(str(OLD_TABLES[old.service][table].successor), (row | change(row) for row in rows))
+
+    def insert(self, name: str, rows: Iterable[Values]) -> None:
+        """Inserts rows that all have the same columns."""
+        table, remaining = Table(name, self._schema, autoload_with=self.connection), iter(rows)
+        for column in table.c:
+            if isinstance(column.type, JSON):
+                column.type.none_as_null = True
+        at_once = 10 if any(isinstance(one.type, LargeBinary) for one in table.c) else 500
+        while batch := list(islice(remaining, at_once)):
+            self.connection.execute(table.insert(), batch)
+        if self.connection.dialect.name == "postgresql" and (key := table.autoincrement_column) is not None:
+            # A sequence does not notice rows that bring their own numbers.
+            sequence = func.pg_get_serial_sequence(name, key.name)
+            self.connection.execute(select(func.setval(sequence, func.max(key))))
+        failpoint("upgrade.database.copying")
+
+
+def convert_stored_event(row: Values) -> Values:
+    """The change of a row of an outbox. Its event must have the same bytes as on the converted topic."""
+    return {"event": convert_event(row["event"].encode()).decode()}

@@ -1,0 +1,46 @@
+"""Where support goes on reading the topics that it and notify have read."""
+
+from __future__ import annotations
+
+from cli.format1.databases.old_database import OldDatabase
+from shared.events import JournalPosition
+from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TICKET_EVENTS, Topic
+
+_EVENTS_PER_ENTRY = 1 << 20
+"""Support stores a journal position as one number: the offset times this, plus the index."""
+
+
+def merge_positions(support: OldDatabase, notify: OldDatabase) -> dict[str, int]:
+    """Returns the rows of support's table `positions`.
+
+    Deadlines and quotas are read on from where the slower of the two old services was. What the faster one
+    had done is not done twice: a ticket knows that it was acknowledged, and a notification has its id.
+    """
+    of_support = {row["place"]: row["offset"] for row in support.rows("positions")}
+    of_notify = {}
+    for row in notify.rows("positions"):
+        partition, _, journal = row["place"].partition(" after ")
+        if journal:
+            of_notify[f"{_topic_of(partition)}/{journal}"] = row["offset"] * _EVENTS_PER_ENTRY + row["step"]
+        else:
+            of_notify[partition] = row["offset"]
+    emitted = _of_topics(of_notify, NOTICES)
+    for name, offset in _of_topics(of_support, DEADLINES, QUOTA).items():
+        if name in of_notify or not notify.exists:
+            emitted[name] = min(offset, of_notify.get(name, offset))
+    return emitted | _of_topics(of_support, SUBSCRIPTION_EVENTS) | _of_topics(of_notify, TICKET_EVENTS)
+
+
+def is_handled(positions: dict[str, int], topic: Topic, position: JournalPosition) -> bool:
+    """Whether support, with these `positions`, passes over the event at a journal position."""
+    number = position.offset * _EVENTS_PER_ENTRY + position.index
+    return number <= positions.get(f"{topic.name}/journal/{position.partition}", -1)
+
+
+def _of_topics(positions: dict[str, int], *topics: Topic) -> dict[str, int]:
+    names = {topic.name for topic in topics}
+    return {name: offset for name, offset in positions.items() if _topic_of(name) in names}
+
+
+def _topic_of(partition: str) -> str:
+    return partition.partition("/")[0]
