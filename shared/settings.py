@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -20,7 +21,7 @@ from pydantic_settings import BaseSettings, SettingsConfigDict, SettingsError
 
 from shared.calendar import spell_zone
 from shared.errors import OperatorError
-from shared.private_files import DEFAULT_HOME
+from shared.private_files import DEFAULT_HOME, home_folder
 from shared.topics import Spread, Topic
 
 
@@ -145,6 +146,8 @@ def _check_token_url(url: str) -> str:
     return url  # a slash at its end may count
 
 
+KAFKA_DEFAULTS_NAME = "kafka.env"
+"""A file in GARANT_HOME with Kafka's settings that belong to the data there. The environment overrides it."""
 _OAUTH_ENDPOINT = ("oauth_token_url", "oauth_scope", "oauth_ca_file")
 _OAUTH = (*_OAUTH_ENDPOINT, "oauth_token_file", "oauth_extensions")
 
@@ -193,6 +196,10 @@ class KafkaSettings(Settings):
     """Whether the broker's certificate must name the host that we connect to."""
     check_every_s: float = Field(default=30.0, gt=0)
     """How often a running service checks that the broker still accepts it; only with security on."""
+
+    def __init__(self, **given: Any) -> None:
+        defaults = home_folder() / KAFKA_DEFAULTS_NAME
+        super().__init__(**{"_env_file": defaults if os.access(defaults, os.R_OK) else None, **given})
 
     @property
     def secured(self) -> bool:

@@ -26,6 +26,7 @@ from shared.settings import KafkaSettings
 from shared.time import DAY
 from shared.topic_policy import fit_to_policy
 from shared.topics import MAX_RECORD_BYTES, TOPICS, Topic
+from shared.unconverted import describe_unconverted_topics
 
 SEGMENT_BYTES = 50 * 1024 * 1024
 """Kafka never compacts the segment that it writes to, which by default grows to 1 GiB or for a week. This is
@@ -37,7 +38,7 @@ _SET_ON_TOPIC = 1
 
 
 class TopicMismatch(OperatorError):
-    """A topic exists with another number of partitions than the registry asks for."""
+    """A topic exists with another number of partitions, or another format, than the registry asks for."""
 
 
 class TopicsMissing(OperatorError):
@@ -148,8 +149,11 @@ def _check_partitions(settings: KafkaSettings, layout: BrokerLayout, topics: Seq
 
 
 def describe_layout(settings: KafkaSettings, topics: Sequence[Topic] = TOPICS) -> BrokerLayout:
-    """How many brokers there are, and the topics that exist and that we may describe. Raises KafkaError."""
+    """How many brokers there are, and the topics that exist and that we may describe. Raises KafkaError, and
+    TopicMismatch for topics that must be converted first."""
     with open_admin(settings) as admin:
+        if problem := describe_unconverted_topics(admin.list_topics(), settings.prefix):
+            raise TopicMismatch(problem)
         described = admin.describe_topics([settings.topic(topic) for topic in topics])
         brokers = len(admin.describe_cluster()["brokers"])
     return BrokerLayout(

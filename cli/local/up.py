@@ -21,6 +21,7 @@ from rich.console import Console
 from rich.markup import escape
 
 from cli.commands.ps import status_table
+from cli.format1.homes import refuse_old_home
 from cli.local.demo.command import broken_flag
 from cli.local.demo.settings import DemoSettings
 from cli.local.empty.installation import (
@@ -76,6 +77,7 @@ def up(empty: bool = False) -> None:
     with --empty.
     """
     console, home = Console(highlight=False), home_folder().absolute()
+    refuse_old_home(home)
     settings, demo = LocalSettings(), DemoSettings()
     wants_empty = empty or settings.empty or is_marked_empty(home)
     if wants_empty:
@@ -111,6 +113,7 @@ def up(empty: bool = False) -> None:
 def run_kafka() -> None:
     """Runs only Kafka until Ctrl-C, on the data of `garant up`."""
     console, home = Console(highlight=False), home_folder().absolute()
+    refuse_old_home(home)
     with _running(home, console) as supervisor:
         kafka = start_kafka(supervisor, home, LocalSettings(), console)
         wait_for_kafka(supervisor, kafka, home, console)

@@ -23,7 +23,7 @@ from shared.database.config import DatabaseConfig, DatabaseUnusable, file_of, pa
 from shared.database.errors import (
     database_unusable,
 )
-from shared.database.schema import wanted_schema
+from shared.database.schema import refuse_unconverted, wanted_schema
 from shared.database.transactions import (
     READ_ONLY_OPTION,
     read_transaction,
@@ -70,6 +70,7 @@ def open_read_only(url: str, config: DatabaseConfig) -> Engine:
     engine = read_only_engine(parsed)
     try:
         with read_transaction(engine) as connection:
+            refuse_unconverted(connection, config)
             schema = MigrationContext.configure(connection).get_current_heads()
     except DBAPIError as error:
         raise database_unusable(parsed, config, error) from error

@@ -13,6 +13,7 @@ from sqlalchemy import (
     Connection,
     Engine,
     func,
+    inspect,
     select,
 )
 from sqlalchemy.exc import DBAPIError, OperationalError
@@ -27,6 +28,7 @@ from shared.database.locks import (
     LOCK_NAMESPACE,
     MIGRATING,
 )
+from shared.unconverted import describe_unconverted_database
 
 log = structlog.get_logger()
 
@@ -72,8 +74,16 @@ def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:
         time.sleep(_RETRY_S)
 
 
+def refuse_unconverted(connection: Connection, config: DatabaseConfig) -> None:
+    """Raises DatabaseUnusable where `garant platform upgrade` has to convert the database first."""
+    schema = MigrationContext.configure(connection).get_current_heads()
+    if problem := describe_unconverted_database(config.name, schema, inspect(connection).get_table_names()):
+        raise DatabaseUnusable(f"The {config.name} database {problem}")
+
+
 def refuse_newer(connection: Connection, config: DatabaseConfig) -> None:
-    """Raises DatabaseUnusable where a newer version has changed the schema."""
+    """Raises DatabaseUnusable where a newer version has changed the schema, and like `refuse_unconverted`."""
+    refuse_unconverted(connection, config)
     present = set(MigrationContext.configure(connection).get_current_heads())
     known = {one.revision for one in ScriptDirectory(str(config.migrations)).walk_revisions()}
     if unknown := present - known:

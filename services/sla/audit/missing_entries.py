@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from services.sla.journal_entries import CLOCK_ADVANCED, find_problem
 from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS, JournalRoutes, account_of
-from services.sla.projections.sla_projection import JournalCorrupted
+from services.sla.projections.sla_projection import journal_corrupted
 from shared.cloudevents import ORIGIN, Origin, origin_scope, parse_origin, remember_origin
 from shared.codec import Undecodable, compact, decode_entry, type_of
 from shared.events import JournalEntry
@@ -118,10 +118,7 @@ def decode_journal_record(record: Record) -> JournalEntry:
     try:
         return decode_entry(record.value or b"")
     except Undecodable as error:
-        raise JournalCorrupted(
-            f"{JOURNAL.name}/{record.partition} offset {record.offset} is not a journal entry ({error}); "
-            "restore the topic from its backup"
-        ) from None
+        raise journal_corrupted(record.partition, record.offset, error) from None
 
 
 def _read_inputs(

@@ -35,6 +35,17 @@ class JournalCorrupted(RuntimeError):
     """A journal record that is not a journal entry: to go on without it would lose history."""
 
 
+def journal_corrupted(partition: int, offset: int, error: Undecodable) -> JournalCorrupted:
+    """The error for such a record. A journal of format 1 fails at its very first."""
+    convert = (
+        "if it has format 1, convert it with `garant platform upgrade`; otherwise " if offset == 0 else ""
+    )
+    return JournalCorrupted(
+        f"sla.journal/{partition} offset {offset} is not a journal entry ({error}); "
+        f"{convert}restore the topic from its backup"
+    )
+
+
 _MAX_SHARED = 4_096
 """So many results are kept for other subscriptions. Where each has a server of its own, none is of use."""
 
@@ -113,10 +124,7 @@ class SlaProjection:
         try:
             return decode_entry(data)
         except Undecodable as error:
-            raise JournalCorrupted(
-                f"sla.journal/{self.history.partition} offset {offset} is not a journal entry ({error}); "
-                "restore the topic from its backup"
-            ) from None
+            raise journal_corrupted(self.history.partition, offset, error) from None
 
     def _is_new(self, source: Source) -> bool:
         partition = f"{source.topic}/{source.partition}"
