@@ -16,6 +16,7 @@ from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.commands.options import json_option
 from cli.commands.output import print_rows
+from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka
 
 archive = click.Group(
@@ -24,11 +25,11 @@ archive = click.Group(
     "LOCATION is a folder, or s3://BUCKET/PREFIX with the usual AWS_... variables.",
 )
 
-_location_argument = click.argument("location")
+_location_argument = click.argument("location", callback=readable_archive)
 
 
 @archive.command()
-@_location_argument
+@click.argument("location")
 @click.option("--quick", is_flag=True, help="Look for damage only in the last file of each partition.")
 @click.option(
     "--accept-loss",

@@ -52,7 +52,14 @@ class NotRestored(OperatorError):
     """The broker does not have what the archive has; no service may be started on it."""
 
 
-def restore_archive(settings: KafkaSettings, storage: Storage, manifest: Manifest, report: Report) -> int:
+def restore_archive(
+    settings: KafkaSettings,
+    storage: Storage,
+    manifest: Manifest,
+    report: Report,
+    *,
+    create_topics: bool = True,
+) -> int:
     """Creates the topics and writes the records to them that Kafka had. Returns their number.
 
     Raises NotEmpty, ArchiveDamaged, StorageFailed and TopicMismatch before anything is written, NotRestored
@@ -61,7 +68,8 @@ def restore_archive(settings: KafkaSettings, storage: Storage, manifest: Manifes
     _check_layout(settings, manifest)
     report("checking every file")
     check_files(storage, _needed_files(manifest))
-    ensure_topics(settings)
+    if create_topics:
+        ensure_topics(settings)
     _check_empty(settings)
     by_name = {topic.name: topic for topic in HISTORY}
     with _accept_old_times(settings, [topic for topic in HISTORY if topic.append_time]):

@@ -8,6 +8,7 @@ import click
 
 from cli.audit.credit_totals import describe_credits
 from cli.audit.open_journal import open_journal
+from cli.format1.locations import readable_archive
 from services.sla.audit.evidence.replay_file import make_evidence
 from shared import logs
 from shared.codec import encode
@@ -23,7 +24,12 @@ from shared.time import format_instant
     type=click.Path(dir_okay=False, allow_dash=True),
     help="Write to this file; - is standard output.",
 )
-@click.option("--archive", metavar="LOCATION", help="Read the journal in this archive instead of Kafka.")
+@click.option(
+    "--archive",
+    metavar="LOCATION",
+    callback=readable_archive,
+    help="Read the journal in this archive instead of Kafka.",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def evidence(account: str, output: str, archive: str | None, as_json: bool) -> None:
     """Write a customer's own history as a replay file.

@@ -12,6 +12,7 @@ from msgspec import structs
 from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
+from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka, report_waiting
 from services.sla.audit.credit_proof import prove_credit
 from services.sla.audit.explanation import Explanation
@@ -25,7 +26,10 @@ _WIDTH = 100
 @click.command()
 @click.argument("credit")
 @click.option(
-    "--archive", metavar="LOCATION", help="Read probe results that Kafka has deleted from this archive."
+    "--archive",
+    metavar="LOCATION",
+    callback=readable_archive,
+    help="Read probe results that Kafka has deleted from this archive.",
 )
 @click.option(
     "--full-replay", is_flag=True, help="Replay the journal from its beginning, not from a checkpoint."

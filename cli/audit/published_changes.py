@@ -12,7 +12,7 @@ from cli.audit.findings import Difference
 from services.sla.projections.uptime_projection import UptimeEvent
 from shared.cloudevents import ORIGIN, Origin, parse_origin
 from shared.codec import Undecodable, decode_event
-from shared.events import DowntimeCorrected, Event, TargetsObserved, TargetStateChanged
+from shared.events import DowntimeCorrected, Event, TargetObserved, TargetsObserved, TargetStateChanged
 from shared.kafka import Record
 from shared.time import format_instant, plausible_instant
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
@@ -51,6 +51,8 @@ def read_changes(records: Iterable[Record]) -> PublishedChanges:
         event = None
         with suppress(Undecodable):
             event = decode_event(record.value or b"")
+        if isinstance(event, TargetObserved):  # as in a converted history
+            event = TargetsObserved((event.target,), event.through)
         if isinstance(event, TargetsObserved):  # the same targets hour after hour: kept once
             event = TargetsObserved(target_lists.setdefault(event.targets, event.targets), event.through)
         if origin is not None and origin.stream == PROBE_RESULTS.name:

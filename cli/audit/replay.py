@@ -25,10 +25,12 @@ from msgspec import Raw, Struct
 from cli.audit.credit_totals import CreditTotals
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
+from cli.format1.events import decode_any_line
+from cli.format1.locations import readable_archive
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
-from shared.codec import Undecodable, decode_line, decode_probe_event, encode, encode_entry, line_as_entry
+from shared.codec import Undecodable, decode_probe_event, encode, encode_entry, line_as_entry
 from shared.events import DecodedEntry, ProbeEvent
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
@@ -50,7 +52,12 @@ class InvalidLine(ValueError):
 @click.command()
 @click.argument("file", required=False)
 @click.option("--kafka", is_flag=True, help="Replay this installation's journal instead of a file.")
-@click.option("--archive", metavar="LOCATION", help="Replay the journal in this archive instead of a file.")
+@click.option(
+    "--archive",
+    metavar="LOCATION",
+    callback=readable_archive,
+    help="Replay the journal in this archive instead of a file.",
+)
 @click.option(
     "--from-snapshot",
     is_flag=True,
@@ -183,7 +190,7 @@ def _entries(lines: Iterable[bytes]) -> Iterator[tuple[bytes, DecodedEntry | Non
         if not text.strip():
             continue
         try:
-            line = decode_line(text)
+            line = decode_any_line(text)
         except Undecodable as error:
             raise InvalidLine(f"line {number}: {error}; a line looks like {_EXAMPLE}") from None
         if line.recorded_at < last_recorded_at:

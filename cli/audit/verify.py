@@ -14,6 +14,7 @@ from cli.audit.findings import Difference, Findings, counted
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.whole_chain import ChainOptions, check_chain
 from cli.commands.options import processes_option
+from cli.format1.locations import readable_archive
 from services.sla.projections.sla_projection import JournalCorrupted
 from shared.checkout import link_docs
 from shared.codec import encode
@@ -42,7 +43,12 @@ _LATEST_STATED = 20
     is_flag=True,
     help="Compare only events since the SLA service's last snapshots.",
 )
-@click.option("--archive", metavar="LOCATION", help="Read the topics from this archive instead of Kafka.")
+@click.option(
+    "--archive",
+    metavar="LOCATION",
+    callback=readable_archive,
+    help="Read the topics from this archive instead of Kafka.",
+)
 @click.option(
     "--probe-days",
     type=click.IntRange(min=1),

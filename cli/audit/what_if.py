@@ -22,6 +22,7 @@ from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.commands.output import print_json
 from cli.commands.terms import read_terms
+from cli.format1.locations import readable_archive
 from services.sla.audit.terms_comparison import Comparison, Figures, compare_terms, overrule_terms
 from services.sla.projections.terms import TermsVersion
 from shared.errors import OperatorError
@@ -32,7 +33,9 @@ from shared.user_input.spreadsheet_output import as_text_cell
 @click.command("what-if")
 @click.argument("terms", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, exists=True), required=False)
-@click.option("--archive", metavar="LOCATION", help="Use the history in this archive.")
+@click.option(
+    "--archive", metavar="LOCATION", callback=readable_archive, help="Use the history in this archive."
+)
 @click.option("--plan", metavar="NAME", help="As if every subscription had this plan of the terms.")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON with every month and customer.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print the same as CSV, for a spreadsheet.")

@@ -17,7 +17,8 @@ from cli.format1.events import RENAMED_EVENTS, convert_entry, convert_event
 from cli.format1.old_topics import NotConverted, OldTopics
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
-from shared.codec import Undecodable, decode_emitted_event
+from shared.codec import Undecodable, decode_emitted_event, type_of
+from shared.events import EventRejected
 from shared.topics import CREDITS, DEAD_LETTERS, DEADLINES, JOURNAL, MONTHS, NOTICES, QUOTA, REJECTED, Topic
 
 _OUTPUTS = (REJECTED, CREDITS, MONTHS, DEADLINES, QUOTA, NOTICES)
@@ -81,7 +82,8 @@ def _replay(old: OldTopics, partition: int) -> Iterator[tuple[Position, bytes]]:
         if record.offset == 0 and entry == record.value:
             raise NotConverted(
                 "These topics have today's format, and need no conversion. To convert others, set "
-                "GARANT_HOME and GARANT_KAFKA_PREFIX as the old services had them."
+                "GARANT_HOME and GARANT_KAFKA_PREFIX as the old services had them. If you restored them from "
+                "a backup of format 1, add --backup FOLDER to convert the databases."
             )
         for index, (_, data) in enumerate(emitted):
             yield (partition, record.offset, index), data
@@ -95,27 +97,26 @@ def _check_same_meaning(old: OldTopics, outputs: dict[Position, bytes]) -> None:
         for number in old.ranges[topic]:
             for record in old.read(topic, number):
                 value = convert_event(record.value or b"")
-                if (position := _position(value)) is None or position not in outputs:
+                if (position := _position(value)) is None:
                     continue
-                if _meaning(outputs[position]) == _meaning(value):
+                if _meaning(outputs.get(position, b"{}")) == _meaning(value):
                     confirmed.add(position)
-                else:
+                elif position in outputs or topic is REJECTED:
                     differing[position] = value
     # The old service may have stopped before it published the events of its last entries, but it never left
     # out a rejection and went on.
     reached = {partition: offset for partition, offset, _ in sorted(confirmed)}
     for position, data in outputs.items():
-        is_new_rejection = data.startswith(b'{"type":"EventRejected"') and position[1] < reached.get(
-            position[0], 0
+        if position[1] < reached.get(position[0], 0) and type_of(data) == EventRejected.__name__:
+            differing.setdefault(position, b"nothing")
+    if position := min(differing.keys() - confirmed, default=None):
+        then, today = differing[position].decode(), outputs.get(position, b"nothing").decode()
+        raise NotConverted(
+            f"The entry at offset {position[1]} of {JOURNAL.name}/{position[0]} has another effect today, "
+            f"which could change credits.\n  then:  {then}\n  today: {today}\nNothing was converted. Run the "
+            "old version until it has caught up, and try again. If the difference remains, keep that version "
+            "and report these lines."
         )
-        if position not in confirmed and (position in differing or is_new_rejection):
-            before = differing.get(position, b"nothing").decode()
-            raise NotConverted(
-                f"The entry at offset {position[1]} of {JOURNAL.name}/{position[0]} has another effect "
-                f"today, which could change credits.\n  then:  {before}\n  today: {data.decode()}\nNothing "
-                "was written. Run the old version until `garant reconcile` agrees, and try again. If the "
-                "difference remains, keep that version and report these lines."
-            )
 
 
 def _position(value: bytes) -> Position | None:

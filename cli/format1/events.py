@@ -5,11 +5,11 @@ What needs no change keeps its bytes, and so does what cannot be read: it is rej
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Iterator
-
 import msgspec
 from msgspec import Raw
+
+from shared.codec import Undecodable, decode_line
+from shared.events import ReplayLine
 
 RENAMED_EVENTS = {
     "RequestOpened": "TicketOpened",
@@ -29,7 +29,6 @@ _LONGEST = {
 }
 """Texts that had no limit. A longer one would make the whole event invalid today, and change credits."""
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
-_MAY_BE_OLD = re.compile(rb'"fact"\s*:')
 _decode_fields = msgspec.json.Decoder(dict[str, Raw]).decode
 _decode, _encode = msgspec.json.decode, msgspec.json.encode
 
@@ -74,6 +73,9 @@ def convert_entry(value: bytes) -> bytes:
     return _encode(fields)
 
 
-def convert_lines(lines: Iterable[bytes]) -> Iterator[bytes]:
-    """Yields the lines of a replay file of either format as today's."""
-    return (convert_entry(line) if _MAY_BE_OLD.search(line) else line for line in lines)
+def decode_any_line(line: bytes) -> ReplayLine:
+    """Decodes a line of a replay file of either format. Raises Undecodable."""
+    try:
+        return decode_line(line)
+    except Undecodable:
+        return decode_line(convert_entry(line))
