@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 from contextlib import nullcontext
 
@@ -114,3 +115,16 @@ def test_saved_output_gives_the_tables_but_for_a_part_that_was_cut_off(bench, ca
     saved.write_text("\n".join([".venv/bin/python -m bench", *lines[:-1]]))
     assert "intake: failed" in bench("--from", str(saved), "--write")
     assert renewed() == {"disk"}
+
+
+def test_the_figures_in_the_readme_are_those_of_the_sections_that_they_link_to():
+    readme = (report.PAGE.parents[2] / "README.md").read_text()
+    rows = re.findall(r"^\| .*benchmarks\.md#([\w-]+)\).* \| (.+) \| .+ \|$", readme, re.M)
+    sections = {
+        re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-"): text
+        for title, text in re.findall(r"^#+ (.+?)\n(.*?)(?=^#|\Z)", PAGE, re.S | re.M)
+    }
+    figure = re.compile(r"\d[\d,.]* ?[/a-z]+")
+    assert rows
+    for anchor, measured in rows:
+        assert set() < set(figure.findall(measured)) <= set(figure.findall(sections[anchor])), anchor
