@@ -169,7 +169,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
     for key, what in (
         ("at_rest_ms", "The slowest page with {customers:,} customers and {servers}, median"),
         ("in_outage_ms", "The slowest page with {servers} during an outage, median"),
-        ("first_ms", "The slowest first request with {servers}, of which billing has kept nothing"),
+        ("first_ms", "The slowest first request with {servers}, before billing has cached anything"),
     ):
         ms, page = max((ms, page) for page, ms in line[key].items())
         found.append(Row(what.format(**line), f"< {_GOAL_MS} ms", f"{ms} ms ({page})", ms < _GOAL_MS))
