@@ -31,3 +31,8 @@ def format_downtime(ms: int) -> str:
     """Writes downtime, rounded down so that no more seems left than there is: "3 h 36 min", "42 s"."""
     seconds = ms // 1_000
     return f"{seconds} s" if ms and seconds < _MINUTE else format_minutes(seconds // _MINUTE)
+
+
+def format_downtime_nowrap(ms: int) -> str:
+    """`format_downtime` with no-break spaces, so that it stays on one line in a sentence."""
+    return format_downtime(ms).replace(" ", "\N{NO-BREAK SPACE}")

@@ -21,7 +21,7 @@ from aiokafka import conn, errors
 from aiokafka.abc import AbstractTokenProvider
 from kafka.errors import KafkaConnectionError
 
-from shared.kafka_security import NoToken, TokenDenied
+from shared.kafka_login_errors import NoToken, TokenDenied
 from shared.oauth import AccessToken, AccessTokens, ClientCredentials, TokenError, TokenRefused
 from shared.settings import KafkaSettings
 

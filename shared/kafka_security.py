@@ -22,7 +22,10 @@ from aiokafka.errors import (
 )
 
 from shared.consumer_stop import mend_consumer_stop
-from shared.errors import OperatorError
+from shared.kafka_login_errors import BrokerRefused as BrokerRefused
+from shared.kafka_login_errors import NoToken as NoToken
+from shared.kafka_login_errors import SecretUnusable as SecretUnusable
+from shared.kafka_login_errors import TokenDenied as TokenDenied
 from shared.settings import KafkaSettings
 
 if TYPE_CHECKING:
@@ -38,23 +41,6 @@ TOKEN_PROVIDER = "sasl_oauth_token_provider"  # noqa: S105
 _ANSWER_MS = 5_000
 _OTHER_NAME = (62, 64)
 """OpenSSL's codes: the certificate names another host, another address."""
-
-
-class SecretUnusable(OperatorError):
-    """A file with a password, certificate or key cannot be used."""
-
-
-class BrokerRefused(OperatorError):
-    """The broker refuses our login or our work, or is not the one that we trust."""
-
-
-class NoToken(OperatorError, ConnectionError):
-    """There is no token to log in with, for now. To the client libraries it is a connection that failed: they
-    try again."""
-
-
-class TokenDenied(BrokerRefused, NoToken):
-    """There will be no token until somebody changes what the message names."""
 
 
 def identity(settings: KafkaSettings) -> str:

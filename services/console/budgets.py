@@ -10,7 +10,7 @@ from services.console.page_renderer import read_locale
 from shared.api_client import RequestRefused, ServiceClient
 from shared.credit_periods import is_quarter, period_dates
 from shared.figures.budget import Budget, BudgetCause
-from shared.format_duration import format_downtime
+from shared.format_duration import format_downtime_nowrap
 from shared.locale import Language
 from shared.money import format_amount
 from shared.time import MINUTE
@@ -45,7 +45,7 @@ class BudgetWording:
         self.text = self._locale.text
 
     def time(self, ms: int) -> str:
-        return format_downtime(ms).replace(" ", "\N{NO-BREAK SPACE}")
+        return format_downtime_nowrap(ms)
 
     def money(self, hundredths: int, currency: str) -> str:
         return self._locale.money(format_amount(hundredths), currency)

@@ -4,21 +4,34 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable
 from datetime import date
 from functools import cache
 from importlib.resources import files
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 
+from services.console.forms import Form
 from shared.format_duration import format_minutes
 from shared.locale import LANGUAGES, Language, Locale, read_translations
 from shared.time import parse_instant
 
-if TYPE_CHECKING:
-    from services.console.page_context import PageContext
-
 _PACKAGE = "services.console"
+
+
+class PageRequest(Protocol):
+    """What rendering needs of a `PageContext`."""
+
+    locale: Locale
+    form: Form
+    now: int
+
+    @property
+    def zone(self) -> str: ...
+
+    @property
+    def name_credit(self) -> Callable[..., str]: ...
 
 
 @cache
@@ -40,7 +53,7 @@ def asset_url(name: str) -> str:
     return f"/static/{name}?{hashlib.sha256(content).hexdigest()[:10]}"
 
 
-def render_page(template: str, context: PageContext, values: dict[str, Any]) -> str:
+def render_page(template: str, context: PageRequest, values: dict[str, Any]) -> str:
     """The page as HTML. Beside `values` it has what README.md lists."""
     locale = context.locale
 

@@ -6,35 +6,20 @@ its texts, a file for each language. It is found there; nothing else has to know
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from functools import cache
-from importlib import import_module
-from pkgutil import iter_modules
-from typing import TYPE_CHECKING, Any, TypeVar
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar, cast
 
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import HTMLResponse
 from msgspec import Struct
 
-from services.console import screens
+from services.console.access_errors import RoleMissing as RoleMissing
+from services.console.access_errors import SignInNeeded as SignInNeeded
+from services.console.menu import read_menu
 from services.console.people import Role
-
-if TYPE_CHECKING:
-    from services.console.staff_request import RequestContext
+from services.console.staff_request import RequestContext
 
 Handler = TypeVar("Handler", bound=Callable[..., Any])
-
-
-class SignInNeeded(Exception):
-    """Nobody is signed in, or not any more."""
-
-
-class RoleMissing(Exception):
-    """The person may not do that; `roles` may."""
-
-    def __init__(self, roles: tuple[Role, ...]) -> None:
-        super().__init__(f"needs one of {', '.join(roles)}")
-        self.roles = roles
 
 
 class Match(Struct, frozen=True):
@@ -45,7 +30,7 @@ class Match(Struct, frozen=True):
     detail: str = ""
 
 
-Search = Callable[["RequestContext", str], Iterable[Match]]
+Search = Callable[[RequestContext, str], Iterable[Match]]
 """Finds what belongs to a screen by a part of its id or name."""
 
 
@@ -79,12 +64,6 @@ class Screen:
         return search
 
 
-@cache
 def find_screens() -> tuple[Screen, ...]:
     """Every screen, in the order of the menu."""
-    return tuple(sorted(_load_screens(), key=lambda screen: screen.position))
-
-
-def _load_screens() -> Iterator[Screen]:
-    for module in iter_modules(screens.__path__):
-        yield import_module(f"{screens.__name__}.{module.name}").SCREEN
+    return cast("tuple[Screen, ...]", read_menu())

@@ -14,13 +14,14 @@ import structlog
 from fastapi import Depends, Request
 from starlette.datastructures import FormData, UploadFile
 
+from services.console.access_errors import SignInNeeded
 from services.console.colleagues import read_colleagues, read_contact_name
 from services.console.console_zone import ConsoleZone
 from services.console.customers import Customers
+from services.console.menu import MenuEntry, read_menu
 from services.console.page_context import PageContext, choose_language
 from services.console.page_renderer import read_locale
 from services.console.people import Person
-from services.console.screen import Screen, SignInNeeded, find_screens
 from services.console.sessions import Session, Sessions
 from services.console.settings import ConsoleSettings
 from shared.api_client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
@@ -61,7 +62,7 @@ class RequestContext(PageContext):
         self, request: Request, console: Console, session: Session | None, form: FormData | None = None
     ) -> None:
         self.console, self.session = console, session
-        known = {screen.name for screen in find_screens()}
+        known = {screen.name for screen in read_menu()}
         name = request.url.path.split("/")[1]
         screen = name if name in known else "layout"
         locale = read_locale(choose_language(request, LANGUAGE_COOKIE), screen)
@@ -130,7 +131,7 @@ class RequestContext(PageContext):
             "customer_name": lambda account: self.customers.name(account),
         }
 
-    def on_screen(self, screen: Screen) -> RequestContext:
+    def on_screen(self, screen: MenuEntry) -> RequestContext:
         """This request with the texts of another screen, and an `away` of its own."""
         other = copy.copy(self)
         other.screen, other.locale = screen.name, read_locale(self.locale.language, screen.name)
@@ -168,7 +169,7 @@ class RequestContext(PageContext):
 
     def links(self) -> Iterator[dict[str, str]]:
         """The screens in the menu, in this person's language."""
-        for screen in find_screens():
+        for screen in read_menu():
             name = read_locale(self.locale.language, screen.name).text("screen")
             yield {"id": screen.name, "url": f"/{screen.name}", "name": name, "shortcut": screen.shortcut}
 

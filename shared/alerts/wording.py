@@ -20,7 +20,7 @@ from shared.alerts.messages import (
     TrialAlert,
     UrgentTickets,
 )
-from shared.format_duration import format_downtime
+from shared.format_duration import format_downtime_nowrap
 from shared.locale import Language, Locale, read_translations
 from shared.money import format_amount
 from shared.terms_wording.locale import terms_locale
@@ -194,7 +194,7 @@ class _Writer:
         for one in about.subscriptions:
             times = {"since": self.time(one.starts_at), "at": self.time(one.earns_credit_at)}
             key = "earns_at" if one.threshold_ms else "earns_at_once"
-            threshold = format_downtime(one.threshold_ms).replace(" ", "\N{NO-BREAK SPACE}")
+            threshold = format_downtime_nowrap(one.threshold_ms)
             yield _whose(one.account, one.subscription), self.text(key, threshold=threshold, **times)
         yield from self._others(about.count, about.subscriptions)
 

@@ -20,7 +20,7 @@ from opentelemetry.sdk.trace.id_generator import IdGenerator
 from opentelemetry.sdk.trace.sampling import ALWAYS_OFF, ALWAYS_ON, Sampler, TraceIdRatioBased
 
 from shared.tracing.context import Trace
-from shared.tracing.spans import Kind, TracingMisconfigured
+from shared.tracing.types import Kind, TracingMisconfigured
 
 _KINDS = {
     "internal": trace.SpanKind.INTERNAL,

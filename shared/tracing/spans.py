@@ -9,15 +9,17 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from shared.errors import OperatorError
 from shared.tracing.context import Cause, Trace
+from shared.tracing.types import Attributes as Attributes
+from shared.tracing.types import Kind as Kind
+from shared.tracing.types import TracingMisconfigured as TracingMisconfigured
 
 if TYPE_CHECKING:
     from shared.tracing.otel_exporter import SpanExporter
@@ -25,14 +27,7 @@ if TYPE_CHECKING:
 ENDPOINT = "OTEL_EXPORTER_OTLP_ENDPOINT"
 _PROTOCOL = "OTEL_EXPORTER_OTLP_PROTOCOL"
 
-Kind: TypeAlias = Literal["internal", "producer", "consumer"]
-Attributes: TypeAlias = Mapping[str, str | int | bool | None]
-
 _exporter: SpanExporter | None = None
-
-
-class TracingMisconfigured(OperatorError):
-    """A setting of tracing cannot be used."""
 
 
 def start_tracing(service: str, instance: str, version: str) -> None:

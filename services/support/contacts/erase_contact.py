@@ -37,7 +37,7 @@ from services.support.tables import (
 )
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.participant_choices import remove_people
-from services.support.tickets.ticket_emails import BY_CUSTOMER
+from services.support.tickets.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import email_origin, follow_move
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal
+from pathlib import Path
+from typing import Literal, Protocol
 
 from pydantic import SecretStr
 
@@ -10,15 +11,26 @@ from services.support.email.mail_providers import PROVIDERS
 from shared.oauth import AccessTokens, ClientCredentials, Grant, RefreshToken, ServiceAccount
 from shared.settings import SettingsInvalid
 
-if TYPE_CHECKING:
-    from services.support.settings import SupportSettings
-
 Login = Literal["password", "client-credentials", "refresh-token", "service-account"]
 
 _PREFIX = "GARANT_SUPPORT_OAUTH_"
 
 
-def login_kind(settings: SupportSettings, password: SecretStr) -> Login:
+class OAuthSettings(Protocol):
+    """The part of support's settings that is read here."""
+
+    mail_provider: Literal["", "microsoft", "google"]
+    oauth_tenant: str
+    oauth_client_id: str
+    oauth_client_secret: SecretStr
+    oauth_refresh_token: SecretStr
+    oauth_service_account_key: SecretStr
+    oauth_token_url: str
+    oauth_scope: str
+    oauth_ca_file: Path | None
+
+
+def login_kind(settings: OAuthSettings, password: SecretStr) -> Login:
     """A server's own password comes first: the relay may be somebody else's than the mailbox."""
     if password.get_secret_value():
         return "password"
@@ -31,7 +43,7 @@ def login_kind(settings: SupportSettings, password: SecretStr) -> Login:
     return "password"
 
 
-def access_tokens(settings: SupportSettings, login: Login | None, user: str) -> AccessTokens | None:
+def access_tokens(settings: OAuthSettings, login: Login | None, user: str) -> AccessTokens | None:
     """The tokens with which `user` logs in, if not with a password. Raises SettingsInvalid."""
     if login is None or login == "password":
         return None
@@ -39,7 +51,7 @@ def access_tokens(settings: SupportSettings, login: Login | None, user: str) -> 
     return AccessTokens(_read_grant(settings, login, user), _PREFIX, ca_file=ca_file)
 
 
-def _read_grant(settings: SupportSettings, login: Login, user: str) -> Grant:
+def _read_grant(settings: OAuthSettings, login: Login, user: str) -> Grant:
     url, scope = settings.oauth_token_url, settings.oauth_scope
     if (preset := PROVIDERS.get(settings.mail_provider)) is not None:
         if not url and "{tenant}" in preset.token_url and not settings.oauth_tenant:

@@ -10,11 +10,11 @@ import aiosmtplib
 from msgspec import Struct
 
 from services.support.email.encoded_words import sanitize_header
-from services.support.email.imap_folder import Tls
 from services.support.email.mail_login import NotEncrypted, advise_login, hide_secrets
+from services.support.email.smtp_session import SmtpRelay as SmtpRelay
 from services.support.email.smtp_session import open_session
 from shared.failpoints import failpoint
-from shared.oauth import AccessToken, AccessTokens, TokenError
+from shared.oauth import AccessToken, TokenError
 
 _ADDRESS = re.compile(r"[^\s<>\"'(),;:]+@[^\s<>\"'(),;:]+")
 _CONNECTION_ERRORS = (aiosmtplib.SMTPException, OSError, EOFError)
@@ -28,30 +28,6 @@ _SENDING_LIMIT = re.compile(
 _EXCHANGE_ID = re.compile(r"2\.0\.0 OK (<[!-;=?-~]{3,250}>) \[Hostname=")
 SESSION_ERRORS = (*_CONNECTION_ERRORS, ValueError, TokenError, NotEncrypted)
 """What opening a session raises."""
-
-
-class SmtpRelay(Struct, frozen=True):
-    """Our mail relay, and how to connect to it.
-
-    Certificates are verified, against `ca_file` if there is one. `local_name` is how we introduce ourselves;
-    empty means this host's name. `timeout_s` is for one answer, `accept_timeout_s` for the one after the
-    email's text: a relay that scans emails may take minutes. With `tokens` we log in by XOAUTH2 instead
-    of with `password`. `smtp_session.py` says what `tls` does where it is `auto`.
-    """
-
-    host: str
-    port: int
-    user: str = ""
-    password: str = ""
-    tls: Tls = "auto"
-    local_name: str = ""
-    timeout_s: float = 30.0
-    accept_timeout_s: float = 600.0
-    ca_file: str | None = None
-    tokens: AccessTokens | None = None
-
-    def __repr__(self) -> str:  # no password in any traceback
-        return f"SmtpRelay({self.host}:{self.port}, tls={self.tls})"
 
 
 class Accepted(Struct, frozen=True):

@@ -16,7 +16,7 @@ from services.support.inbox.threads import find_linked_ticket, referenced_ticket
 from services.support.settings import SupportSettings
 from services.support.tables import messages, notifications, outgoing_emails, tickets
 from services.support.tickets.participants import Participants, read_participants
-from services.support.tickets.ticket_emails import BY_CUSTOMER, find_recipient
+from services.support.tickets.recipient import BY_CUSTOMER, find_recipient
 from services.support.tickets.ticket_events import follow_move, lock_current_ticket
 from shared.database import lock_name
 from shared.time import HOUR

@@ -24,6 +24,7 @@ from services.support.tables import (
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.participant_choices import copy_choices, remove_people
 from services.support.tickets.participants import Participants, read_participants
+from services.support.tickets.recipient import find_recipient
 from services.support.tickets.requester import (
     UNKNOWN_ACCOUNT,
     Requester,
@@ -32,7 +33,6 @@ from services.support.tickets.requester import (
 )
 from services.support.tickets.thread_emails import read_thread_emails
 from services.support.tickets.ticket_commands import list_work, next_entry
-from services.support.tickets.ticket_emails import find_recipient
 from services.support.tickets.ticket_events import (
     NewTicket,
     get_ticket,

@@ -23,9 +23,9 @@ from services.support.inbox.own_addresses import (
 from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, outgoing_emails
 from services.support.tickets.participant_choices import address_digest, read_choices, store_choice
+from services.support.tickets.recipient import find_recipient
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.thread_emails import ThreadEmail, read_thread_emails
-from services.support.tickets.ticket_emails import find_recipient
 from services.support.tickets.ticket_events import email_origin, lock_ticket
 from shared.errors import InvalidRequest, NotFound
 

@@ -15,7 +15,7 @@ from services.support.inbox.own_addresses import is_staff
 from services.support.inbox.sender_authentication import authenticate_sender
 from services.support.settings import SupportSettings
 from services.support.tables import messages, raw_messages, tickets
-from services.support.tickets.ticket_emails import BY_CUSTOMER
+from services.support.tickets.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import email_origin
 
 _BEGINNING_BYTES = 100_000

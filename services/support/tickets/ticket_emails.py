@@ -11,7 +11,7 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
-from services.support.contacts.contacts import Recipient, get_contact
+from services.support.contacts.contacts import Recipient
 from services.support.email.compose_email import AttachedFile, HeaderInjection
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import RenderedEmail
@@ -19,46 +19,19 @@ from services.support.email.write_email import write_email
 from services.support.inbox.threads import link_message, reply_subject
 from services.support.settings import SupportSettings
 from services.support.tables import messages
-from services.support.tickets.ticket_events import get_ticket, opening_email
+from services.support.tickets.participants import read_participants
+from services.support.tickets.recipient import BY_CUSTOMER as BY_CUSTOMER
+from services.support.tickets.recipient import find_recipient as find_recipient
+from services.support.tickets.ticket_events import get_ticket
 from shared.clock import Clock
 from shared.email_address import InvalidAddress
-from shared.errors import NotFound
 
 _MOST_REFERENCES = 20
 _MESSAGE_ID_LENGTH = 250
-BY_CUSTOMER = ("opened", "joined", "released")
-"""The states of emails that customers wrote."""
-
-
-def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None:
-    """Who asked in the ticket (a row of `tickets`): the sender of the email that opened it, else
-    the contact's first address, else, if no email opened it, whoever wrote last; None where nobody is
-    known, or the contact was erased. Replies go where `read_participants` says."""
-    contact = None
-    if ticket.contact is not None:
-        try:
-            contact = get_contact(connection, ticket.contact)
-        except NotFound:
-            return None
-    email = opening_email(connection, ticket)
-    if email and email.sender and (contact is None or email.sender.lower() in contact.addresses):
-        name = (contact.name if contact else "") or email.sender_name or ""
-        return Recipient(email.sender, name, ticket.language, ticket.contact)
-    if contact is not None and contact.addresses:
-        return Recipient(contact.addresses[0], contact.name, ticket.language, ticket.contact)
-    if email is None:
-        c = messages.c
-        by_customer = (c.ticket == ticket.ticket) & c.state.in_(BY_CUSTOMER) & c.sender.is_not(None)
-        newest = select(messages).where(by_customer, ~c.is_note).order_by(c.message.desc()).limit(1)
-        if (email := connection.execute(newest).one_or_none()) is not None:
-            return Recipient(email.sender, email.sender_name or "", ticket.language, email.contact)
-    return None
 
 
 def find_others(connection: Connection, settings: SupportSettings, ticket: str, to: Recipient) -> list[str]:
     """The addresses of the people in the ticket, besides ours and that of `to`."""
-    from services.support.tickets.participants import read_participants  # it imports this module
-
     others = read_participants(connection, settings, get_ticket(connection, ticket)).others
     return [one for one in others if one != to.address.lower()]
 

@@ -1,0 +1,25 @@
+"""The console's menu, with an entry for each module in `screens/`."""
+
+from __future__ import annotations
+
+from functools import cache
+from importlib import import_module
+from pkgutil import iter_modules
+from typing import Protocol
+
+from services.console import screens
+
+
+class MenuEntry(Protocol):
+    """What the menu shows of a `Screen`."""
+
+    name: str
+    position: int
+    shortcut: str
+
+
+@cache
+def read_menu() -> tuple[MenuEntry, ...]:
+    """The `SCREEN` of each module, by position."""
+    modules = (import_module(f"{screens.__name__}.{one.name}") for one in iter_modules(screens.__path__))
+    return tuple(sorted((module.SCREEN for module in modules), key=lambda entry: entry.position))

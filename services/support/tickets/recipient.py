@@ -1,0 +1,40 @@
+"""Who asked in a ticket, and so gets its emails by default."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sqlalchemy import Connection, Row, select
+
+from services.support.contacts.contacts import Recipient, get_contact
+from services.support.tables import messages
+from services.support.tickets.ticket_events import opening_email
+from shared.errors import NotFound
+
+BY_CUSTOMER = ("opened", "joined", "released")
+"""The states of emails that customers wrote."""
+
+
+def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None:
+    """Who asked in the ticket (a row of `tickets`): the sender of the email that opened it, else
+    the contact's first address, else, if no email opened it, whoever wrote last; None where nobody is
+    known, or the contact was erased. Replies go where `read_participants` says."""
+    contact = None
+    if ticket.contact is not None:
+        try:
+            contact = get_contact(connection, ticket.contact)
+        except NotFound:
+            return None
+    email = opening_email(connection, ticket)
+    if email and email.sender and (contact is None or email.sender.lower() in contact.addresses):
+        name = (contact.name if contact else "") or email.sender_name or ""
+        return Recipient(email.sender, name, ticket.language, ticket.contact)
+    if contact is not None and contact.addresses:
+        return Recipient(contact.addresses[0], contact.name, ticket.language, ticket.contact)
+    if email is None:
+        c = messages.c
+        by_customer = (c.ticket == ticket.ticket) & c.state.in_(BY_CUSTOMER) & c.sender.is_not(None)
+        newest = select(messages).where(by_customer, ~c.is_note).order_by(c.message.desc()).limit(1)
+        if (email := connection.execute(newest).one_or_none()) is not None:
+            return Recipient(email.sender, email.sender_name or "", ticket.language, email.contact)
+    return None
