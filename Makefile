@@ -4,6 +4,8 @@
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 PYTHON ?= python3
+# Many container images set this, and every process would compile Garant again.
+unexport PYTHONDONTWRITEBYTECODE
 UV := 0.13.9
 BIN := .venv/bin
 STAMP := .venv/.installed

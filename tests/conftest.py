@@ -39,6 +39,8 @@ from tests.mail.relay import Relay
 from tests.mail.servers import MailServer, mail_server
 from tests.waiting import WITHIN_S
 
+pytest_plugins = ["tests.overhead"]
+
 for _client in (KafkaAdminClient, KafkaConsumer, KafkaProducer):  # two seconds are too few on a busy machine
     _client.DEFAULT_CONFIG["api_version_auto_timeout_ms"] = 30_000
 KafkaProducer.DEFAULT_CONFIG["retries"] = 300  # a new topic has no leader for a while

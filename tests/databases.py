@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from functools import cache
 from pathlib import Path
+from typing import Any
 
 from sqlalchemy import Engine, create_engine, event, make_url, text
 
@@ -63,18 +64,38 @@ def migrated_database(kind: str, directory: Path, config: DatabaseConfig) -> Ite
     if kind == "sqlite":
         file = directory / f"{config.name}.db"
         shutil.copyfile(_sqlite_template(config), file)
-        engine = open_engine(f"sqlite:///{file}", config)
+        engine = _open_engine(f"sqlite:///{file}", config)
         try:
             yield engine
         finally:
             engine.dispose()
         return
     with _postgres_database(_postgres_template(config)) as url:
-        engine = open_engine(url, config)
+        engine = _open_engine(url, config)
         try:
             yield engine
         finally:
             engine.dispose()
+
+
+class _CompiledStatements(dict[Any, Any]):
+    """SQLAlchemy's cache of statements, for all engines of one kind. Its keys begin with the dialect object,
+    of which each engine has its own: every test would compile its statements again."""
+
+    def get(self, key: Any, default: Any = None) -> Any:
+        return super().get((key[0].name, *key[1:]), default)
+
+    def __setitem__(self, key: Any, statement: Any) -> None:
+        super().__setitem__((key[0].name, *key[1:]), statement)
+
+
+_compiled_statements = _CompiledStatements()
+
+
+def _open_engine(url: str, config: DatabaseConfig) -> Engine:
+    engine = open_engine(url, config)
+    engine.update_execution_options(compiled_cache=_compiled_statements)
+    return engine
 
 
 @contextmanager

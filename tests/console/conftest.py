@@ -11,12 +11,12 @@ from typing import Any
 from urllib.request import urlopen
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
 from playwright.sync_api import Browser, ConsoleMessage, Page
 
 from cli.local.ports import free_port
 from cli.local.programs import DEMO_SELLER
 from shared.api_client import send_request
+from tests.accessibility import find_violations
 from tests.garant_up import GARANT, new_environment, running
 from tests.waiting import eventually
 
@@ -119,10 +119,7 @@ def signed_in(browser: Browser, address: str, person: str = "Anna", **options: A
 
 def find_accessibility_problems(page: Page) -> list[tuple[str, list[str]]]:
     """What axe finds on the page: the rule, and some of the elements."""
-    rules = {"runOnly": {"type": "tag", "values": _ACCESSIBILITY_RULES}}
-    found = Axe().run(page, options=rules).response
-    assert found["passes"]
-    return [(one["id"], [node["html"][:200] for node in one["nodes"][:3]]) for one in found["violations"]]
+    return find_violations(page, {"type": "tag", "values": _ACCESSIBILITY_RULES})
 
 
 @pytest.fixture

@@ -8,10 +8,10 @@ from typing import Any
 
 import msgspec
 import pytest
-from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
 from playwright.sync_api import Browser, Page, expect
 
 from services.status.pages.page_folder import PageFolder
+from tests.accessibility import find_violations
 from tests.status import sites
 
 KINDS = {
@@ -34,9 +34,7 @@ TAGS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]
 
 def violations(page: Page, rules: dict[str, Any]) -> list[tuple[str, Any]]:
     """What axe finds. The single bars are left out: they are parts of an image that has a text."""
-    found = Axe().run(page, {"exclude": [["svg.bars g"]]}, {"runOnly": rules}).response
-    assert found["passes"]
-    return [(one["id"], [node["html"][:300] for node in one["nodes"][:3]]) for one in found["violations"]]
+    return find_violations(page, rules, {"exclude": [["svg.bars g"]]})
 
 
 def every_detail_open(page: Page) -> None:
@@ -54,6 +52,17 @@ def test_every_page_is_accessible(browser: Browser, served: str, scheme: Any, ru
         page.goto(f"{served}/{path}")
         every_detail_open(page)
         assert violations(page, rules) == [], path
+    page.close()
+
+
+def test_the_accessibility_check_finds_what_was_added_since_its_last_run(
+    browser: Browser, served: str
+) -> None:
+    page, rules = browser.new_page(), {"type": "tag", "values": TAGS}
+    page.goto(f"{served}/all-up/404.html")
+    assert violations(page, rules) == []
+    page.locator("main").evaluate("main => main.append(document.createElement('button'))")
+    assert ("button-name", ["<button></button>"]) in violations(page, rules)
     page.close()
 
 
