@@ -25,7 +25,7 @@ from services.probe.metrics import Metrics
 from services.probe.outbox import Outbox
 from services.probe.publisher import Publisher, encode_record
 from services.probe.schedule import SlotClock
-from services.probe.spool import Spool
+from services.probe.spool import Spool, has_unconverted_records
 from shared.errors import OperatorError
 from shared.events import TargetConfigured
 from shared.private_files import make_private_folder
@@ -69,6 +69,11 @@ async def _serve_agent(path: Path, location: str, host: str, port: int, stop: as
             log.warning("configuration.warning", warning=warning)
         home = HomeSettings().home / "probe" / location
         lock = _lock(home)
+        if has_unconverted_records(home / "spool"):
+            raise AgentRefused(
+                f"results of format 1 wait in {home}; rename that folder, and run `garant platform upgrade "
+                f"--agent-folder OLD NEW` with the renamed folder as OLD and {home} as NEW"
+            )
         with _listening(host, port) as listening:
             await _AgentProcess(configuration, path, location, home).run(listening, stop)
     finally:

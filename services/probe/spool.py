@@ -17,6 +17,7 @@ import time
 import zlib
 from collections import deque
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import structlog
@@ -184,7 +185,7 @@ class Spool:
             self._offset = self._read_position()
             for path in self._files:
                 data = path.read_bytes()
-                records = _split(data, self._offset if path == self._files[0] else 0)
+                records = split_records(data, self._offset if path == self._files[0] else 0)
                 self._sizes[path] = len(data)
                 self._counts[path] = sum(count_results(record) for record, _, _ in records if record)
         except OSError as error:
@@ -279,7 +280,7 @@ class Spool:
                 self._failed(error)
                 return
             self._loaded = path
-            for record, start, end in _split(data, self._offset):
+            for record, start, end in split_records(data, self._offset):
                 if record is None:
                     self._note_damaged(path, start)
                 else:
@@ -342,7 +343,7 @@ class Spool:
         self.disk_error = error.strerror or "failed"
 
 
-def _split(data: bytes, start: int) -> Iterator[tuple[bytes | None, int, int]]:
+def split_records(data: bytes, start: int) -> Iterator[tuple[bytes | None, int, int]]:
     """The records in a file's `data` from the offset `start` on, None for a damaged one, each with the start
     and the end of its line."""
     *lines, rest = data[start:].split(b"\n")
@@ -352,3 +353,14 @@ def _split(data: bytes, start: int) -> Iterator[tuple[bytes | None, int, int]]:
         start = end
     if rest:
         yield None, start, len(data)
+
+
+def has_unconverted_records(home: Path) -> bool:
+    """Whether a file in the folder `home` has records of format 1, which do not begin with a number."""
+    with suppress(OSError):  # the spool reports a disk that fails
+        for path in home.glob("*.spool"):
+            with path.open("rb") as lines:
+                records = (record for line in lines for record, _, _ in split_records(line, 0) if record)
+                if next(records, b"").startswith(b"{"):
+                    return True
+    return False
