@@ -35,8 +35,7 @@ from shared.database import (
     redacted_url,
 )
 from shared.failpoints import failpoint
-
-UNFINISHED = "unfinished-upgrade"
+from shared.unconverted import UNFINISHED
 
 
 class Conversion(Struct, frozen=True):
