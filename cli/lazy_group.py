@@ -12,29 +12,39 @@ _WITHOUT_LOGS = ("cli.commands.", "cli.audit.replay:")
 """Setting up logs takes longer than the rest of a start. These have nothing to log, or do it themselves."""
 
 
+def load_command(source: str) -> click.Command:
+    """Imports the command at `source` ("module:name"), and sets up logs if it needs them."""
+    module, _, name = source.partition(":")
+    if not source.startswith(_WITHOUT_LOGS):
+        from shared import logs
+
+        logs.configure()
+    command: click.Command = getattr(import_module(module), name)
+    return command
+
+
 class LazyGroup(click.Group):
     """Lists its commands by section, and imports a command only when it is called.
 
-    `sections` has the location ("module:name") and a one-line description of each command.
+    `sections` has the location ("module:name") and a one-line description of each command. `unlisted` has the
+    locations of commands that neither help nor suggestions name.
     """
 
-    def __init__(self, sections: dict[str, dict[str, tuple[str, str]]], **settings: Any) -> None:
-        self.sections = sections
+    def __init__(
+        self,
+        sections: dict[str, dict[str, tuple[str, str]]],
+        unlisted: dict[str, str] | None = None,
+        **settings: Any,
+    ) -> None:
+        self.sections, self.unlisted = sections, unlisted or {}
         self.sources = {name: source for part in sections.values() for name, (source, _) in part.items()}
         placeholders = {name: click.Command(name) for name in self.sources}  # for "Did you mean ...?"
         super().__init__(commands=placeholders, **settings)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         del ctx
-        if cmd_name not in self.sources:
-            return None
-        module, _, name = self.sources[cmd_name].partition(":")
-        if not self.sources[cmd_name].startswith(_WITHOUT_LOGS):
-            from shared import logs
-
-            logs.configure()
-        command: click.Command = getattr(import_module(module), name)
-        return command
+        source = self.sources.get(cmd_name) or self.unlisted.get(cmd_name)
+        return None if source is None else load_command(source)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         del ctx

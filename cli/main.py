@@ -8,6 +8,7 @@ from typing import NoReturn
 
 import click
 
+from cli.format1.successors.dispatch import run_command_line
 from cli.lazy_group import LazyGroup
 from shared.checkout import link_docs
 from shared.errors import OperatorError
@@ -67,6 +68,7 @@ app = LazyGroup(
             "platform": ("cli.platform.commands:app", "Prepare and check an installation."),
         },
     },
+    unlisted={"old-names": "cli.format1.successors.listing:old_names"},
     name="garant",
     help="Garant keeps the promises of a software vendor's SLA page.",
     context_settings={"help_option_names": ["-h", "--help"]},
@@ -77,7 +79,7 @@ click.version_option(package_name="garant", message="%(version)s")(app)
 def run() -> None:
     """Runs the command line. An error that an operator can mend ends it with a message and exit status 1."""
     try:
-        app(prog_name="garant")
+        run_command_line(app, sys.argv[1:])
     except OperatorError as error:
         _exit_with(str(error))
     except OSError as error:

@@ -13,6 +13,7 @@ import uvicorn
 from faststream.kafka import KafkaBroker
 from starlette.types import ASGIApp
 
+from shared.api_wrapper import wrap_api
 from shared.database import DatabaseConfig, translate_database_errors
 from shared.health import Server
 from shared.kafka import BrokerUnreachable, service_broker, wait_for_broker
@@ -92,7 +93,7 @@ async def run_service(
     loop, stop_requested = asyncio.get_running_loop(), asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop_requested.set)
-    running = {"http": asyncio.create_task(serve_http(api, address))}
+    running = {"http": asyncio.create_task(serve_http(wrap_api(config.name, api), address))}
     running |= {name: asyncio.create_task(task) for name, task in tasks.items()}
     running |= {
         name: asyncio.create_task(_run_then_wait(task)) for name, task in (startup_tasks or {}).items()

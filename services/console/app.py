@@ -37,6 +37,7 @@ from services.sla.audit.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared import health
 from shared.api_client import RequestRefused, ServiceAway
+from shared.api_wrapper import wrap_api
 from shared.clock import Clock, wall_clock
 from shared.http import add_health
 from shared.metrics import register_process_metrics
@@ -57,7 +58,8 @@ async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> 
     settings.check_sign_in()
     health.check_port(settings.host, settings.port, "GARANT_CONSOLE_PORT")
     larger = {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES, "/.+/import": _IMPORT_BYTES}
-    await health.serve(build_app(settings, kafka, home), settings.host, settings.port, larger)
+    app = wrap_api("console", build_app(settings, kafka, home))
+    await health.serve(app, settings.host, settings.port, larger)
 
 
 def build_app(

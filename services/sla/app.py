@@ -25,6 +25,7 @@ from services.sla.settings import SlaSettings
 from services.sla.sla_worker import SlaWorker
 from services.sla.uptime_worker import UptimeWorker
 from shared import health
+from shared.api_wrapper import wrap_api
 from shared.kafka import service_broker, wait_for_broker
 from shared.kafka_permissions import ACCESS
 from shared.kafka_security import watch_connection
@@ -136,4 +137,4 @@ async def serve(settings: SlaSettings, kafka: KafkaSettings) -> None:
     await asyncio.to_thread(ensure_topics, kafka, ACCESS["sla"])
     app = build_app(settings, kafka)
     sys.setswitchinterval(_SWITCH_EVERY_S)
-    await health.serve(app, settings.host, settings.port)
+    await health.serve(wrap_api("sla", app), settings.host, settings.port)

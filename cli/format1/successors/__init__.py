@@ -1,0 +1,1 @@
+"""The commands, settings and routes of format 1 lead to their successors. `table.py` has them all."""

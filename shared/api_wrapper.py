@@ -1,0 +1,22 @@
+"""Lets the program that starts a service put an ASGI wrapper around the service's HTTP API."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:  # every command imports this module
+    from starlette.types import ASGIApp
+
+_wrapper: Callable[[str, ASGIApp], ASGIApp] | None = None
+
+
+def set_api_wrapper(wrapper: Callable[[str, ASGIApp], ASGIApp]) -> None:
+    """`wrapper` gets a service's name and application when it starts, and returns what is served."""
+    global _wrapper
+    _wrapper = wrapper
+
+
+def wrap_api(service: str, api: ASGIApp) -> ASGIApp:
+    """Returns the application that `service` serves in place of `api`."""
+    return api if _wrapper is None else _wrapper(service, api)
