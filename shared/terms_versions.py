@@ -71,6 +71,13 @@ class TermsVersions(Struct):
         """The versions in force on the local date `day` or later."""
         return [self.on(day), *(version for version in self.versions if version.effective_on > day)]
 
+    def before(self, number: int) -> TermsVersions:
+        """The versions as they were before the one with this number was accepted."""
+        earlier = TermsVersions()
+        for version in self.accepted[: number - 1]:
+            _accept(earlier, version)
+        return earlier
+
     def numbered(self, number: int) -> TermsVersion:
         """The version with this number."""
         return self.accepted[number - 1] if number else _BUILT_IN
@@ -99,8 +106,12 @@ def publish_terms(versions: TermsVersions, event: TermsPublished, recorded_at: i
         if terms.support is not None:
             _check_zone(terms.zone if terms.support.zone is None else terms.support.zone)
             _check_response_times(terms.support)
-    others = [version for version in versions.versions if version.effective_on != event.effective_on]
     new = TermsVersion(event.version, event.effective_on, event.terms, len(versions.accepted) + 1)
+    _accept(versions, new)
+
+
+def _accept(versions: TermsVersions, new: TermsVersion) -> None:
+    others = [version for version in versions.versions if version.effective_on != new.effective_on]
     versions.accepted.append(new)
     versions.versions = sorted([*others, new], key=lambda version: version.effective_on)
 

@@ -14,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[1]
 PROJECTIONS = "services/sla/projections"
 PURE_SHARED = (
     *("shared/events", "shared/calendar.py", "shared/codec.py", "shared/money.py", "shared/target_lists.py"),
-    *("shared/terms.py", "shared/terms_versions.py"),
+    *("shared/promise_rules.py", "shared/terms.py", "shared/terms_versions.py"),
 )
 """What a projection may use of `shared`, with `shared/time.py`: values and their bytes."""
 IMPURE = {

@@ -18,6 +18,7 @@ from services.sla.audit.probe_evidence import ConfirmedChange
 from services.sla.projections.subscriptions import MonthFigures
 from shared.credit_periods import is_quarter
 from shared.money import format_amount
+from shared.promise_rules import excluded_is_up
 from shared.time import format_instant
 
 _MAX_PERIODS = 40
@@ -72,7 +73,7 @@ def _what_happened(console: Console, found: Explanation) -> None:
 def _month(found: Explanation, figures: MonthFigures) -> Iterator[tuple[str, str]]:
     why_not = " for this period" if found.measured_ms else ", because nothing was measured"
     result = {True: "kept", False: "missed", None: f"not evaluated{why_not}"}
-    as_up = found.terms.uptime is not None and found.terms.uptime.maintenance.counts_as_up
+    as_up = excluded_is_up(found.terms.uptime)
     yield "in service", format_duration(figures.window_ms)
     yield "unmeasured", f"{format_duration(figures.unmeasured_ms)} (neither up nor down)"
     yield (

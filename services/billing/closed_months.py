@@ -18,6 +18,7 @@ from shared.codec import Undecodable, decode_emitted_event
 from shared.database import upsert_all, write_transaction
 from shared.events import MonthClosed
 from shared.events.sla import QuarterFigures
+from shared.promise_rules import excluded_is_up, left_out_ms, measured_time
 
 
 def decode_closed_month(data: bytes) -> MonthClosed:
@@ -41,7 +42,7 @@ def store_closed_months(
         values_of(event, closed_months)
         | {
             "month": date.fromisoformat(f"{event.month}-01"),
-            "measured_ms": event.window_ms - event.excluded_ms - event.unmeasured_ms,
+            "measured_ms": measured_time(event, with_excluded=False),  # `describe_months` applies the terms
             "quarter": event.quarter and json.encode(event.quarter).decode(),
             "credits_partition": credits_partition,
             "credits_offset": credits_offset,
@@ -94,15 +95,14 @@ def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[
     for row in months:
         subscription = subscriptions.get(row.subscription)
         promise = None if subscription is None else uptime_promise(subscription, row.month, versions)
-        counts_as_up = promise is not None and promise.maintenance.counts_as_up
         month = {name: value for name, value in row._mapping.items() if name != "quarter"}
-        month["measured_ms"] += (row.excluded_ms or 0) if counts_as_up else 0
+        excluded_ms = row.excluded_ms or 0
+        month["measured_ms"] += excluded_ms - left_out_ms(excluded_ms, promise)
         if row.quarter is not None:
             figures = json.decode(row.quarter, type=QuarterFigures)
-            left_out = figures.unmeasured_ms + (0 if counts_as_up else figures.excluded_ms)
             month["quarter"] = structs.asdict(figures) | {
                 "quarter": quarter_name(row.month),
-                "measured_ms": figures.window_ms - left_out,
+                "measured_ms": measured_time(figures, excluded_is_up(promise)),
             }
         described.append(month)
     return described

@@ -8,13 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from datetime import date
+from functools import partial
 
 from msgspec import UNSET
 
 from services.billing.subscription_state import Subscription
-from shared.calendar import month_of, quarter_of
+from shared.calendar import month_of
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from shared.promise_rules import terms_of_month, terms_of_quarter
 from shared.terms import UptimeTerms
 from shared.terms_versions import TermsVersion, TermsVersions
 from shared.user_input.words import spellings
@@ -98,14 +100,14 @@ def terms_on(subscription: Subscription, day: date, versions: TermsVersions) -> 
 
 def is_judged_by_quarter(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
     """Whether the quarter of `month` is judged as a whole, which its first day in service decides."""
-    uptime = terms_on(subscription, quarter_of(month), versions).terms.uptime
-    return uptime is not None and uptime.period == "quarter"
+    its_terms = partial(terms_on, subscription, versions=versions)
+    return terms_of_quarter(its_terms, month, subscription.started.starts_on) is not None
 
 
 def uptime_promise(subscription: Subscription, month: date, versions: TermsVersions) -> UptimeTerms | None:
     """The promise by which the SLA service judges `month`; without one it never closes the month."""
-    first = quarter_of(month) if is_judged_by_quarter(subscription, month, versions) else month
-    return terms_on(subscription, first, versions).terms.uptime
+    its_terms = partial(terms_on, subscription, versions=versions)
+    return terms_of_month(its_terms, month, subscription.started.starts_on).terms.uptime
 
 
 def needs_monitoring(subscription: Subscription, day: date, versions: TermsVersions) -> bool:

@@ -1,23 +1,23 @@
 """What one outage earns at a round price, for the figures in warnings.
 
-The SLA projection owns these sums, but nothing in `shared` may import it. So they are done here for the
-plainest case, and a test compares the two: one outage from midnight, in a month of 30 days or in the quarter
-that ends with it, at a price that does not change.
+The SLA projection's rules decide what is credited. Only the price is applied here, for the plainest case: one
+outage from midnight, in a month of 30 days or in the quarter that ends with it, at a price that does not
+change. A test compares the amounts with the projection's.
 """
 
 from __future__ import annotations
 
 from decimal import Decimal
 from fractions import Fraction
-from math import ceil
 
+from shared import promise_rules
 from shared.money import round_half_up
 from shared.terms import Exact, OutageTerms, PerDay, StartedDay, Tier, UptimeTerms
+from shared.time import DAY, MINUTE
 
 PRICE = 3_000
 """Of a month, so that the daily rate is 100."""
 _DAILY_RATE = Fraction(PRICE, 30)
-_DAY_MINUTES = 1_440
 
 
 def period_days(uptime: UptimeTerms) -> int:
@@ -27,7 +27,7 @@ def period_days(uptime: UptimeTerms) -> int:
 
 def down_minutes(uptime: UptimeTerms, percent: Decimal) -> Fraction:
     """The downtime in the period at which the uptime is `percent`."""
-    return (1 - Fraction(percent) / 100) * period_days(uptime) * _DAY_MINUTES
+    return promise_rules.allowed_downtime(period_days(uptime) * DAY, percent) / MINUTE
 
 
 def shortest_long_outage(uptime: UptimeTerms, outage: OutageTerms) -> int:
@@ -46,22 +46,21 @@ def tier_credit(uptime: UptimeTerms, tier: Tier) -> Decimal:
 
 def outage_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: int) -> Decimal:
     """All that an outage of `minutes`, at most 30 days, earns where it is the only one."""
-    minutes = 0 if minutes < uptime.min_outage_minutes else minutes - minutes % (uptime.step_minutes or 1)
-    days = Fraction(minutes, _DAY_MINUTES)
+    down_ms, measured_ms = promise_rules.counted_length(minutes * MINUTE, uptime), period_days(uptime) * DAY
+    days = promise_rules.started_days(down_ms)
     rule = uptime.credit
-    if outage is not None and minutes > outage.longer_than_hours * 60:
+    if outage is not None and promise_rules.is_long_outage(down_ms, outage):
         rule = outage.credit
-    elif minutes <= down_minutes(uptime, uptime.target_percent):
+    elif promise_rules.reaches_uptime(measured_ms, down_ms, uptime.target_percent):
         return _money(Fraction(0))
     if isinstance(rule, StartedDay):
-        return _money(_DAILY_RATE * ceil(days))
+        return _money(_DAILY_RATE * days)
     if isinstance(rule, Exact):
-        return _money(_DAILY_RATE * days * Fraction(rule.times))
+        return _money(_DAILY_RATE * Fraction(down_ms, DAY) * Fraction(rule.times))
     if isinstance(rule, PerDay):
-        dates = ceil(days) if minutes > rule.longer_than_minutes else 0
+        dates = days if down_ms > rule.longer_than_minutes * MINUTE else 0
         return _money(_DAILY_RATE * dates * Fraction(rule.hours_of_fee) / 24)
-    reached = [tier for tier in rule.tiers if minutes > down_minutes(uptime, tier.below_percent)]
-    lowest = min(reached, key=lambda tier: tier.below_percent, default=None)
+    lowest = promise_rules.lowest_tier(rule, measured_ms, down_ms)
     return tier_credit(uptime, lowest) if lowest else _money(Fraction(0))
 
 

@@ -12,6 +12,7 @@ from cli.local.ports import HOST
 from shared.calendar import add_months, day_start, local_date, month_of, next_month
 from shared.clock import Clock, wall_clock
 from shared.events import Check, CheckOutcome, Event, ProbeResults, TargetConfigured, TargetDeclared
+from shared.promise_rules import allowed_downtime
 from shared.terms import BUILT_IN, BUILT_IN_UPTIME
 from shared.time import DAY, HOUR, MINUTE, Instant
 
@@ -78,7 +79,7 @@ def plan_near_miss(now_ms: int) -> NearMiss | None:
     if today.day == 1:
         return None
     month_ms = day_start(next_month(month_of(today)), zone) - day_start(month_of(today), zone)
-    allowed_ms = int(month_ms * (100 - BUILT_IN_UPTIME.target_percent) / 100)
+    allowed_ms = int(allowed_downtime(month_ms, BUILT_IN_UPTIME.target_percent))
     ends_at = day_start(today, zone) - 8 * HOUR
     down_ms = (allowed_ms - _NEAR_MISS_LEAVES_MS) // MINUTE * MINUTE
     return NearMiss("cloud-zurich", Outage(ends_at - 3 * HOUR, ends_at), ends_at - down_ms)

@@ -8,7 +8,6 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from copy import copy
 from datetime import date
-from fractions import Fraction
 from typing import Any, Literal
 
 from msgspec import Struct
@@ -29,6 +28,7 @@ from services.sla.projections.uptime import left_out_ms, next_close
 from shared import calendar
 from shared.credit_periods import is_quarter, period_dates
 from shared.events import CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
+from shared.promise_rules import reaches_uptime
 from shared.settings import KafkaSettings
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
@@ -245,7 +245,7 @@ def _change(
         percent = figures.uptime_percent
         if figures.met is False and uptime is not None:
             measurable_ms = figures.window_ms - left_out_ms(figures.excluded_ms, uptime)
-            is_due_to_gaps = figures.down_ms * 100 <= measurable_ms * (100 - Fraction(uptime.target_percent))
+            is_due_to_gaps = reaches_uptime(measurable_ms, figures.down_ms, uptime.target_percent)
     amounts = before, int(credit.total), int(highest)
     change = CreditChange(
         *ids, credit.cause, credit.period, month, credit.currency, *amounts, kind, percent, is_due_to_gaps

@@ -31,13 +31,14 @@ from services.sla.projections.outages import Outage, find_outages, terms_of_outa
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.terms import TermsVersion
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.uptime import closes_at, left_out_ms
+from services.sla.projections.uptime import closes_at
 from shared import events
 from shared.calendar import day_start, local_date
 from shared.credit_periods import period_dates
 from shared.errors import OperatorError
 from shared.events import Credit
 from shared.money import Amount
+from shared.promise_rules import excluded_is_up, excludes_maintenance, measured_time
 from shared.terms import Terms
 from shared.time import HOUR, Instant, format_instant, parse_instant
 
@@ -162,7 +163,7 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         figures = period_figures(view, credit.period)
         down_ms, shown_from, shown_until = figures.down_ms, start, end
         if (uptime := version.terms.uptime) is not None:
-            measured_ms = figures.window_ms - figures.unmeasured_ms - left_out_ms(figures.excluded_ms, uptime)
+            measured_ms = measured_time(figures, excluded_is_up(uptime))
         if figures.met is not None:
             spans = availability_between(view, start, end)
             forgiven_ms = total_ms((a, b) for a, b, state in spans if state is Availability.DOWN) - down_ms
@@ -366,7 +367,7 @@ def _explain_exclusion(version: TermsVersion, notice_ms: int, took_place: bool) 
         return f"no: terms {version.version} count maintenance like any other time"
     if not took_place:
         return "no: cancelled before it began"
-    if notice_ms < rule.notice_hours * HOUR:
+    if not excludes_maintenance(rule, notice_ms):
         return f"no: announced less than {rule.notice_hours} h before"
     return "yes"
 

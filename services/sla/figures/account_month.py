@@ -25,7 +25,7 @@ from services.sla.projections.periods import has_window, month_name
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import MonthFigures, SubscriptionHistory
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.uptime import closes_at, left_out_ms, month_figures
+from services.sla.projections.uptime import closes_at, month_figures
 from shared import calendar
 from shared.errors import NotFound
 from shared.events import QuarterFigures, State
@@ -39,6 +39,7 @@ from shared.figures.account_month import (
     Uptime,
     Work,
 )
+from shared.promise_rules import excluded_is_up, measured_time
 from shared.terms import UptimeTerms
 
 _STATED: dict[TimelineState, State] = {
@@ -148,7 +149,7 @@ def _uptime(
         window_ms=figures.window_ms,
         excluded_ms=figures.excluded_ms,
         unmeasured_ms=figures.unmeasured_ms,
-        measured_ms=figures.window_ms - figures.unmeasured_ms - left_out_ms(figures.excluded_ms, promise),
+        measured_ms=measured_time(figures, excluded_is_up(promise)),
         down_ms=figures.down_ms,
         uptime_percent=figures.uptime_percent,
         target_percent=str(promise.target_percent),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from datetime import date
 from decimal import Decimal
-from fractions import Fraction
 
 from msgspec import Struct
 
@@ -14,7 +13,8 @@ from services.sla.projections.findings import count_outages
 from services.sla.projections.outages import counted_downtime, find_outages, outage_credit, terms_of_outage
 from services.sla.projections.periods import period_bounds
 from services.sla.projections.spans import join_equal
-from services.sla.projections.uptime import Shortfall, left_out_ms, shortfall_credit
+from services.sla.projections.uptime import Shortfall, shortfall_credit
+from shared.promise_rules import allowed_downtime, excluded_is_up, measured_time
 from shared.terms import Exact, PerDay, Tiers, UptimeTerms
 from shared.time import HOUR, MINUTE
 
@@ -35,7 +35,7 @@ class Closing(Struct, frozen=True):
 
     def allowed_ms(self, percent: Decimal) -> int:
         """The most downtime with which the uptime is not below `percent`."""
-        return self.measured_ms * (100 - Fraction(percent)) // 100
+        return allowed_downtime(self.measured_ms, percent) // 1
 
     def credits(self, view: SubscriptionView) -> list[CreditAmount]:
         """What the period's downtime earns at the prices of a subscription."""
@@ -73,7 +73,7 @@ class Scenarios:
         return Closing(
             until,
             self._month,
-            judged.window_ms - judged.unmeasured_ms - left_out_ms(judged.excluded_ms, self.promise),
+            measured_time(judged, excluded_is_up(self.promise)),
             clip(down, self._start, self._end),
             shortfall,
             [each for each in findings.long_outages if clip(each, self._start, self._end)],

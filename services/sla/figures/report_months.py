@@ -17,9 +17,9 @@ from services.sla.projections.outages import outage_period
 from services.sla.projections.periods import has_window, month_name
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import SubscriptionHistory, daily_rate
-from services.sla.projections.uptime import left_out_ms
 from shared import calendar
 from shared.money import round_half_up
+from shared.promise_rules import excluded_is_up, measured_time
 
 _TICKETS_AT_ONCE = 1_000
 
@@ -77,7 +77,7 @@ def _add_uptime(months: Months, view: SubscriptionView, present: date) -> None:
         if promise is None or not judged.window_ms:
             continue  # its promise, its targets or its service were taken away after it was closed
         tally = months[month]
-        measured_ms = figures.window_ms - figures.unmeasured_ms - left_out_ms(figures.excluded_ms, promise)
+        measured_ms = measured_time(figures, excluded_is_up(promise))
         add_count(tally.measured_ms, f"{promise.target_percent.normalize():f}", measured_ms)
         tally.down_ms += figures.down_ms
         if figures.uptime_percent is not None:

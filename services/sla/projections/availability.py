@@ -27,6 +27,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from services.sla.projections.terms import TermsVersion, TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline, TimelineSpan, TimelineState, spans_between
 from shared import calendar
+from shared.promise_rules import terms_of_month, terms_of_quarter
 from shared.time import HOUR
 
 _NO_TIMELINE = Timeline()
@@ -139,16 +140,15 @@ class SubscriptionView(Struct, frozen=True):
 
     def terms_of(self, month: date) -> TermsVersion:
         """The terms that apply to a month: those of its first day in service, or of its quarter's."""
-        return self.quarter_terms(month) or self.terms_on(self.first_day(month))
+        has_quarters = (self.cache.get(TermsUse) or self.uses).quarters
+        return terms_of_month(self.terms_on, month, self.subscription.starts_on, has_quarters)
 
     def quarter_terms(self, month: date) -> TermsVersion | None:
         """The terms of the month's quarter if that is judged as a whole, which its first day in service
         decides; else None."""
         if not (self.cache.get(TermsUse) or self.uses).quarters:  # every month asks, so a call is saved
             return None
-        version = self.terms_on(self.first_day(calendar.quarter_of(month)))
-        uptime = version.terms.uptime
-        return version if uptime is not None and uptime.period == "quarter" else None
+        return terms_of_quarter(self.terms_on, month, self.subscription.starts_on)
 
     @property
     def uses(self) -> TermsUse:

@@ -15,6 +15,7 @@ from services.sla.projections.subscriptions import daily_rate, term_days
 from services.sla.projections.terms import TermsVersion
 from shared import calendar
 from shared.money import Amount, format_amount, round_half_up
+from shared.promise_rules import started_days as started_days
 from shared.terms import BUILT_IN, CreditTerms, Exact
 from shared.time import DAY
 
@@ -39,11 +40,6 @@ def total_ms(spans: Iterable[DownSpan]) -> int:
 def clip(spans: Iterable[DownSpan], start: int, end: int) -> list[DownSpan]:
     """The parts of `spans` inside [start, end)."""
     return [(max(a, start), min(b, end)) for a, b in spans if a < end and b > start]
-
-
-def started_days(down_ms: int) -> int:
-    """How many periods of 24 hours have begun in `down_ms`."""
-    return -(-down_ms // DAY)
 
 
 def by_started_day(view: SubscriptionView, spans: list[DownSpan]) -> tuple[Fraction, list[dict[str, Any]]]:

@@ -12,6 +12,7 @@ from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.terms import TermsVersion
 from services.sla.projections.timeline import Timeline, maintenance_ends
 from shared import calendar
+from shared.promise_rules import excludes_maintenance
 from shared.terms import Maintenance
 from shared.time import HOUR
 
@@ -44,7 +45,7 @@ def excluded_time(
         notice_ms = maintenance.starts_at - maintenance.announced_at
         for month, since, until in _by_month(begins, ends, zone):
             rule = maintenance_rule(terms_of(month))
-            if rule.excluded and notice_ms >= rule.notice_hours * HOUR:
+            if excludes_maintenance(rule, notice_ms):
                 excluded.append((since, until))
     return merge_overlaps(excluded)
 

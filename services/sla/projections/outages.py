@@ -20,8 +20,9 @@ from services.sla.projections.credit_amounts import (
 )
 from services.sla.projections.terms import TermsVersion
 from shared import calendar
+from shared.promise_rules import counted_length, is_long_outage
 from shared.terms import Exact
-from shared.time import HOUR, MINUTE, Instant, format_instant
+from shared.time import HOUR, Instant, format_instant
 
 
 class Outage(Struct, frozen=True):
@@ -89,11 +90,7 @@ def counted_downtime(view: SubscriptionView, down_spans: list[DownSpan]) -> list
     uptime = terms_of_outage(view, down_spans[0][0]).terms.uptime
     if uptime is None or not (uptime.min_outage_minutes or uptime.step_minutes):
         return down_spans
-    left_ms = total_ms(down_spans)
-    if left_ms < uptime.min_outage_minutes * MINUTE:
-        return []
-    if uptime.step_minutes:
-        left_ms -= left_ms % (uptime.step_minutes * MINUTE)
+    left_ms = counted_length(total_ms(down_spans), uptime)
     counted = []
     for start, end in down_spans:
         if left_ms > 0:
@@ -105,7 +102,7 @@ def counted_downtime(view: SubscriptionView, down_spans: list[DownSpan]) -> list
 def is_long(view: SubscriptionView, down_spans: list[DownSpan]) -> bool:
     """Whether an outage is longer than the terms of the day on which it began allow without credit."""
     rule = terms_of_outage(view, down_spans[0][0]).terms.outage
-    return rule is not None and total_ms(down_spans) > rule.longer_than_hours * HOUR
+    return is_long_outage(total_ms(down_spans), rule)
 
 
 def terms_of_outage(view: SubscriptionView, start: int) -> TermsVersion:

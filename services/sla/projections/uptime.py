@@ -35,6 +35,8 @@ from services.sla.projections.periods import ends_quarter, has_window, period_bo
 from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, daily_rate, twelfth_rate
 from shared import calendar
 from shared.events import QuarterFigures
+from shared.promise_rules import excluded_is_up, lowest_tier, measured_time, reaches_uptime
+from shared.promise_rules import left_out_ms as left_out_ms
 from shared.terms import Exact, PerDay, Tiers, UptimeTerms
 from shared.time import HOUR, MINUTE
 
@@ -76,14 +78,8 @@ def _figures(spans: list[Span], start: int, end: int, uptime: UptimeTerms) -> _F
     if measured_ms:
         up_ms = measured_ms - down_ms
         percent = format_percent(up_ms, measured_ms)
-        numerator, denominator = uptime.target_percent.as_integer_ratio()
-        met = up_ms * 100 * denominator >= measured_ms * numerator
+        met = reaches_uptime(measured_ms, down_ms, uptime.target_percent)
     return window_ms, excluded_ms, unmeasured_ms, down_ms, percent, met
-
-
-def left_out_ms(excluded_ms: int, uptime: UptimeTerms) -> int:
-    """How much of the excluded maintenance is left out of the measured time: none where it counts as up."""
-    return 0 if uptime.maintenance.counts_as_up else excluded_ms
 
 
 def format_percent(up_ms: int, measured_ms: int) -> str:
@@ -139,7 +135,7 @@ def month_shortfall(
     counted = [span for span in down_spans if span not in in_long_outages]
     calculation: dict[str, Any] = {
         "rule": rule.__struct_config__.tag,
-        "measured_ms": judged.window_ms - judged.unmeasured_ms - left_out_ms(judged.excluded_ms, uptime),
+        "measured_ms": measured_time(judged, excluded_is_up(uptime)),
         "down_ms": judged.down_ms,
         "in_longer_cuts_ms": total_ms(in_long_outages),
         "counted_ms": total_ms(counted),
@@ -178,8 +174,7 @@ def _by_tier(
 ) -> tuple[Fraction, dict[str, Any]]:
     """A percentage of the period's fee, or hours of it, by the lowest tier that the uptime reached."""
     up_ms = measured_ms - down_ms
-    reached = [tier for tier in rule.tiers if up_ms * 100 < measured_ms * Fraction(tier.below_percent)]
-    lowest = min(reached, key=lambda tier: tier.below_percent, default=None)
+    lowest = lowest_tier(rule, measured_ms, down_ms)
     calculation = {
         "uptime_without_longer_cuts_percent": format_percent(up_ms, measured_ms),
         "below_percent": str(lowest.below_percent) if lowest else None,

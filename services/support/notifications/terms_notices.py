@@ -21,7 +21,6 @@ from services.support.tables import notifications, subscriptions, terms
 from shared.database import read_transaction
 from shared.events import TermsNoticeDue
 from shared.terms import BUILT_IN, Terms
-from shared.terms_versions import TermsVersion
 
 _LOOK_EVERY_S = 1.0
 
@@ -76,7 +75,8 @@ def find_notice(connection: Connection, event: TermsNoticeDue, today: date) -> T
 
 def _find_terms(connection: Connection, event: TermsNoticeDue, today: date) -> tuple[Terms, Terms | None]:
     """The announced terms, and those that would apply on their first day without them."""
-    accepted = accepted_terms(connection).accepted
+    versions = accepted_terms(connection)
+    accepted = versions.accepted
     same = [one for one in accepted if (one.version, one.effective_on) == (event.version, event.effective_on)]
     c = terms.c
     dates = (
@@ -85,17 +85,12 @@ def _find_terms(connection: Connection, event: TermsNoticeDue, today: date) -> t
     if any(event.effective_on < day <= today for day in dates):
         raise ObsoleteNotification("newer terms are in force")
     if same:  # of a version that was published again, the last counts, and is news as a whole
-        return same[-1].terms, _in_force(accepted[: same[0].number - 1], event.effective_on)
+        return same[-1].terms, versions.before(same[0].number).on(event.effective_on).terms
     # The journal has accepted terms that are not accepted here, as when their record is gone from the topic.
     published = select(c.document).filter_by(version=event.version, effective_on=event.effective_on)
     if (document := connection.scalar(published)) is None:
         raise TermsUnknown
     return msgspec.json.decode(document, type=Terms), None
-
-
-def _in_force(accepted: list[TermsVersion], day: date) -> Terms:
-    begun = [one for one in accepted if one.effective_on <= day]
-    return max(begun, key=lambda one: (one.effective_on, one.number)).terms if begun else BUILT_IN
 
 
 class NoticeGate:
