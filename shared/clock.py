@@ -13,3 +13,8 @@ Clock = Callable[[], Instant]
 def wall_clock() -> Instant:
     """Now, in ms since the epoch."""
     return Instant(time.time_ns() // 1_000_000)
+
+
+def fixed_clock(at: int) -> Clock:
+    """A clock that stands still at `at` (ms)."""
+    return lambda: Instant(at)

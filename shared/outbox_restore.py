@@ -10,12 +10,25 @@ offsets, and the database would never consume those.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 
-from sqlalchemy import Connection, Table, insert, select, update
+from sqlalchemy import Connection, Engine, Table, insert, select, update
 
 from shared.consumer_offsets import partition_name, read_offsets
-from shared.database import lock_name, upsert
+from shared.database import (
+    PUBLISHING,
+    DatabaseConfig,
+    allow_long_transaction,
+    is_pooled,
+    lock_database_file,
+    lock_name,
+    migrate,
+    open_engine,
+    translate_database_errors,
+    try_lock,
+    upsert,
+)
 from shared.event_outbox import EventOutbox
 from shared.kafka import partition_offsets
 from shared.kafka_permissions import ACCESS
@@ -102,3 +115,27 @@ def advance_counter(connection: Connection, counters: Table, name: str, used: It
 def describe_restored(outbox: EventOutbox, what: str, again: int) -> str:
     """A line of the report for people."""
     return f"{outbox.topic.name}: {what}, {again} events to be published again"
+
+
+@contextmanager
+def open_stopped_database(url: str, database: DatabaseConfig) -> Iterator[Engine]:
+    """Opens and migrates the database of a stopped service. Raises NotAligned if it still runs."""
+    engine = open_engine(url, database)
+    try:
+        migrate(engine, database)
+        with (
+            translate_database_errors(database),
+            lock_database_file(engine, database),
+            engine.connect() as connection,
+        ):
+            if not try_lock(connection, PUBLISHING):
+                raise NotAligned(
+                    f"The {database.name} service still uses this database: stop all its instances."
+                )
+            if is_pooled(connection):
+                allow_long_transaction(connection)  # there the lock ends with the transaction
+            else:
+                connection.commit()
+            yield engine
+    finally:
+        engine.dispose()

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 
 import structlog
 from sqlalchemy import Connection, Engine, insert, select
@@ -33,7 +34,15 @@ from services.billing.restored_events import book_restored_events
 from services.billing.settings import BillingSettings
 from services.billing.statements.emails.switches import skip_after_restore
 from services.billing.subscriptions import find_held_subscriptions
-from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, positions, subscriptions, terms_records
+from services.billing.tables import (
+    BILLING_DATABASE,
+    CREDIT_OUTBOX,
+    EVENT_OUTBOX,
+    positions,
+    subscriptions,
+    terms_records,
+)
+from shared.clock import wall_clock
 from shared.cloudevents import Origin
 from shared.codec import Undecodable, decode_credit
 from shared.consumer_offsets import partition_name, read_offsets
@@ -45,6 +54,7 @@ from shared.outbox_restore import (
     NotAligned,
     check_consumed,
     describe_restored,
+    open_stopped_database,
     publish_again,
     store_event,
     take_lost_events,
@@ -79,6 +89,13 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSett
         for outbox in _OUTBOXES:
             compare_with_log(kafka, engine, outbox, clock)
     _catch_up(kafka, engine, settings, clock)
+
+
+def align_stopped(kafka: KafkaSettings, home: Path, last_invoice: str | None) -> list[str]:
+    """`restore_database` for `garant archive align`, on the database that the settings name."""
+    settings = BillingSettings()
+    with open_stopped_database(settings.engine_url(home), BILLING_DATABASE) as engine:
+        return restore_database(kafka, engine, settings, last_invoice, wall_clock)
 
 
 def restore_database(

@@ -8,14 +8,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from pathlib import Path
 
 import structlog
 from sqlalchemy import Connection, Engine, select
 
-from services.support.tables import EVENT_OUTBOX, counters, positions, tickets
+from services.support.settings import SupportSettings
+from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, counters, positions, tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, insert_ticket, record_event
+from shared.clock import wall_clock
 from shared.database import Clock, read_transaction, write_transaction
 from shared.events import TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
 from shared.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
@@ -23,6 +26,7 @@ from shared.outbox_restore import (
     advance_counter,
     check_consumed,
     describe_restored,
+    open_stopped_database,
     publish_again,
     read_counter,
     store_event,
@@ -48,6 +52,13 @@ def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None
         report = restore_database(kafka, engine, clock, publishes_again=False)
         log.warning("support.database.restored", report=report)
         compare_with_log(kafka, engine, EVENT_OUTBOX, clock)
+
+
+def align_stopped(kafka: KafkaSettings, home: Path) -> list[str]:
+    """`restore_database` for `garant archive align`, on the database that the settings name."""
+    settings = SupportSettings()
+    with open_stopped_database(settings.engine_url(home), SUPPORT_DATABASE) as engine:
+        return restore_database(kafka, engine, wall_clock)
 
 
 def restore_database(

@@ -13,16 +13,14 @@ from msgspec import Struct, convert
 from sqlalchemy import Engine
 
 from cli.local.demo.probe_history import Outage
-from services.billing.issue_invoices import issue_through
+from services.billing import backdate
 from services.billing.parties import InvoicingRules
-from services.billing.subscriptions import record_event, set_invoice_from
 from shared.calendar import add_months, day_start, local_date, month_of
-from shared.clock import Clock
 from shared.events import SubscriptionStarted
 from shared.locale import Language
 from shared.money import parse_amount
 from shared.terms import BUILT_IN
-from shared.time import HOUR, MINUTE, Instant
+from shared.time import HOUR, MINUTE
 
 _CUSTOMERS = Path(__file__).parent / "customers.yaml"
 _INVOICED_MONTHS = 3
@@ -77,7 +75,7 @@ def start_subscriptions(billing: Engine, customers: Sequence[Customer], now_ms: 
             starts_on=starts_on,
             language=customer.language,
         )
-        record_event(billing, started, _clock(starts_on), invoice_from=add_months(this_month, 1))
+        backdate.start_subscription(billing, started, add_months(this_month, 1), _issued_at(starts_on))
 
 
 def issue_invoices(
@@ -95,15 +93,14 @@ def issue_invoices(
         outage, invoice_from = outages.get(customer.subscription.target), months[0]
         if outage is not None:
             invoice_from = add_months(month_of(local_date(outage.starts_at, BUILT_IN.zone)), 1)
-        set_invoice_from(billing, customer.account, invoice_from, _clock(months[0]))
+        backdate.begin_invoicing(billing, customer.account, invoice_from, _issued_at(months[0]))
     accounts = {customer.account for customer in customers}
     for month in months:
-        if _clock(month)() > now_ms:
+        if _issued_at(month) > now_ms:
             return  # the service issues them itself
-        issue_through(billing, month, rules, _clock(month), accounts.__contains__)
+        backdate.issue_invoices(billing, rules, accounts, month, _issued_at(month))
 
 
-def _clock(day: date) -> Clock:
-    """A clock that stands at the hour at which invoices of `day` are issued."""
-    at = Instant(day_start(day, BUILT_IN.zone) + _ISSUED_AFTER)
-    return lambda: at
+def _issued_at(day: date) -> int:
+    """When the invoices of `day` are issued (ms)."""
+    return day_start(day, BUILT_IN.zone) + _ISSUED_AFTER

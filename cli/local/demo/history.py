@@ -33,14 +33,14 @@ from cli.local.demo.wait import DemoFailed, wait_until
 from cli.local.find_broker import find_kafka
 from cli.local.settings import LocalSettings
 from cli.publish import publish_events
+from services.billing.backdate import open_database as open_billing
 from services.billing.settings import BillingSettings
-from services.billing.tables import BILLING_DATABASE
+from services.support.backdate import open_database as open_support
 from services.support.settings import SupportSettings
-from services.support.tables import SUPPORT_DATABASE
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import day_start, local_date
+from shared.clock import wall_clock
 from shared.codec import decode_entry, decode_event
-from shared.database import open_engine, wall_clock
 from shared.events import TargetsObserved, TargetStateChanged
 from shared.kafka import open_reader, read_topic
 from shared.private_files import home_folder
@@ -75,11 +75,11 @@ def create_history(now_ms: int) -> None:
     # Subscriptions start only now, so that each month is complete when it is computed.
     _wait_for_journal(kafka, now_ms // HOUR * HOUR)
     billing_settings, support_settings = BillingSettings(), SupportSettings()
-    billing = open_engine(billing_settings.engine_url(home), BILLING_DATABASE)
+    billing = open_billing(billing_settings, home)
     start_subscriptions(billing, customers, now_ms)
     accounts = {customer.account for customer in customers}
     wait_until(lambda: accounts <= _known_accounts(), "Support has not seen the subscriptions", _WAIT_S)
-    support = open_engine(support_settings.engine_url(home), SUPPORT_DATABASE)
+    support = open_support(support_settings, home)
     people = {
         person: f"{name} <{customer.email(person)}>"
         for customer in customers

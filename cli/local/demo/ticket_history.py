@@ -18,16 +18,11 @@ from sqlalchemy import Engine
 from cli.local.demo.probe_history import Outage
 from cli.local.mail_server import AUTHSERV_ID
 from services.sla.projections.support_hours import SupportHours
-from services.support.email.mailbox import FetchedEmail
-from services.support.inbox.ingest_email import NO_UID, ingest_email
+from services.support import backdate
 from services.support.settings import SupportSettings
-from services.support.tickets.replies import answer_ticket
-from services.support.tickets.ticket_commands import log_work
-from services.support.tickets.ticket_events import lock_ticket, record_event
 from shared import events
 from shared.author import set_author
 from shared.calendar import day_start, local_date
-from shared.database import Clock, write_transaction
 from shared.terms import BUILT_IN, BUILT_IN_SUPPORT
 from shared.time import HOUR, MINUTE, SECOND, Instant
 
@@ -102,7 +97,7 @@ def _create_ticket(
     engine: Engine, settings: SupportSettings, ticket: Ticket, sender: str, received_at: int
 ) -> None:
     opening = _write_email(settings, ticket, sender, ticket.text, received_at)
-    id = _receive(engine, settings, opening, received_at)
+    id = backdate.receive_email(engine, settings, opening.as_bytes(), received_at)
     if id is None:
         return  # it waits for a person
     last = received_at
@@ -110,37 +105,14 @@ def _create_ticket(
         last = received_at + message.after * MINUTE
         if message.by is None:
             reply = _write_email(settings, ticket, sender, message.text, last, str(opening["Message-ID"]))
-            _receive(engine, settings, reply, last)
+            backdate.receive_email(engine, settings, reply.as_bytes(), last)
         else:
             set_author(message.by)
-            with write_transaction(engine) as connection:
-                answer_ticket(connection, settings, id, message.text, _clock(last))
+            backdate.reply(engine, settings, id, message.text, last)
     set_author(next((one.by for one in ticket.thread if one.by), None))
-    _finish(engine, ticket, id, last)
-    set_author(None)
-
-
-def _finish(engine: Engine, ticket: Ticket, id: str, last: int) -> None:
-    """Records the kind, the work and the end of a ticket, after its last email."""
     at = Instant(last + (_CLOSED_AFTER if ticket.state == "closed" else SECOND))
-    with write_transaction(engine) as connection:
-        account = lock_ticket(connection, id).account
-        if ticket.kind != "unclassified":
-            record_event(connection, events.TicketClassified(account, id, ticket.kind, at), _clock(at))
-        if ticket.work:
-            log_work(connection, id, None, ticket.work, at, _clock(at))
-        if ticket.state == "closed":
-            record_event(connection, events.TicketClosed(account, id, at), _clock(at))
-        elif ticket.state == "withdrawn":
-            record_event(connection, events.TicketWithdrawn(account, id, at), _clock(at))
-
-
-def _receive(engine: Engine, settings: SupportSettings, email: EmailMessage, at: int) -> str | None:
-    """Has support ingest the email as if its mail server had received it at `at`. Returns its ticket."""
-    raw = email.as_bytes()
-    fetched = FetchedEmail(0, NO_UID, Instant(at), len(raw), raw)
-    handled = ingest_email(engine, settings, "history", fetched, _clock(at))
-    return handled.ticket if handled else None
+    backdate.finish_ticket(engine, id, ticket.kind, ticket.work, ticket.state, at)
+    set_author(None)
 
 
 def _write_email(
@@ -161,7 +133,3 @@ def _write_email(
         email["In-Reply-To"] = email["References"] = answers
     email.set_content(text)
     return email
-
-
-def _clock(at: int) -> Clock:
-    return lambda: Instant(at)
