@@ -14,11 +14,13 @@ from cli.audit.findings import Difference, Findings, counted
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.whole_chain import ChainOptions, check_chain
 from cli.commands.options import processes_option
+from cli.commands.typed_values import TypedValue
 from cli.format1.locations import readable_archive
 from services.sla.projections.sla_projection import JournalCorrupted
 from shared.checkout import link_docs
 from shared.codec import encode
 from shared.errors import OperatorError
+from shared.user_input.durations import read_seconds
 
 _LATEST_STATED = 20
 
@@ -27,7 +29,7 @@ _LATEST_STATED = 20
 @click.option(
     "--settle",
     "settle_s",
-    type=click.FloatRange(min=0),
+    type=TypedValue("seconds", read_seconds, is_usage_error=True),
     default=30.0,
     show_default=True,
     metavar="SECONDS",

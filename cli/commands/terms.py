@@ -17,7 +17,7 @@ from shared.errors import OperatorError
 if TYPE_CHECKING:
     from shared.events import TermsPublished
     from shared.terms import Terms
-    from shared.terms_drafts.holiday_lines import Holiday
+    from shared.user_input.holiday_lines import Holiday
 
 Value = TypeVar("Value")
 
@@ -66,11 +66,11 @@ def print_template(
     """
     from shared.calendar import add_months, month_of
     from shared.terms import BUILT_IN
-    from shared.terms_drafts.holiday_lines import date_and_hours
     from shared.terms_drafts.shapes import SHAPES, shape_terms, with_holidays
-    from shared.terms_drafts.values import read_day
     from shared.terms_drafts.zones import read_zone
     from shared.terms_zone import ask_zone
+    from shared.user_input.holiday_lines import date_and_hours
+    from shared.user_input.terms_values import read_day
     from shared.user_input.words import read_choice
 
     if years and not holidays:
@@ -100,7 +100,7 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
 
     from shared.events import terms_event
     from shared.terms import Terms
-    from shared.terms_drafts.values import read_day
+    from shared.user_input.terms_values import read_day
 
     first_day = _read_option("--effective-on", read_day, effective_on) if effective_on else None
     versions = sorted(STATUS.get("/terms", rejected=True), key=lambda one: one["state"] == "rejected")
@@ -127,7 +127,7 @@ def print_holidays(region: str, years: str | None) -> None:
     REGION is like CH-ZH, Zürich, DE-BY or France. A half day has the hours from 08:00 until it begins.
     """
     from shared.terms import BUILT_IN
-    from shared.terms_drafts.holiday_lines import format_holiday
+    from shared.user_input.holiday_lines import format_holiday
 
     for holiday, name in _list_holidays(region, years, _today(BUILT_IN.zone), "REGION"):
         click.echo(f"      - {format_holiday(holiday, name)}")

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from shared.terms import Allowances
-from shared.terms_drafts import values
+from shared.user_input import terms_values as values
 from shared.user_input.numbers import read_percent
 from shared.user_input.words import read_choice
 

@@ -10,7 +10,7 @@ from msgspec import UNSET, Struct
 from msgspec.structs import replace
 
 from shared.terms import Terms
-from shared.terms_drafts.values import format_decimal
+from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 
 CONTRADICTIONS = {

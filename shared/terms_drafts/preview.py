@@ -14,8 +14,8 @@ from shared.errors import OperatorError
 from shared.events import TermsPublished
 from shared.terms import BUILT_IN, Allowances, Interval, Plan, Terms
 from shared.terms_drafts.findings import Finding
-from shared.terms_drafts.holiday_lines import date_and_hours
 from shared.terms_drafts.traps import find_date_traps, find_traps
+from shared.user_input.holiday_lines import date_and_hours
 
 _TIMEOUT_S = 10
 _COMPARED_WHOLE = ("credit", "limit", "claim")

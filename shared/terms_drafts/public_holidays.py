@@ -14,9 +14,10 @@ import holidays
 from holidays.registry import COUNTRIES
 
 from shared.terms import WEEKDAYS, HolidayHours, Week
-from shared.terms_drafts.holiday_lines import Holiday
 from shared.user_input.countries import country_names, read_country
+from shared.user_input.dates import read_year_range
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
+from shared.user_input.holiday_lines import Holiday
 from shared.user_input.words import nearest, plain_text, word_keys
 
 YEARS_AHEAD = 2
@@ -134,11 +135,7 @@ def default_years(effective_on: date, today: date) -> range:
 
 def read_years(text: str) -> range:
     """The years in "2027" or "2027-2030". Raises UnreadableValue."""
-    if found := re.fullmatch(r"(20\d\d)(?: ?(?:-|\.\.|to|bis|à|al?) ?(20\d\d))?", plain_text(text), re.ASCII):
-        years = range(int(found[1]), int(found[2] or found[1]) + 1)
-        if 1 <= len(years) <= _YEARS_MOST:
-            return years
-    raise UnreadableValue("years", text, f"is not 1 to {_YEARS_MOST} years; write them like 2027-2030")
+    return read_year_range(text, _YEARS_MOST)
 
 
 def list_public_holidays(

@@ -23,7 +23,7 @@ from shared.terms import (
     Tiers,
     UptimeTerms,
 )
-from shared.terms_drafts.holiday_lines import Holiday
+from shared.user_input.holiday_lines import Holiday
 
 
 def _tiered(target_percent: str) -> UptimeTerms:

@@ -14,9 +14,9 @@ import yaml
 
 from shared.events import TermsPublished, TermsPublishedV2
 from shared.terms import WEEKDAYS, HolidayHours
-from shared.terms_drafts.holiday_lines import Holiday, date_and_hours, format_holiday, read_holiday
-from shared.terms_drafts.values import format_hours, read_business_hours
 from shared.user_input.errors import UnreadableValue
+from shared.user_input.holiday_lines import Holiday, date_and_hours, format_holiday, read_holiday
+from shared.user_input.terms_values import format_hours, read_business_hours
 from shared.user_input.words import clean_text
 
 _COMMENTS = {

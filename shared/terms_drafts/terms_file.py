@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable
 from functools import partial
@@ -26,16 +25,16 @@ from shared.terms import (
     Tier,
     Tiers,
 )
-from shared.terms_drafts import values
 from shared.terms_drafts.contradictions import find_contradictions, find_field_contradictions
 from shared.terms_drafts.field_forms import IF_EMPTY, LIMIT, NOTHING, NULLS, OPEN_TIME, READERS, SEVERITIES
-from shared.terms_drafts.holiday_lines import Holiday, find_order, read_holiday
 from shared.terms_drafts.not_covered import explain_key
+from shared.user_input import terms_values as values
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import UnreadableValue
+from shared.user_input.holiday_lines import Holiday, find_order, read_holiday
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.words import fold_text, read_choice
-from shared.user_input.yaml_document import TAG, Document, find_line, parse_document
+from shared.user_input.yaml_document import TAG, Document, as_written, find_line, parse_document
 from shared.user_input.yaml_text import read_file
 
 _VALUES_MOST = 150_000
@@ -60,7 +59,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
         for key, one in _as_typed(document.root).items()
         if not document.only_holds_anchors(key, fields) or _is_misplaced_section(document, key, one)
     }
-    written = yaml.load(json.dumps(defaults, default=str), yaml.BaseLoader) | written  # noqa: S506 - all text
+    written = as_written(defaults) | written
     reader = _Reader(document)
     draft = reader.read_struct(written, (TermsPublishedV2, TermsPublished), ())
     if draft is not UNSET:

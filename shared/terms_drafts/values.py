@@ -1,165 +1,35 @@
-"""The values of terms as people write them, in files and forms. Each reader raises UnreadableValue."""
+"""The names of `shared.user_input.terms_values`, for programs that import them from here."""
 
-from __future__ import annotations
-
-import re
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
-from datetime import date
-from decimal import Decimal
-
-from shared.terms import Interval
-from shared.time import DAY, HOUR, MINUTE
-from shared.user_input.dates import DateOrder, read_date
-from shared.user_input.durations import read_duration
-from shared.user_input.errors import AmbiguousValue, UnreadableValue
-from shared.user_input.numbers import find_currency, is_number, read_amount, read_decimal, read_percent
-from shared.user_input.words import fold_text, plain_text
-
-_TIME = re.compile(r"(\d\d?)(?:(?:[:.]| ?h ?)?([0-5]\d)(?::00)?)? ?(?:h|uhr|([ap])\.?m\.?)?", re.ASCII)
-_FROM = re.compile("^(?:from|von|de|dalle) ")
-_UNTIL = re.compile(" ?- ?| (?:to|until|bis|a|alle) ")
-_AND = re.compile(r" ?[,;/&+] ?| (?:and|und|et|e) ")
-_CLOSED = ("", "-", "closed", "geschlossen", "ferme", "chiuso")
-_ALLOWANCE_MOST = 9_999
-_ALL_DAY = ("24h", "24 h", "24/7")
-_BUSINESS_DAYS = re.compile(
-    r"(\d{1,4}) ?(?:bd|(?:business|working) days?|(?:arbeits|werk)tage?"
-    r"|jours? ouv(?:re|rable)s?|giorn[oi] lavorativ[oi])",
-    re.ASCII,
+from shared.user_input.terms_values import (
+    format_decimal,
+    format_hours,
+    read_allowance,
+    read_business_hours,
+    read_day,
+    read_days,
+    read_hours,
+    read_hours_of_fee,
+    read_minutes,
+    read_price,
+    read_time_of_day,
+    read_times,
+    read_whole_percent,
+    read_whole_percents,
 )
 
-
-def read_time_of_day(text: str) -> str:
-    """The "17:00" of 17.00, 17h, 17 Uhr or 5 pm."""
-    if found := _TIME.fullmatch(fold_text(plain_text(text))):
-        hour, minute, half = int(found[1]), found[2] or "00", found[3]
-        time = f"{hour % 12 + 12 * (half == 'p') if half else hour:02}:{minute}"
-        if time <= "24:00" and not (half and hour > 12):
-            return time
-    raise UnreadableValue("hours", text, "is not a time of day; write it like 08:00")
-
-
-def read_business_hours(text: str) -> tuple[Interval, ...]:
-    """The intervals in "8.00-12.00, 13h-17h"; none for a closed day."""
-    folded = fold_text(plain_text(text))
-    if folded in _CLOSED:
-        return ()
-    if folded in _ALL_DAY:
-        return (("00:00", "24:00"),)
-    unreadable = UnreadableValue("hours", text, "are not business hours; write them like 08:00-17:00")
-    intervals: list[Interval] = []
-    for part in filter(None, _AND.split(folded)):
-        typed = _UNTIL.split(_FROM.sub("", part))
-        try:
-            start, end = map(read_time_of_day, typed)
-        except ValueError:
-            raise unreadable from None
-        end = "24:00" if end == "00:00" != start else end
-        if end <= start:
-            raise UnreadableValue("hours_order", text, "must end after they begin, at 24:00 at the latest")
-        if re.match(r"[1-9](?!\d)[^ap]*$", typed[0]):  # 1-5 pm, or 8-12, 1-5, is not meant to begin at night
-            afternoon = f"{int(start[:2]) + 12}{start[2:]}"
-            if ("p" in typed[1] and afternoon < end) or (intervals and start < intervals[-1][0]):
-                raise unreadable
-        intervals.append((start, end))
-    return tuple(intervals)
-
-
-def format_hours(hours: Iterable[Sequence[str]]) -> str:
-    """Intervals as "08:00-12:00, 13:00-17:00"."""
-    return ", ".join(f"{start}-{end}" for start, end in hours)
-
-
-def read_day(text: str, order: DateOrder | None = None) -> date:
-    """A date. In ISO 8601 it may be of any year, because first terms may apply "from the beginning"."""
-    with suppress(ValueError):
-        if re.fullmatch(r"\d{4}-\d\d-\d\d", text):
-            return date.fromisoformat(text)
-    return read_date(text, order=order)
-
-
-def read_hours(text: str) -> int:
-    """A whole number of hours, from "48" or "2 days"."""
-    return _read_units(text, HOUR, "hours")
-
-
-def read_minutes(text: str) -> int:
-    """A whole number of minutes, from "540", "9 h" or "9:00"."""
-    return _read_units(text, MINUTE, "minutes")
-
-
-def _read_units(text: str, unit_ms: int, units: str) -> int:
-    count, rest = divmod(read_duration(text, unit_ms), unit_ms)
-    if rest:
-        raise UnreadableValue("number", text, f"is not a whole number of {units}; round it")
-    return count
-
-
-def read_allowance(text: str) -> str:
-    """The time for a first response, "30m", "4h" or "2bd", from "30 min", "4 hours" or "2 business days"."""
-    if found := _BUSINESS_DAYS.fullmatch(fold_text(text)):
-        return f"{int(found[1])}bd"
-    with suppress(UnreadableValue):
-        minutes, rest = divmod(read_duration(text), MINUTE)
-        count, unit = (minutes, "m") if minutes % 60 else (minutes // 60, "h")
-        # A day could be a business day or 24 business hours.
-        if (
-            not rest
-            and count <= _ALLOWANCE_MOST
-            and not re.search(r"\d ?[dtjgw]|\d ?se[mt]", fold_text(text))
-        ):
-            return f"{count}{unit}"
-    raise UnreadableValue(
-        "duration", text, "is not minutes, hours or business days; write it like 30m, 4h or 2bd"
-    )
-
-
-def read_days(text: str) -> int:
-    """A whole number of calendar days, from "30", "30 days" or "2 weeks"."""
-    try:
-        return _read_units(re.sub(r"(?i)calendar |kalender", "", text), DAY, "days")
-    except UnreadableValue:
-        raise UnreadableValue("number", text, "is not whole calendar days; write it like 30") from None
-
-
-def read_hours_of_fee(text: str) -> Decimal:
-    """The hours in "10", "1.5 h" or "3 days"."""
-    if is_number(text):
-        return read_decimal(text)
-    return Decimal(format_decimal(round(Decimal(read_duration(text, HOUR)) / HOUR, 9)))
-
-
-def read_times(text: str) -> Decimal:
-    """The 10 of "10x" or "10 times"."""
-    return read_decimal(re.sub(r"(?i)^[x×] ?| ?(?:[x×]|times|-?fach|mal|fois|volte)$", "", text))
-
-
-def read_whole_percent(text: str) -> int:
-    """The 75 of "75 %"."""
-    percent = read_percent(text)
-    if percent != int(percent):
-        raise UnreadableValue("number", text, "is not a whole percentage; write it like 75")
-    return int(percent)
-
-
-def read_whole_percents(text: str) -> list[int]:
-    """The percentages in "75 %, 90 %, 100 %"."""
-    if found := re.search(r"(?<![\d,])(\d+),(\d)(?![\d,])", text):  # 87,5 is hardly 87 and 5
-        raise UnreadableValue("number", found[0], "is not a whole percentage; write it like 75")
-    return [read_whole_percent(one) for one in re.split(r"[\s,;/%]+", text) if one]
-
-
-def read_price(text: str) -> Decimal:
-    """The price of an hour of support. It counts in each subscription's currency, so any may be named."""
-    try:
-        return read_decimal(text)
-    except AmbiguousValue:
-        raise
-    except UnreadableValue:
-        return Decimal(read_amount(text, find_currency(text))) / 100
-
-
-def format_decimal(value: Decimal) -> str:
-    """A number without needless zeros, which could make it look like 1.000."""
-    return f"{value.normalize():f}"
+__all__ = [
+    "format_decimal",
+    "format_hours",
+    "read_allowance",
+    "read_business_hours",
+    "read_day",
+    "read_days",
+    "read_hours",
+    "read_hours_of_fee",
+    "read_minutes",
+    "read_price",
+    "read_time_of_day",
+    "read_times",
+    "read_whole_percent",
+    "read_whole_percents",
+]

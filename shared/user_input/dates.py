@@ -209,3 +209,12 @@ def _read_names() -> tuple[dict[str, int], frozenset[str]]:
                 months[fold_text(name).rstrip(".")] = number
             weekdays |= {fold_text(one).rstrip(".") for one in get_day_names(width, locale=language).values()}
     return months, frozenset(weekdays)
+
+
+def read_year_range(text: str, most: int) -> range:
+    """The years in "2027" or "2027-2030", at `most` so many. Raises UnreadableValue."""
+    if found := re.fullmatch(r"(20\d\d)(?: ?(?:-|\.\.|to|bis|à|al?) ?(20\d\d))?", plain_text(text), re.ASCII):
+        years = range(int(found[1]), int(found[2] or found[1]) + 1)
+        if 1 <= len(years) <= most:
+            return years
+    raise UnreadableValue("years", text, f"is not 1 to {most} years; write them like 2027-2030")

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from decimal import Decimal
+from math import inf
 
 from shared.time import DAY, HOUR, MINUTE, SECOND
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
@@ -51,6 +53,15 @@ def read_duration(text: str, unit_ms: int | None = None) -> int:
             raise _unreadable(text)
         total += _read_number(rest, text, "") * unit
     return round(total)
+
+
+def read_seconds(text: str) -> float:
+    """A duration in seconds, for options that scripts fill in: 1.500 and 1e3 are read as a program means
+    them. Raises UnreadableValue."""
+    with suppress(ValueError):
+        if 0 <= float(text) * SECOND < inf:
+            return float(text)
+    return read_duration(text, SECOND) / SECOND
 
 
 def _read_number(number: str, text: str, unit: str) -> Decimal:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 import yaml
@@ -213,3 +215,13 @@ def format_path(path: Sequence[str | int]) -> str:
     for step in path:
         text += f"[{step}]" if isinstance(step, int) else f".{step[:60]}" if text else step[:60]
     return text
+
+
+def as_written(values: Mapping[str, object]) -> dict[str, Any]:
+    """`values` with each scalar as the text that a file would have for it."""
+    return dict(yaml.load(json.dumps(values, default=str), yaml.BaseLoader))  # noqa: S506 - all text
+
+
+def read_bundled(path: Path) -> Any:
+    """The values of a file that ships with Garant, and so needs none of the checks of `parse_document`."""
+    return yaml.safe_load(path.read_bytes())

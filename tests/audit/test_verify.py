@@ -173,7 +173,9 @@ def test_a_credit_in_quarantine_is_missing_until_a_person_has_decided(
 @pytest.mark.usefixtures("journalled")
 def test_what_follows_from_young_entries_is_not_missed_yet(billing: Engine) -> None:
     assert len(differences()) == len(EMITTED) + 2
-    assert differences("--settle", "3600") == {}
+    assert differences("--settle", "3600") == differences("--settle", "1 h") == {}
+    for wrong in ("-1", "nan", "inf"):
+        assert "Invalid value for '--settle'" in verify("--settle", wrong).stderr
 
 
 @pytest.mark.usefixtures("journalled")
@@ -192,9 +194,29 @@ def test_differences_are_explained_and_known_ones_are_left_out(
     assert verify("--known", str(known)).exit_code == 0
 
 
+ADVICE_WITHOUT_COMMAND = {
+    "missing-state": "correct the downtime: docs/how-to/verify.md",
+    "missing-event": "publish everything again: docs/how-to/verify.md",
+    "unexpected-entry": "Do not pay it",
+    "changed-entry": "compare it with its backup",
+    "unbooked-billing-event": "compare it with its backup",
+    "unpublished-entry": "compare it with its backup",
+    "repeated-deduction": "Delete the copies",
+    "unpaid-credit": "Pay the balance out",
+}
+
+
 @pytest.mark.parametrize("kind", WHAT_TO_DO)
 def test_an_advised_command_has_every_argument_that_it_needs(kind: str) -> None:
-    for words in re.findall(r": garant (.+?)\.?$", WHAT_TO_DO[kind]):
+    advice = WHAT_TO_DO[kind]
+    commands = re.findall(r"garant (.+?)(?:`|\.?$)", advice)
+    assert len(commands) == advice.count("garant ")
+    assert bool(commands) == (kind not in ADVICE_WITHOUT_COMMAND)
+    if not commands:
+        assert ADVICE_WITHOUT_COMMAND[kind] in advice
+    for step, page in re.findall(r"(\w+ \w+ \w+): docs/(\S+)", advice):
+        assert step in (DOCS / page).read_text().lower()
+    for words in commands:
         command, arguments = app, words.replace("AMOUNT", "1.00").split()
         while isinstance(command, Group):
             command = command.get_command(Context(command), arguments.pop(0))

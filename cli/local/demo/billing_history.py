@@ -8,7 +8,6 @@ from datetime import date
 from pathlib import Path
 from typing import Literal
 
-import yaml
 from msgspec import Struct, convert
 from sqlalchemy import Engine
 
@@ -21,6 +20,7 @@ from shared.locale import Language
 from shared.money import parse_amount
 from shared.terms import BUILT_IN
 from shared.time import HOUR, MINUTE
+from shared.user_input.yaml_document import read_bundled
 
 _CUSTOMERS = Path(__file__).parent / "customers.yaml"
 _INVOICED_MONTHS = 3
@@ -55,7 +55,7 @@ class Customer(Struct, frozen=True, forbid_unknown_fields=True):
 
 def read_customers() -> tuple[Customer, ...]:
     """The made-up customers."""
-    return convert(yaml.safe_load(_CUSTOMERS.read_text()), tuple[Customer, ...])
+    return convert(read_bundled(_CUSTOMERS), tuple[Customer, ...])
 
 
 def start_subscriptions(billing: Engine, customers: Sequence[Customer], now_ms: int) -> None:

@@ -12,7 +12,6 @@ from datetime import timedelta
 from pathlib import Path
 
 import click
-import yaml
 
 from cli.local.demo.billing_history import Customer, issue_invoices, read_customers, start_subscriptions
 from cli.local.demo.claim_history import earn_credit, plan_claimed_outage, publish_plan
@@ -48,6 +47,7 @@ from shared.settings import KafkaSettings
 from shared.terms import BUILT_IN
 from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from shared.topics import JOURNAL
+from shared.user_input.yaml_document import read_bundled
 
 _STATUS_PAGE = Path(__file__).parent / "status_page.yaml"
 _SOURCE = "/garant/demo"
@@ -112,7 +112,7 @@ def _known_accounts() -> set[str]:
 
 
 def _write_status_page(outages: dict[str, Outage], now_ms: int) -> None:
-    texts = yaml.safe_load(_STATUS_PAGE.read_text())
+    texts = read_bundled(_STATUS_PAGE)
     incident, maintenance = texts["incident"], texts["maintenance"]
     updates = [
         {

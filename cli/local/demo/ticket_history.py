@@ -11,7 +11,6 @@ from email.utils import format_datetime, parseaddr
 from pathlib import Path
 from typing import Literal
 
-import yaml
 from msgspec import Struct, convert
 from sqlalchemy import Engine
 
@@ -25,6 +24,7 @@ from shared.author import set_author
 from shared.calendar import day_start, local_date
 from shared.terms import BUILT_IN, BUILT_IN_SUPPORT
 from shared.time import HOUR, MINUTE, SECOND, Instant
+from shared.user_input.yaml_document import read_bundled
 
 _TICKETS = Path(__file__).parent / "tickets.yaml"
 _SATURDAY = 5
@@ -67,7 +67,7 @@ def create_tickets(
     now_ms: int,
 ) -> None:
     """Creates every ticket, the oldest first. `addresses` has that of each contact ("Name <address>")."""
-    tickets = convert(yaml.safe_load(_TICKETS.read_text()), tuple[Ticket, ...])
+    tickets = convert(read_bundled(_TICKETS), tuple[Ticket, ...])
     received = [(_received_at(ticket, outages, now_ms), ticket) for ticket in tickets]
     for received_at, ticket in sorted(received, key=lambda one: one[0]):
         sender = addresses.get(ticket.sender, ticket.sender)

@@ -42,10 +42,10 @@ from shared.money import format_amount
 from shared.terms_drafts.draft_json import DraftInvalid, read_draft
 from shared.terms_drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms_drafts.shapes import SHAPES
-from shared.terms_drafts.values import read_day
 from shared.terms_drafts.zones import list_zones
 from shared.time import format_instant
 from shared.user_input.errors import UnreadableValue
+from shared.user_input.terms_values import read_day
 
 PUBLISHERS = (Role.OPERATIONS, Role.BILLING)
 _WAIT_S = 1.0

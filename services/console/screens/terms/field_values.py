@@ -13,11 +13,11 @@ import msgspec
 
 from services.console.forms import Form
 from shared.terms import check_range
-from shared.terms_drafts import values
-from shared.terms_drafts.holiday_lines import Holiday, find_order, format_holiday, read_holiday
 from shared.time import HOUR
+from shared.user_input import terms_values as values
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
+from shared.user_input.holiday_lines import Holiday, find_order, format_holiday, read_holiday
 from shared.user_input.numbers import read_whole_number
 from shared.user_input.words import clean_text
 

@@ -17,7 +17,7 @@ from shared.api_client import RequestRefused
 from shared.locale import Locale
 from shared.terms_drafts.draft_json import Mistake
 from shared.terms_drafts.findings import MONEY, Finding
-from shared.terms_drafts.values import format_decimal
+from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 
 _NAMED_MOST = 5

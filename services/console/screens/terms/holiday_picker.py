@@ -10,9 +10,9 @@ import msgspec
 from services.console.forms import Form
 from services.console.screens.terms.terms_fields import read_week
 from shared.terms import Week
-from shared.terms_drafts.holiday_lines import date_and_hours, find_order, format_holiday, read_holiday
-from shared.terms_drafts.values import read_day
 from shared.user_input.errors import UnreadableValue
+from shared.user_input.holiday_lines import date_and_hours, find_order, format_holiday, read_holiday
+from shared.user_input.terms_values import read_day
 
 
 def add_public_holidays(form: Form, today: date, language: str) -> tuple[str, int] | None:

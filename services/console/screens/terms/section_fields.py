@@ -18,7 +18,7 @@ from services.console.screens.terms.field_values import (
     write_field,
 )
 from shared.terms import WEEKDAYS, Interval
-from shared.terms_drafts import values
+from shared.user_input import terms_values as values
 from shared.user_input.numbers import read_percent
 
 Section = dict[str, Any]

@@ -24,7 +24,7 @@ from services.console.screens.terms.section_fields import (
 )
 from shared.api_client import RequestRefused
 from shared.terms import BUILT_IN, WEEKDAYS, Plan
-from shared.terms_drafts.values import format_hours
+from shared.user_input.terms_values import format_hours
 
 __all__ = [
     "PLANS_MOST",

@@ -21,7 +21,7 @@ from shared.terms import (
     Tier,
     Tiers,
 )
-from shared.terms_drafts.values import format_decimal, format_hours
+from shared.user_input.terms_values import format_decimal, format_hours
 
 HEADINGS = {
     "uptime": "uptime",
