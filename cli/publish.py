@@ -13,6 +13,7 @@ from typing import Any
 import click
 from faststream.kafka import KafkaBroker
 
+from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
 from shared.cloudevents import event_headers
@@ -86,7 +87,7 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
     events: list[Event] = []
     left_out: set[tuple[type, str]] = set()
     drafts: list[TermsPublished] = []
-    for number, line in enumerate(lines, 1):
+    for number, line in enumerate(map(rename_event, lines), 1):
         if not line.strip():
             continue
         try:

@@ -8,7 +8,9 @@ Two installations lived through `story.py`, one on each kind of database. Each h
 | postgresql/SERVICE.sql.xz | the dumps of the databases |
 | backup.tar.xz | the folder of `garant backup write` with two cuts; the last one matches the databases |
 | answers.json.xz | what the APIs answered in the end, by service and path: "billing /invoices" |
-| sqlite/history.jsonl.xz, replayed.jsonl.xz | the journal as a replay file, and what `garant replay` printed |
+| sqlite/history.jsonl.xz, replayed.jsonl.xz | the journal as a replay file, and the output of its replay |
+
+`files/` has samples of what people wrote for it, and in `as-read.json` what it made of the YAML files.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ from cli.local.ports import free_port
 from tests.garant_up import garant_in, new_environment
 from tests.waiting import WITHIN_S, eventually
 
-ZAMMAD_SECRET = "made-up-for-the-fixture"
+ZAMMAD_SECRET = "made-up-for-the-fixture"  # noqa: S105
 _MAILBOXES = (
     *("support@garant.example", "letters@garant.example", "staff@garant.example", "anna@demo.example"),
     *("juerg@mueller.example", "zoe@mueller.example", "chloe@lac.example", "stranger@elsewhere.example"),

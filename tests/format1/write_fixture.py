@@ -30,6 +30,19 @@ _LISTS = {
     "notify": ("letters", "waiting"),
     "status": ("incidents", "hooks", "subscribers/count"),
 }
+_READ_FILES = """
+import json, pathlib, sys, msgspec
+from services.probe import config, declarations
+from services.status import configuration
+folder, read = pathlib.Path(sys.argv[1]), {}
+for file in sorted(folder.glob("agent-*.yaml")):
+    agent = config.load(file)
+    declared = [json.loads(declarations.encode(declarations.declaration(agent, t, 0))) for t in agent.targets]
+    read[file.name] = {"configuration": agent.model_dump(), "declared": declared}
+for file in sorted(folder.glob("status-*.yaml")):
+    read[file.name] = msgspec.to_builtins(configuration.load(file))
+(folder / "as-read.json").write_text(json.dumps(read) + "\\n")
+"""
 
 
 def _read_answers(old: OldRelease) -> dict[str, Any]:
@@ -111,6 +124,7 @@ def write_fixture(checkout: Path, kind: str) -> None:
         urls = {name: stack.enter_context(empty_url(kind, work)) for name in DATABASES if kind != "sqlite"}
         old = OldRelease(checkout, work, database_settings(urls))
         _keep(old, _live_through_story(old), urls, FIXTURE / kind)
+        old.python("-I", "-c", _READ_FILES, str(FIXTURE / "files"))
 
 
 if __name__ == "__main__":
