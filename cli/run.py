@@ -86,6 +86,36 @@ _add_service(
 )
 
 
+@app.command("status-public")
+@click.option(
+    "--origin",
+    required=True,
+    metavar="URL",
+    help="The status service at its GARANT_STATUS_ORIGIN_PORT, like http://10.0.0.5:28089.",
+)
+@_port_option
+@click.option(
+    "--folder",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="Serve the service's own folder of pages, instead of keeping a copy.",
+)
+def status_public(origin: str, port: int | None, folder: Path | None) -> None:
+    """Serve the status page apart from the status service.
+
+    This needs no secret. It keeps a copy of the pages in GARANT_HOME, and passes subscriptions on.
+    """
+    from services.status.public.origin_client import Origin
+    from services.status.public.settings import PublicSettings
+    from services.status.public.standalone import serve_copy, serve_folder
+
+    settings = PublicSettings() if port is None else PublicSettings(port=port)
+    _identify("status-public", traced=False)
+    if folder is None:
+        asyncio.run(serve_copy(settings, Origin(origin), HomeSettings().home))
+    else:
+        asyncio.run(serve_folder(settings, Origin(origin), folder))
+
+
 @app.command("status-web")
 @_port_option
 @click.option(
@@ -102,8 +132,8 @@ def status_web(port: int | None, workers: int, folder: Path | None) -> None:
     This needs neither Kafka nor a database, and may run beside `garant run status` for more visitors.
     """
     from services.status.page_config import load
+    from services.status.public.static_server import serve_only
     from services.status.settings import StatusSettings
-    from services.status.static_server import serve_only
 
     settings = StatusSettings()
     address = settings.public_url or load(settings.config).url

@@ -1,5 +1,5 @@
-"""The status service as a process: it reads events, writes and serves the pages, answers staff, and notifies
-subscribers, until one of these parts fails or it is asked to stop.
+"""The status service as a process: it reads events, writes the pages, answers staff, and notifies
+subscribers, until one of these parts fails or it is asked to stop. Another process serves the public.
 
 Kafka, the database and the support service may each be away, also at the start: the pages that are there are
 served, and say as of when they are true.
@@ -16,6 +16,7 @@ from pathlib import Path
 import structlog
 from sqlalchemy import Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
+from starlette.types import ASGIApp
 
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
@@ -32,18 +33,19 @@ from services.status.figures.follow_journal import follow_journal
 from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
 from services.status.maintenance_api import maintenance_routes
-from services.status.page_cache import PageCache
+from services.status.origin import PageFeed, serve_origin
 from services.status.page_config import PageConfig, load
 from services.status.page_writer import PageWriter
 from services.status.preview import preview_routes
-from services.status.public_server import serve_pages
+from services.status.public.listening import listen
+from services.status.public_process import run_public_process
 from services.status.publishing_turns import PublishingTurns
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
 from services.status.short_collections import short_collections
 from services.status.side_tasks import despite_faults
 from services.status.snapshot import open_projection
 from services.status.subscribers.dispatch import Dispatcher
-from services.status.subscribers.forms import PREFIXES, build_forms
+from services.status.subscribers.forms import build_forms
 from services.status.subscribers.notification_delivery import deliver_notifications
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.subscribers.webhook_delivery import deliver_calls
@@ -64,11 +66,10 @@ from shared.database import (
     open_engine,
     wall_clock,
 )
-from shared.health import Heartbeat, check_port
+from shared.health import Heartbeat, PortTaken, check_port
 from shared.http import add_portal_routes
-from shared.http_limits import limit_bodies
 from shared.private_files import make_private_folder
-from shared.service_runner import Task, run_service, serve_http
+from shared.service_runner import Task, run_service
 from shared.settings import KafkaSettings
 from shared.support_client import SupportClient
 from shared.tokens import caller_token, service_token
@@ -87,18 +88,29 @@ async def serve(
 ) -> None:
     """Runs until SIGTERM or SIGINT, or until a part fails: then its exception ends the whole process.
 
-    Raises ConfigurationInvalid, DatabaseUnusable, PortTaken.
+    Raises ConfigurationInvalid, DatabaseUnusable, PortTaken, PublicProcessFailed.
     """
     config = load(settings.config)
     config = config.model_copy(update={"url": config.url or settings.public_url})
-    check_port(settings.host, settings.port, "GARANT_STATUS_PORT")
-    check_port(settings.api_host, settings.api_port, "GARANT_STATUS_API_PORT")
+    _check_ports(settings)
     await asyncio.to_thread(make_private_folder, home)
     await asyncio.to_thread(settings.folder_path(home).mkdir, parents=True, exist_ok=True)
     engine = open_engine(settings.engine_url(home), DATABASE)
     with lock_database_file(engine, DATABASE), short_collections():
         await _run(settings, config, kafka, engine, home, clock)
     engine.dispose()
+
+
+def _check_ports(settings: StatusSettings) -> None:
+    if settings.origin_port is None:
+        check_port(settings.host, settings.port, "GARANT_STATUS_PORT")
+    check_port(settings.api_host, settings.api_port, "GARANT_STATUS_API_PORT")
+    if settings.origin_port == settings.api_port:
+        raise PortTaken(
+            "GARANT_STATUS_ORIGIN_PORT is the port of the staff's API. Choose another, like 28089."
+        )
+    if settings.origin_port is not None:
+        check_port(settings.api_host, settings.origin_port, "GARANT_STATUS_ORIGIN_PORT")
 
 
 async def _run(
@@ -178,7 +190,7 @@ async def _run(
         "GARANT_STATUS_SUPPORT",
     )
     forms = build_forms(engine, lambda: writer.site, clock)
-    pages = PageCache(folder, secure=config.url.startswith("https://"))
+    feed = PageFeed(folder, lambda: writer.has_page)
 
     async def with_database(name: str, part: Callable[[Callable[[], None]], Task]) -> None:
         """Runs a part as soon as the database answers, and again whenever the database has failed it."""
@@ -209,16 +221,15 @@ async def _run(
         "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),
         "webhooks": partial(deliver_calls, engine, rules, clock),
     }
-    public = limit_bodies(serve_pages(pages, forms, PREFIXES))
     parts: dict[str, Task] = {
-        "pages": serve_http(public, (settings.host, settings.port)),
+        **_public_parts(settings, config.url, folder, feed, forms),
         "consumer": consumer.run(writer.request_write),
         "results": results.run(),
         "figures": follow_journal(replica, kafka, clock),
         "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),
         "report": keep_report_ready(report, clock),
-        "writer": writer.run(partial(heartbeat.beat, "writer")),
+        "writer": writer.run(partial(heartbeat.beat, "writer"), feed.note_change),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }
     until_ready = {"database": _prepare_database(engine, database_ready)}
@@ -226,6 +237,19 @@ async def _run(
         await run_service(DATABASE, api, (settings.api_host, settings.api_port), parts, None, until_ready)
     finally:
         await events.close()
+
+
+def _public_parts(
+    settings: StatusSettings, url: str, folder: Path, feed: PageFeed, forms: ASGIApp
+) -> dict[str, Task]:
+    """The origin, and the public process unless it is run separately."""
+    if settings.origin_port is not None:
+        return {"origin": serve_origin(listen(settings.api_host, settings.origin_port), feed, forms)}
+    visitors, origin = listen(settings.host, settings.port), listen("127.0.0.1", 0)
+    return {
+        "origin": serve_origin(origin, feed, forms),
+        "pages": run_public_process(visitors, folder, f"http://127.0.0.1:{origin.getsockname()[1]}", url),
+    }
 
 
 async def _prepare_database(engine: Engine, ready: asyncio.Event) -> None:

@@ -80,11 +80,12 @@ class PageWriter:
         """Whether the folder has a page that was made from all events, by this process or an earlier one."""
         return "events" in self._sources and (self._folder / "index.html").exists()
 
-    async def run(self, beat: Callable[[], None]) -> None:
+    async def run(self, beat: Callable[[], None], changed: Callable[[], None] = lambda: None) -> None:
         """Writes until it is cancelled. A folder that cannot be written is tried again; the old pages
-        stay."""
+        stay. It calls `changed` after each change of the folder."""
         pause_s = 0.0
         await self._withdraw_sla()
+        changed()
         while True:
             await self._wait(pause_s)
             beat()
@@ -99,6 +100,7 @@ class PageWriter:
                 self._report_failure(f"the pages cannot be written: {error}")
                 pause_s = RETRY_S
                 continue
+            changed()
             self.failure, pause_s = None, WRITE_EVERY_S
             if changed_at is not None:
                 metrics.WRITING_SECONDS.observe(time.monotonic() - changed_at)

@@ -39,6 +39,9 @@ class StatusSettings(ServiceSettings):
     api_host: str = "127.0.0.1"
     api_port: int = Field(default=28088, ge=1, le=65_535)
     """Of the staff's API, health and metrics: not for everybody."""
+    origin_port: int | None = Field(default=None, ge=1, le=65_535)
+    """Where `garant run status-public` finds this service, at `api_host`. None: the service starts the public
+    process itself."""
     silent_after_minutes: float = Field(default=90.0, ge=1)
     """After so long without a report the page says that the current state is unknown. Targets that are up
     report once an hour."""

@@ -1,4 +1,4 @@
-"""Keeps the garbage collector's pauses short. It stops every thread, and so the public page; with the figures
+"""Keeps the garbage collector's pauses short. It stops every thread, and so the page writer; with the figures
 of 10,000 customers a full collection would take a third of a second."""
 
 from __future__ import annotations

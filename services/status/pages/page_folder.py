@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from services.status.pages.page_files import PageFile, SiteFiles
 from services.status.pages.renderer import PageRenderer, renew_as_of
+from services.status.public.served_files import write_whole
 from services.status.site import Component, Site
 from shared.locale import Language
 
@@ -109,7 +110,7 @@ class PageFolder:
                 data = renew_as_of((self._folder / file.path).read_bytes(), site, file.language)
             except FileNotFoundError:
                 data = None
-        _write_whole(self._folder / file.path, data or file.render())
+        write_whole(self._folder / file.path, data or file.render())
         self._written[file.path] = _Written(file.shows, site.as_of)
 
     def _remove_others(self, expected: set[str]) -> list[str]:
@@ -125,14 +126,3 @@ class PageFolder:
                 (self._folder / path).parent.rmdir()
             self._written.pop(path, None)
         return sorted(others)
-
-
-def _write_whole(path: Path, data: bytes) -> None:
-    """Puts a file in place whole: nobody ever reads half a page. Raises OSError."""
-    new = path.with_name(f".{path.name}.new")
-    try:
-        new.write_bytes(data)
-    except FileNotFoundError:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        new.write_bytes(data)
-    new.replace(path)

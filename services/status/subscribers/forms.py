@@ -26,6 +26,7 @@ from starlette.types import ASGIApp
 from services.status.metrics import FORMS
 from services.status.pages.locale import LOCALES
 from services.status.pages.renderer import PageRenderer
+from services.status.public.protocol import FORM_PREFIXES
 from services.status.site import Site
 from services.status.subscribers.notifications import confirm_body
 from services.status.subscribers.subscriptions import (
@@ -44,7 +45,7 @@ from shared.time import HOUR, Instant
 
 log = structlog.get_logger()
 
-PREFIXES = tuple(f"/{language}/{what}/" for language in LANGUAGES for what in ("confirm", "unsubscribe"))
+PREFIXES = FORM_PREFIXES
 """Everything below these paths, and a POST to `/{language}/subscribe/`, is answered here."""
 
 _SOURCES_MOST = 10_000

@@ -1,0 +1,63 @@
+"""The public process: it serves a folder of pages, and passes the subscription forms on to the origin."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import socket
+import threading
+from collections.abc import Callable, Coroutine
+from concurrent.futures import Future
+from pathlib import Path
+
+import structlog
+from starlette.types import ASGIApp
+
+from services.status.public.form_relay import relay_forms
+from services.status.public.listening import serve_on
+from services.status.public.origin_client import Origin
+from services.status.public.page_cache import PageCache
+from services.status.public.protocol import FORM_PREFIXES
+from services.status.public.server import serve_pages
+from shared.http_limits import limit_bodies
+
+log = structlog.get_logger()
+
+_FORM_BYTES = 300_000
+"""Enough for a form with 3,000 components chosen, the most that the origin reads."""
+
+
+def build_app(folder: Path, origin: Origin, *, secure: bool) -> ASGIApp:
+    """What visitors reach. `secure`: the public address is https:// only."""
+    pages = serve_pages(PageCache(folder, secure=secure), relay_forms(origin), FORM_PREFIXES)
+    return limit_bodies(pages, max_bytes={"(?s).*": _FORM_BYTES})
+
+
+async def serve(listener: socket.socket, app: ASGIApp, *beside: Coroutine[object, object, object]) -> None:
+    """Serves `app` until SIGTERM or SIGINT, or until a task `beside` it ends. Raises what that raised."""
+    stop = asyncio.Event()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    log.info("status.public.started", port=listener.getsockname()[1])
+    tasks = [asyncio.create_task(one) for one in (serve_on(listener, app), stop.wait(), *beside)]
+    ended, others = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    for task in others:
+        task.cancel()
+    await asyncio.wait(tasks)
+    for task in ended:
+        task.result()
+
+
+async def in_background(work: Callable[[], object]) -> None:
+    """Like `asyncio.to_thread`, but the process does not wait for `work` when it ends."""
+    done: Future[object] = Future()
+    done.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            done.set_result(work())
+        except Exception as error:
+            done.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    await asyncio.wrap_future(done)

@@ -1,0 +1,46 @@
+"""Serves HTTP on a socket that is open already, so that one process can open it for another."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Callable
+
+import uvicorn
+from starlette.types import ASGIApp
+
+from shared.health import Server
+
+_FINISH_S = 5
+
+
+def listen(host: str, port: int) -> socket.socket:
+    """A listening socket; port 0 is any that is free. Raises OSError."""
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    listener = socket.create_server((host, port), family=family, backlog=2048)
+    # Connections inherit this. asyncio leaves it out for such a socket, and small answers would wait 40 ms.
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return listener
+
+
+async def serve_on(
+    listener: socket.socket, app: ASGIApp, end_streams: Callable[[], None] = lambda: None
+) -> None:
+    """Serves `app` until it is cancelled; then it calls `end_streams`, and finishes open requests."""
+    server = Server(
+        uvicorn.Config(
+            app,
+            log_config=None,
+            access_log=False,
+            lifespan="off",
+            server_header=False,
+            timeout_graceful_shutdown=_FINISH_S,
+        )
+    )
+    serving = asyncio.create_task(server.serve([listener]))
+    try:
+        await asyncio.shield(serving)
+    finally:
+        end_streams()
+        server.should_exit = True
+        await asyncio.wait({serving})

@@ -1,0 +1,60 @@
+"""`garant run status-web`: serves the folder of pages with several processes, and does nothing else.
+
+It needs neither broker nor database, so that it answers while both are away: for more readers than one
+process can serve, or on another machine that has the folder.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import uvicorn
+from starlette.types import ASGIApp
+
+from services.status.public.page_cache import PageCache
+from services.status.public.server import serve_pages
+from shared.errors import OperatorError
+from shared.health import check_port
+from shared.http_limits import HttpConnection, limit_bodies
+
+_FOLDER, _SECURE = "GARANT_STATUS_WEB_FOLDER", "GARANT_STATUS_WEB_SECURE"
+"""How the worker processes learn what to serve."""
+
+
+class NoPages(OperatorError):
+    """There is no such folder."""
+
+
+def application() -> ASGIApp:
+    """What a worker process serves."""
+    pages = PageCache(Path(os.environ[_FOLDER]), secure=bool(os.environ[_SECURE]))
+    return limit_bodies(serve_pages(pages))
+
+
+def serve_only(folder: Path, host: str, port: int, workers: int, *, secure: bool) -> None:
+    """Serves `folder` with `workers` processes until SIGTERM or SIGINT; one that dies is replaced.
+
+    Raises NoPages, PortTaken.
+    """
+    if not folder.is_dir():
+        raise NoPages(
+            f"There are no pages in {folder}. `garant run status` writes them; set GARANT_STATUS_FOLDER to "
+            "where it does."
+        )
+    check_port(host, port, "GARANT_STATUS_PORT")
+    os.environ |= {_FOLDER: str(folder.absolute()), _SECURE: "1" if secure else ""}
+    uvicorn.run(
+        "services.status.public.static_server:application",
+        factory=True,
+        http=HttpConnection,
+        host=host,
+        port=port,
+        workers=workers,
+        log_config=None,
+        access_log=False,
+        server_header=False,
+        lifespan="off",
+        proxy_headers=False,
+        timeout_graceful_shutdown=5,
+    )

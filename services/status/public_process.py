@@ -1,0 +1,52 @@
+"""Runs the public process as a child, where nobody runs it separately."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import structlog
+
+from shared.errors import OperatorError
+
+log = structlog.get_logger()
+
+_INHERITED = ("FORWARDED_ALLOW_IPS", "GARANT_LOG_LEVEL", "LANG", "LC_", "LD_LIBRARY_PATH", "PYTHON", "TZ")
+"""How the names of the child's variables begin. A list of secrets to leave out would miss the next one."""
+_RESTART_S = 1.0
+
+
+class PublicProcessFailed(OperatorError):
+    """The child has ended with an error."""
+
+
+async def run_public_process(listener: socket.socket, folder: Path, origin: str, public_url: str) -> None:
+    """Has `folder` served on `listener` until it is cancelled. A killed child is replaced, and visitors
+    wait for it. Raises PublicProcessFailed."""
+    arguments = (str(listener.fileno()), str(folder), origin, public_url)
+    with listener:
+        while True:
+            # A new interpreter: a fork would have this one's secrets in its memory.
+            child = await asyncio.create_subprocess_exec(
+                *(sys.executable, "-P", "-m", "services.status.public", *arguments),
+                env={name: value for name, value in os.environ.items() if name.startswith(_INHERITED)},
+                stdin=asyncio.subprocess.PIPE,
+                pass_fds=[listener.fileno()],
+                start_new_session=True,  # Ctrl-C is for the parent
+            )
+            try:
+                status = await child.wait()
+            finally:
+                with suppress(ProcessLookupError):
+                    child.terminate()
+                await child.wait()
+            if status > 0:
+                raise PublicProcessFailed(
+                    "The process that serves the public page failed: see the log above."
+                )
+            log.warning("status.public.ended", status=status)
+            await asyncio.sleep(_RESTART_S)
