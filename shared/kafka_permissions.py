@@ -105,7 +105,7 @@ ACCESSES = (
     ),
     Access(
         "status",
-        "the public status page, and what staff state about targets and terms",
+        "writing the status page, and what staff state about targets and terms",
         reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, JOURNAL),
         writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS),
         watches=(SLA_STATE,),

@@ -29,6 +29,8 @@ connections:
   # The status page's notifications, and emails with invoices.
   - {from: status, to: support, ports: [28084]}
   - {from: billing, to: support, ports: [28084]}
+  # The public pods copy the pages, and pass subscriptions on.
+  - {from: status-public, to: status, ports: [28089]}
   # The figures of monthly statements.
   - {from: billing, to: status, ports: [28088]}
   # The console calls the other services.
@@ -51,7 +53,9 @@ connections:
   - {from: archive, to: bucket, when: archive}
   - {from: status, to: webhooks}
   - {from: probe, to: targets}
-  - {from: gateway, to: status, ports: [28087], when: httpRoute}
+  - {from: gateway, to: status-public, ports: [28087], when: httpRoute}
+  # Only status pods of 0.1.0 have a port of this name: they serve the page until an upgrade has replaced them.
+  - {from: gateway, to: status, ports: [pages], when: httpRoute}
   - {from: gateway, to: billing, ports: [28083], when: httpRoute.billing}
   - {from: gateway, to: support, ports: [28084], when: httpRoute.support}
   - {from: gateway, to: status, ports: [28088], when: httpRoute.statusApi}
@@ -62,6 +66,7 @@ connections:
   - {from: monitoring, to: billing, ports: [28083], when: monitoring}
   - {from: monitoring, to: support, ports: [28084], when: monitoring}
   - {from: monitoring, to: status, ports: [28088], when: monitoring}
+  - {from: monitoring, to: status-public, ports: [28090], when: monitoring}
   - {from: monitoring, to: probe, ports: [28091], when: monitoring}
   - {from: monitoring, to: console, ports: [28085], when: monitoring.console}
   - {from: monitoring, to: portal, ports: [28086], when: monitoring.portal}
@@ -78,6 +83,7 @@ connections:
   - {from: trial-demo, to: billing, ports: [28083], when: trial}
   - {from: trial-demo, to: support, ports: [28084], when: trial}
   - {from: trial-demo, to: status, ports: [28087, 28088], when: trial}
+  - {from: trial-demo, to: status-public, ports: [28087], when: trial}
   - {from: trial-demo, to: trial-mail, ports: [28025, 28143], when: trial}
   - {from: trial-demo-start, to: kafka, when: trial}
   - {from: trial-demo-start, to: billing, ports: [28083], when: trial}

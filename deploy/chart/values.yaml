@@ -235,6 +235,20 @@ status:
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 512Mi}
+  public:
+    # -- The pods that serve the page to visitors, behind the Service `RELEASE-status-public`. 0 is status.replicas. They
+    # have the nodeSelector, tolerations and priorityClassName of status.
+    replicas: 0
+    # -- For a proxy other than the Gateway of httpRoute: let it in at port 28087.
+    extraIngress: []
+    extraEgress: []
+    podAnnotations: {}
+    # -- Empty is the nodeAffinity of status.affinity.
+    affinity: {}
+    resources:
+      # -- Also of the container `public` in the status service's pods.
+      requests: {cpu: 20m, memory: 64Mi}
+      limits: {memory: 256Mi}
 
 console:
   replicas: 1

@@ -816,63 +816,63 @@ operations:
     action: receive
     channel:
       $ref: '#/channels/probe.results'
-    summary: status (the public status page, and what staff state about targets and terms) reads probe.results
+    summary: status (writing the status page, and what staff state about targets and terms) reads probe.results
     tags:
     - name: status
   status.receive.probe.targets:
     action: receive
     channel:
       $ref: '#/channels/probe.targets'
-    summary: status (the public status page, and what staff state about targets and terms) reads probe.targets
+    summary: status (writing the status page, and what staff state about targets and terms) reads probe.targets
     tags:
     - name: status
   status.receive.uptime.changes:
     action: receive
     channel:
       $ref: '#/channels/uptime.changes'
-    summary: status (the public status page, and what staff state about targets and terms) reads uptime.changes
+    summary: status (writing the status page, and what staff state about targets and terms) reads uptime.changes
     tags:
     - name: status
   status.receive.terms.events:
     action: receive
     channel:
       $ref: '#/channels/terms.events'
-    summary: status (the public status page, and what staff state about targets and terms) reads terms.events
+    summary: status (writing the status page, and what staff state about targets and terms) reads terms.events
     tags:
     - name: status
   status.receive.sla.journal:
     action: receive
     channel:
       $ref: '#/channels/sla.journal'
-    summary: status (the public status page, and what staff state about targets and terms) reads sla.journal
+    summary: status (writing the status page, and what staff state about targets and terms) reads sla.journal
     tags:
     - name: status
   status.receive.sla.projection.state:
     action: receive
     channel:
       $ref: '#/channels/sla.projection.state'
-    summary: status (the public status page, and what staff state about targets and terms) reads sla.projection.state
+    summary: status (writing the status page, and what staff state about targets and terms) reads sla.projection.state
     tags:
     - name: status
   status.send.probe.targets:
     action: send
     channel:
       $ref: '#/channels/probe.targets'
-    summary: status (the public status page, and what staff state about targets and terms) writes probe.targets
+    summary: status (writing the status page, and what staff state about targets and terms) writes probe.targets
     tags:
     - name: status
   status.send.uptime.changes:
     action: send
     channel:
       $ref: '#/channels/uptime.changes'
-    summary: status (the public status page, and what staff state about targets and terms) writes uptime.changes
+    summary: status (writing the status page, and what staff state about targets and terms) writes uptime.changes
     tags:
     - name: status
   status.send.terms.events:
     action: send
     channel:
       $ref: '#/channels/terms.events'
-    summary: status (the public status page, and what staff state about targets and terms) writes terms.events
+    summary: status (writing the status page, and what staff state about targets and terms) writes terms.events
     tags:
     - name: status
   console.receive.probe.results:

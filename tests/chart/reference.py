@@ -29,14 +29,17 @@ chart; after a change run `.venv/bin/python -m tests.chart.reference`.
   other rules creates the new one and removes the old one. Kafka lets the new instances in when the last
   old one has left ([ADR 13](../adr/0013-one-rules-version-at-a-time.md)).
 - Agents use a changed `probe.config` within two minutes, without a restart. A changed `status.config`
-  restarts the status page. A changed Secret restarts nothing.
+  restarts the status service. A changed Secret restarts nothing.
+- Visitors of the status page reach [pods of their own](../how-to/status-page.md#on-kubernetes), which have
+  no Secret.
 - A production has a [portal](../operations/install.md#7-the-portal) only with `portal.publicUrl`.
 - A trial creates its passwords and tokens once and keeps them over upgrades.
 - `helm install` from this folder reports a symbolic link: alerts and dashboards are those of
   `deploy/observability`. A package (`helm package deploy/chart`) has the files."""
 _CONNECTIONS = """\
 The network policies allow exactly these connections. They are in `deploy/chart/connections.yaml`. `when`
-names what must be enabled. A trial has a Kafka, a database and a mail server of its own."""
+names what must be enabled. A trial has a Kafka, a database and a mail server of its own.
+Only status pods of 0.1.0 have the port `pages`: they serve visitors until an upgrade has replaced them."""
 _KEY = re.compile(r"^( *)([A-Za-z]+):")
 
 

@@ -83,7 +83,7 @@ def test_a_service_takes_every_setting_but_what_the_chart_decides(service: str) 
     for values in EVERY_VALUES:
         for _, pod in pods(render(values)):
             if component(pod) == service:
-                said |= {one["name"] for one in pod["spec"]["containers"][0]["env"]}
+                said |= {one["name"] for container in pod["spec"]["containers"] for one in container["env"]}
     free = {
         # In a trial the chart says them; what a production says itself comes after, and wins.
         *("GARANT_SUPPORT_AUTHSERV_ID", "GARANT_SUPPORT_AUTH_RESULTS_BELOW_RECEIVED", "GARANT_SUPPORT_STAFF"),
@@ -117,7 +117,7 @@ def test_a_settings_value_reaches_its_service() -> None:
 
 def test_behind_the_gateway_the_status_page_distinguishes_its_visitors() -> None:
     def allowed(values: str) -> str | None:
-        pod = next(pod for _, pod in pods(render(values)) if component(pod) == "status")
+        pod = next(pod for _, pod in pods(render(values)) if component(pod) == "status-public")
         (container,) = pod["spec"]["containers"]
         return {one["name"]: one.get("value") for one in container["env"]}.get("FORWARDED_ALLOW_IPS")
 

@@ -77,6 +77,8 @@ def test_services_budgets_and_spread_find_the_pods_of_their_component(values: st
     objects = render(values)
     made = [pod["metadata"]["labels"] for _, pod in pods(objects)]
     for one in of_kind(objects, "Service", "PodDisruptionBudget"):
+        if (one["kind"], component(one)) == ("Service", "status-public"):
+            continue  # its port's name chooses the pods: test_chart_status_public.py
         selector = one["spec"]["selector"]
         found = [labels for labels in made if matches(selector.get("matchLabels", selector), labels)]
         assert {labels["app.kubernetes.io/component"] for labels in found} == {component(one)}
@@ -88,11 +90,11 @@ def test_services_budgets_and_spread_find_the_pods_of_their_component(values: st
 @pytest.mark.parametrize("values", EVERY_VALUES)
 def test_a_service_sends_to_ports_its_pods_have(values: str) -> None:
     objects = render(values)
-    ports: dict[str, dict[str, int]] = {}
+    ports: dict[str, dict[str | int, int]] = {}
     for _, pod in pods(objects):
-        (container,) = pod["spec"]["containers"]
+        own = [one for container in pod["spec"]["containers"] for one in container.get("ports", ())]
         ports.setdefault(component(pod), {}).update(
-            {one["name"]: one["containerPort"] for one in container.get("ports", ())}
+            {one[key]: one["containerPort"] for one in own for key in ("name", "containerPort")}
         )
     for one in of_kind(objects, "Service"):
         sent = {port["targetPort"]: port["port"] for port in one["spec"]["ports"]}
@@ -120,6 +122,7 @@ def test_only_what_has_another_is_protected_from_disruption() -> None:
         "billing",
         "support",
         "status",
+        "status-public",
         "console",
         "portal",
         "probe",

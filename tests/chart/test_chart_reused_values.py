@@ -17,6 +17,7 @@ NEWER = (
     "support.mail.provider",
     "support.mail.oauth",
     "portal",
+    "status.public",
     "httpRoute.portal",
     "secrets.portal",
     "externalSecrets.keys.portal",

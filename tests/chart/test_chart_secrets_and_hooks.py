@@ -74,7 +74,7 @@ def test_a_service_logs_in_as_itself_and_sees_its_own_secret_only(values: str) -
     for name, pod in pods(render(values)):
         if component(pod) not in ("sla", "billing", "support", "status", "console", "portal", "probe"):
             continue
-        (container,) = pod["spec"]["containers"]
+        container = pod["spec"]["containers"][0]
         env = {one["name"]: one.get("value") for one in container["env"]}
         assert env["GARANT_KAFKA_SECURITY_PROTOCOL"] == protocol, name
         if protocol == "SASL_SSL":

@@ -72,11 +72,12 @@ def _rolling(one: dict[str, Any]) -> str:
 
 
 def memory_of(summary: dict[str, Any], namespace: str) -> dict[str, int]:
-    """The own memory in bytes of each pod of a namespace, from a kubelet's /stats/summary. Not its working
-    set: that has the image's libraries, which all pods share, if it was the first to read them."""
+    """The own memory in bytes of each pod's largest container, from a kubelet's /stats/summary. Not its
+    working set: that has the image's libraries, which all pods share, if it was the first to read them."""
     return {
-        pod["podRef"]["name"]: sum(
-            container.get("memory", {}).get("rssBytes", 0) for container in pod.get("containers", [])
+        pod["podRef"]["name"]: max(
+            (container.get("memory", {}).get("rssBytes", 0) for container in pod.get("containers", [])),
+            default=0,
         )
         for pod in summary.get("pods", [])
         if pod["podRef"]["namespace"] == namespace

@@ -17,7 +17,7 @@ from tests.cluster.witnessed import Witness
 
 CHART = DEPLOY.parent / "chart"
 DEMO = "deployment/garant-trial-demo"
-SERVICES = ("sla", "billing", "support", "status", "probe")
+SERVICES = ("sla", "billing", "support", "status", "status-public", "probe")
 COMPONENTS = (*SERVICES, "console", "portal", "trial-kafka", "trial-postgres", "trial-mail", "trial-demo")
 SUMMARY = "/api/v2/summary.json"
 FETCH = "import sys, urllib.request; print(urllib.request.urlopen(sys.argv[1], timeout=10).read().decode())"
@@ -60,7 +60,7 @@ class Installation:
         """`garant ...` in the demonstration's pod, which may ask every service."""
         return self.kube.exec(DEMO, "garant", *words, within_s=within_s, check=check)
 
-    def fetch(self, path: str, service: str = "status", port: int = 28087) -> str:
+    def fetch(self, path: str, service: str = "status-public", port: int = 28087) -> str:
         """What a Service answers to a pod of the installation."""
         return self.kube.python(DEMO, FETCH, f"http://garant-{service}:{port}{path}")
 

@@ -136,7 +136,7 @@ class Kube:
             time.sleep(0.5)
 
     def memory(self) -> dict[str, int]:
-        """The own memory (bytes) of each pod of the namespace, as the kubelets count it."""
+        """The own memory (bytes) of each pod's largest container, as the kubelets count it."""
         found: dict[str, int] = {}
         for node in self.json("get", "nodes")["items"]:
             path = f"/api/v1/nodes/{node['metadata']['name']}/proxy/stats/summary"

@@ -20,7 +20,7 @@ from tests.cluster.table import Found
 from tests.cluster.witnessed import let_in, namespace_peer
 
 AGENTS = 3
-CALLED = {"billing": [28083], "status": [28087]}
+CALLED = {"billing": [28083], "status-public": [28087]}
 
 
 @pytest.fixture(scope="module")
@@ -73,7 +73,7 @@ def test_a_cut_is_on_the_page_and_deducted_from_the_next_invoice(
     beside.garant("subscription", "start", "S-1", *start, "--target", APP, "--language", "en")
 
     def shown() -> str:
-        url = f"http://garant-status.{production.kube.namespace}.svc.cluster.local:28087{SUMMARY}"
+        url = f"http://garant-status-public.{production.kube.namespace}.svc.cluster.local:28087{SUMMARY}"
         return state_in(beside.python(FETCH, url))
 
     def deducted() -> bool:

@@ -1,4 +1,4 @@
-"""The public page is served through its Service while Kafka or PostgreSQL is stopped."""
+"""The public page is served through its Service while Kafka, PostgreSQL or the status service is stopped."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from tests.cluster.answers import Pod
+from tests.cluster.connections import PORTS, TRY, asked, places
 from tests.cluster.installed import DEMO, Installation
 
 STATUS = "deployment/garant-status"
@@ -20,12 +21,13 @@ except urllib.error.HTTPError as refusal:
 """
 """Prints the answer, whatever its status."""
 STOP = "import os, signal; os.kill(1, signal.SIGTERM)"
+FORM = "/en/unsubscribe/unknown"
 TITLE = "Logins are slow"
 
 
 @contextmanager
-def stopped(trial: Installation, component: str) -> Iterator[None]:
-    workload = f"statefulset/garant-{component}"
+def stopped(trial: Installation, component: str, kind: str = "statefulset") -> Iterator[None]:
+    workload = f"{kind}/garant-{component}"
     trial.kube("scale", workload, "--replicas=0")
     try:
         yield
@@ -39,9 +41,12 @@ def ask(trial: Installation, pod: Pod, path: str) -> str:
 
 
 def is_served(trial: Installation) -> bool:
-    """Whether the Service has the page, with what was measured and what staff wrote."""
-    (component,) = json.loads(trial.fetch("/api/uptime.json"))["components"]
-    return component["as_of"] is not None and TITLE in trial.fetch("/en/")
+    """Whether both Services have the page, with what was measured and what staff wrote."""
+    for service in ("status", "status-public"):
+        (component,) = json.loads(trial.fetch("/api/uptime.json", service))["components"]
+        if component["as_of"] is None or TITLE not in trial.fetch("/en/", service):
+            return False
+    return True
 
 
 def serves_on(trial: Installation, pod: Pod, metric: str) -> None:
@@ -61,6 +66,23 @@ def serves_on(trial: Installation, pod: Pod, metric: str) -> None:
         "the status page has restarted",
     )
     trial.until(lambda: is_served(trial), "the page is served after the restart", 30)
+
+
+def test_the_public_pod_reaches_only_the_origin_and_serves_without_it(trial: Installation) -> None:
+    trial.kube.wait_ready()
+    (public,) = trial.kube.pods("status-public")
+    others = [
+        one for one in places({name: trial.kube.pods(name)[0].ip for name in PORTS}) if one[2] != public.ip
+    ]
+    answers = json.loads(trial.kube.python(public.name, TRY, asked(others)))
+    assert [one[:2] for one, how in zip(others, answers, strict=True) if how == "open"] == [("status", 28089)]
+    for service in ("status", "status-public"):
+        assert "<form" in trial.fetch(FORM, service)
+
+    with stopped(trial, "status", "deployment"):
+        form = f"http://garant-status-public:28087{FORM}"
+        trial.until(lambda: "try again" in trial.kube.python(DEMO, ASK, form), "the status service is away")
+        assert "<html" in trial.fetch("/en/")
 
 
 def test_the_page_is_served_while_kafka_or_postgresql_is_stopped(trial: Installation) -> None:

@@ -15,7 +15,7 @@ support:
   token: GARANT_SUPPORT_TOKEN
 status:
   args: [run, status]
-  ports: {pages: 28087, http: 28088}
+  ports: {http: 28088, origin: 28089}
   database: GARANT_STATUS_DATABASE_URL
   token: GARANT_STATUS_TOKEN
 console:

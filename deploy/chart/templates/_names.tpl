@@ -33,7 +33,9 @@ StatefulSet's 52 (its pods carry a label of the name and a hash). */}}
 portal's defaults, so they are here once more. */}}
 {{- define "garant.valuesOf" -}}
 {{- $values := get .root.Values .component | default dict | deepCopy -}}
-{{- if eq .component "portal" -}}
+{{- if eq .component "status-public" -}}
+{{- $values = include "garant.statusPublicValues" .root | fromJson -}}
+{{- else if eq .component "portal" -}}
 {{- $resources := dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" (dict "memory" "512Mi") -}}
 {{- range $key, $value := dict "replicas" 1 "terminationGracePeriodSeconds" 30 "resources" $resources -}}
 {{- if not (hasKey $values $key) }}{{ $_ := set $values $key $value }}{{ end -}}

@@ -30,8 +30,9 @@
 {{- end -}}
 
 {{- define "garant.env.status" -}}
-- {name: GARANT_STATUS_HOST, value: 0.0.0.0}
 - {name: GARANT_STATUS_API_HOST, value: 0.0.0.0}
+- {name: GARANT_STATUS_ORIGIN_PORT, value: "28089"}
+- {name: GARANT_STATUS_FOLDER, value: /var/lib/garant-pages}
 - {name: GARANT_STATUS_CONFIG, value: /etc/garant/status/status.yaml}
 - {name: GARANT_STATUS_PUBLIC_URL, value: {{ .values.publicUrl | default "http://127.0.0.1:28087" | quote }}}
 {{- include "garant.behindGatewayEnv" . }}
@@ -138,7 +139,7 @@ agents:
 {{- define "garant.env.demo" -}}
 {{- $full := include "garant.fullname" .root -}}
 - {name: GARANT_DEMO_SLA_URL, value: "http://{{ $full }}-sla:28082"}
-- {name: GARANT_DEMO_PAGE, value: "http://{{ $full }}-status:28087"}
+- {name: GARANT_DEMO_PAGE, value: "http://{{ $full }}-status-public:28087"}
 - {name: GARANT_DEMO_MAIL_HOST, value: "{{ $full }}-trial-mail"}
 - {name: GARANT_BILLING_URL, value: "http://{{ $full }}-billing:28083"}
 - {name: GARANT_SUPPORT_URL, value: "http://{{ $full }}-support:28084"}

@@ -1,6 +1,6 @@
 {{- /* One at a time is taken away where there is another; a single one may be drained. */}}
 {{- $root := . }}
-{{- range $component := concat (list "sla" "billing" "support" "status") (include "garant.frontEnds" $root | fromJsonArray) }}
+{{- range $component := concat (list "sla" "billing" "support" "status" "status-public") (include "garant.frontEnds" $root | fromJsonArray) }}
 {{- $c := dict "root" $root "component" $component }}
 {{- if gt (int (include "garant.valuesOf" $c | fromJson).replicas) 1 }}
 ---

@@ -27,7 +27,7 @@ spec:
 {{- end }}
 {{- range $name := $names | uniq | sortAlpha }}
 {{- $c := dict "root" $root "component" $name }}
-{{- $values := get $root.Values $name | default dict }}
+{{- $values := include "garant.valuesOf" $c | fromJson }}
 {{- if eq $name "verify" }}{{- /* It asks the system that billing transfers credits to. */}}
 {{- $values = dict "extraEgress" $root.Values.billing.extraEgress }}
 {{- end }}

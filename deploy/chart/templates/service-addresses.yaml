@@ -13,6 +13,9 @@ spec:
   selector:
     {{- include "garant.selector" $c | nindent 4 }}
   ports:
+    {{- if eq $component "status" }}
+    - {name: pages, port: 28087, targetPort: 28087}
+    {{- end }}
     {{- range $name, $port := (get $parts $component).ports }}
     - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
     {{- end }}

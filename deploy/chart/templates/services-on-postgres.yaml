@@ -18,7 +18,8 @@ metadata:
 spec:
   replicas: {{ $values.replicas }}
   revisionHistoryLimit: 5
-  minReadySeconds: 2
+  {{- /* The public pods copy the pages from a new status pod before an old one goes. */}}
+  minReadySeconds: {{ ternary 15 2 (eq $component "status") }}
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -66,7 +67,16 @@ spec:
             {{- if or (eq $component "status") $values.seller }}
             - {name: config, mountPath: /etc/garant/{{ $component }}, readOnly: true}
             {{- end }}
+        {{- if eq $component "status" }}
+            - {name: pages, mountPath: /var/lib/garant-pages}
+        {{- include "garant.statusPublicContainer" $root | nindent 8 }}
+        {{- end }}
       volumes:
+        {{- if eq $component "status" }}
+        - name: pages
+          emptyDir:
+            sizeLimit: 1Gi
+        {{- end }}
         {{- include "garant.volumes" $c | nindent 8 }}
         {{- include "garant.databaseCaVolume" $c | nindent 8 }}
         {{- if or (eq $component "status") $values.seller }}

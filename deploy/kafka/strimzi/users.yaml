@@ -394,7 +394,7 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: the public status page, and what staff state about targets and terms
+    garant.ch/what: writing the status page, and what staff state about targets and terms
 spec:
   authentication:
     type: scram-sha-512

@@ -551,6 +551,18 @@ tests:
         eval_time: 9m
         exp_samples: [{labels: '{alertname="GarantStatusPageOutdated",namespace="bad"}', value: 1}]
 
+  - name: GarantStatusPageOutdated, where one copy is
+    interval: 1m
+    input_series:
+      - {series: 'garant_status_copied_timestamp_seconds{namespace="bad",instance="a"}', values: '0x30'}
+      - {series: 'garant_status_copied_timestamp_seconds{namespace="bad",instance="b"}', values: '0+60x30'}
+      - {series: 'garant_status_copied_timestamp_seconds{namespace="good",instance="a"}', values: '0 0 120+60x30'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 6m, exp_samples: []}
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: [{labels: '{alertname="GarantStatusPageOutdated",namespace="bad"}', value: 1}]
+
   - name: GarantKafkaUnreachable
     interval: 1m
     input_series:

@@ -363,6 +363,7 @@ groups:
       - alert: GarantStatusPageOutdated
         expr: >-
           time() - max by (namespace) (garant_status_written_timestamp_seconds) > 120
+          or time() - min by (namespace) (garant_status_copied_timestamp_seconds) > 120
           or max by (namespace) (garant_status_silent) > 0
         for: 5m
         labels: {severity: page}

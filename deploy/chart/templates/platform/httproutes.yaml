@@ -1,7 +1,7 @@
 {{- if .Values.httpRoute.enabled }}
 {{- $root := . }}
 {{- $full := include "garant.fullname" . }}
-{{- range $route := list (list "status" "status" 28087) (list "billing" "billing" 28083) (list "support" "support" 28084) (list "statusApi" "status" 28088) (list "console" "console" 28085) (list "portal" "portal" 28086) }}
+{{- range $route := list (list "status" "status-public" 28087) (list "billing" "billing" 28083) (list "support" "support" 28084) (list "statusApi" "status" 28088) (list "console" "console" 28085) (list "portal" "portal" 28086) }}
 {{- $hostnames := (get $root.Values.httpRoute (index $route 0) | default dict).hostnames }}
 {{- if $hostnames }}
 {{- $component := index $route 1 }}

@@ -1,0 +1,114 @@
+"""Whoever asks for the status page reaches a container without secrets, also during an upgrade."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from tests.chart.rendering import EVERY_VALUES, Object, named, pods, render
+from tests.chart.test_chart_policies import policies, said
+
+RELEASED_POD = {
+    "metadata": {
+        "labels": {
+            "app.kubernetes.io/name": "garant",
+            "app.kubernetes.io/instance": "garant",
+            "app.kubernetes.io/component": "status",
+        }
+    },
+    "spec": {
+        "containers": [
+            {
+                "name": "of 0.1.0",
+                "ports": [
+                    {"name": "pages", "containerPort": 28087},
+                    {"name": "http", "containerPort": 28088},
+                ],
+            }
+        ]
+    },
+}
+"""The status pod that runs when an upgrade begins."""
+
+
+def reached(
+    objects: tuple[Object, ...], service: str, port: int, *more: Object
+) -> dict[str, tuple[Object, Object]]:
+    """The containers behind a port of a Service, by name, each with its pod."""
+    spec = named(objects, "Service", service)["spec"]
+    (target,) = (one["targetPort"] for one in spec["ports"] if one["port"] == port)
+    return {
+        container["name"]: (container, pod)
+        for pod in (*dict(pods(objects)).values(), *more)
+        if spec["selector"].items() <= pod["metadata"]["labels"].items()
+        for container in pod["spec"]["containers"]
+        if any(target in (one["name"], one["containerPort"]) for one in container.get("ports", ()))
+    }
+
+
+@pytest.mark.parametrize("service", ["garant-status", "garant-status-public"])
+@pytest.mark.parametrize("values", EVERY_VALUES)
+def test_the_page_s_port_ends_in_a_container_without_secrets(values: str, service: str) -> None:
+    extra = [
+        {"name": "PGPASSWORD", "value": "secret"},
+        {"name": "FORWARDED_ALLOW_IPS", "value": "10.9.0.0/16"},
+    ]
+    objects = render(values, f"--set-json=status.extraEnv={json.dumps(extra)}")
+    ((container, pod),) = reached(objects, service, 28087).values()
+    assert container["args"][:2] == ["run", "status-public"]
+    env = {one["name"]: one["value"] for one in container["env"]}
+    assert env.pop("FORWARDED_ALLOW_IPS") == "10.9.0.0/16"
+    assert set(env) <= {
+        "GARANT_LOG_LEVEL",
+        *(f"GARANT_STATUS_{name}" for name in ("HOST", "HEALTH_HOST", "PUBLIC_URL")),
+    }
+    empty = {one["name"] for one in pod["spec"]["volumes"] if "emptyDir" in one}
+    assert {one["name"] for one in container["volumeMounts"]} <= empty
+    assert not pod["spec"].get("shareProcessNamespace")
+
+
+def test_beside_the_service_it_reads_the_pages_and_no_other_file() -> None:
+    service, public = named(render(), "Deployment", "garant-status")["spec"]["template"]["spec"]["containers"]
+    env = {one["name"]: one.get("value") for one in service["env"]}
+    mount = {"name": "pages", "mountPath": env["GARANT_STATUS_FOLDER"]}
+    assert mount in service["volumeMounts"]
+    assert public["volumeMounts"] == [{**mount, "readOnly": True}]
+    origin = f"--origin=http://127.0.0.1:{env['GARANT_STATUS_ORIGIN_PORT']}"
+    assert public["args"][2:] == [origin, f"--folder={mount['mountPath']}"]
+
+
+@pytest.mark.parametrize("values", EVERY_VALUES)
+def test_the_public_pods_call_the_origin_and_nothing_else(values: str) -> None:
+    policy = policies(values)["status-public"]
+    assert (len(policy["egress"]), list(said(policy, "egress", "to"))) == (1, [("status", (28089,))])
+    assert list(reached(render(values), "garant-status", 28089)) == ["status"]
+
+
+def test_the_gateway_reaches_the_public_pods_and_during_an_upgrade_the_old_ones() -> None:
+    objects = render("everything")
+    (backend,) = named(objects, "HTTPRoute", "garant-status")["spec"]["rules"][0]["backendRefs"]
+    assert set(reached(objects, backend["name"], backend["port"], RELEASED_POD)) == {
+        "status-public",
+        "of 0.1.0",
+    }
+    assert set(reached(objects, "garant-status", 28087, RELEASED_POD)) == {"public", "of 0.1.0"}
+    assert set(reached(objects, "garant-status", 28088, RELEASED_POD)) == {"status", "of 0.1.0"}
+    selector = named(objects, "Deployment", "garant-status")["spec"]["selector"]
+    assert selector == {"matchLabels": RELEASED_POD["metadata"]["labels"]}, "it cannot be changed"
+
+
+def test_the_public_pods_are_placed_like_the_service_s_unless_they_have_values_of_their_own() -> None:
+    def deployment(*options: str) -> Object:
+        return named(render("everything", *options), "Deployment", "garant-status-public")["spec"]
+
+    usual = deployment("--set=status.nodeSelector.pool=web")
+    assert (usual["replicas"], usual["template"]["spec"]["nodeSelector"]) == (2, {"pool": "web"})
+    assert "example.ch/owner" not in usual["template"]["metadata"]["annotations"], "they may inject secrets"
+    assert deployment("--set=status.public.replicas=5")["replicas"] == 5
+
+
+def test_another_proxy_can_be_let_in() -> None:
+    rule = {"from": [{"ipBlock": {"cidr": "10.9.0.0/16"}}], "ports": [{"protocol": "TCP", "port": 28087}]}
+    objects = render("production", f"--set-json=status.public.extraIngress={json.dumps([rule])}")
+    assert named(objects, "NetworkPolicy", "garant-status-public")["spec"]["ingress"] == [rule]
