@@ -121,11 +121,11 @@ secrets:
   billing: ""
   # -- Secret of support: `kafka-password`, `database-url`, `token`, `imap-password`, `smtp-password`; with OAuth `oauth-client-secret`, `oauth-refresh-token` or `oauth-service-account-key`.
   support: ""
-  # -- Secret of the status page: `kafka-password`, `database-url`, `token`.
+  # -- Secret of the status service: `kafka-password`, `database-url`, `token`.
   status: ""
   # -- Secret of the console: `kafka-password`, `session-key` (40 random characters), `oidc-client-secret`.
   console: ""
-  # -- Secret of the portal, if there is one: `kafka-password`, `token`. Billing, support and the status page read its `token`, too.
+  # -- Secret of the portal, if there is one: `kafka-password`, `token`. Billing, support and the status service read its `token`, too.
   portal: ""
   # -- Secret of the probe agents: `kafka-password`.
   probe: ""
@@ -427,7 +427,7 @@ httpRoute:
     hostnames: []
   support:
     hostnames: []
-  # -- The staff API of the status page.
+  # -- The staff API of the status service. Like those of billing and support, it is for a Gateway that only staff can reach.
   statusApi:
     hostnames: []
   # -- The console, for a Gateway that only staff can reach.

@@ -16,6 +16,7 @@ from prometheus_client.metrics import MetricWrapperBase
 import services.billing.metrics
 import services.sla.metrics
 import services.status.metrics
+import services.status.public.health
 import services.support.metrics
 from services.probe.metrics import Metrics
 
@@ -29,6 +30,7 @@ MODULES = (
     services.billing.metrics,
     services.support.metrics,
     services.status.metrics,
+    services.status.public.health,
 )
 EXTERNAL_LABELS = {"job", "namespace", "instance", "persistentvolumeclaim", "le"}
 """Labels that Prometheus or Kubernetes adds."""

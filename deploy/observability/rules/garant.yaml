@@ -413,5 +413,5 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Volume {{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} left.
-          description: A full spool deletes results; a full status volume keeps the page from being written.
+          description: A full spool deletes results; a full Kafka or PostgreSQL stores nothing more.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantVolumeFilling.md
