@@ -1,4 +1,4 @@
-"""`garant backup check` and `restore`: they take backups of format 1, and today's archives."""
+"""The old commands that check and restore a backup: they take those of format 1, and archives."""
 
 from __future__ import annotations
 

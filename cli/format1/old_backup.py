@@ -1,4 +1,4 @@
-"""Reads a folder that `garant backup write` of format 1 has written.
+"""Reads a folder that the backup command of format 1 has written.
 
 cuts/20261128T222512000Z.json        how far each partition is copied, and to which files
 records/sla.journal/0/....jsonl.gz   a line for each record

@@ -17,6 +17,7 @@ app = LazyGroup(
                 "cli.platform.check:check",
                 "Find problems that would keep services from starting.",
             ),
+            "upgrade": ("cli.format1.command:upgrade", "Convert an installation of format 1."),
         },
     },
     help="Prepare and check an installation.",
