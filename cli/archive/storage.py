@@ -55,7 +55,7 @@ class Storage:
         """Returns the content of a file; None if there is none. Raises StorageFailed."""
         with self._explaining_errors(path):
             try:
-                with self._files.open_input_stream(f"{self._root}/{path}") as stream:
+                with self._files.open_input_stream(f"{self._root}/{path}", compression=None) as stream:
                     return bytes(stream.read())
             except FileNotFoundError:
                 return None
