@@ -247,7 +247,7 @@ status:
     affinity: {}
     resources:
       # -- Also of the container `public` in the status service's pods.
-      requests: {cpu: 20m, memory: 64Mi}
+      requests: {cpu: 10m, memory: 64Mi}
       limits: {memory: 256Mi}
 
 console:

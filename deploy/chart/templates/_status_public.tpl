@@ -16,7 +16,7 @@ to believe about visitors' addresses. */}}
 --reuse-values` leaves out status.public, so its defaults are here once more. */}}
 {{- define "garant.statusPublicValues" -}}
 {{- $status := .Values.status -}}
-{{- $resources := dict "requests" (dict "cpu" "20m" "memory" "64Mi") "limits" (dict "memory" "256Mi") -}}
+{{- $resources := dict "requests" (dict "cpu" "10m" "memory" "64Mi") "limits" (dict "memory" "256Mi") -}}
 {{- $values := pick $status "replicas" "nodeSelector" "tolerations" "priorityClassName" | deepCopy -}}
 {{- $_ := set $values "affinity" (pick ($status.affinity | default dict) "nodeAffinity") -}}
 {{- $_ = set $values "terminationGracePeriodSeconds" 30 -}}
