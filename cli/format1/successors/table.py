@@ -68,7 +68,7 @@ COMMANDS = (
     ),
     Command("desk split", "email split"),
     Command("forget", "contact erase"),
-    Command("mailbox", "trial mail"),
+    Command("mailbox", "trial mail", note="Outside the trial's image, `garant up` runs the mail server"),
     Command("mailbox --test-rules", note="The mail server of `garant up` takes no rules"),
     Command("notify", note=_STOP_NOTIFY),
     Command("notify serve", note=_STOP_NOTIFY),
