@@ -25,6 +25,8 @@ from shared.money import Amount, round_half_up
 
 CREDIT_NOTE = "credit note "
 """How the note of a ledger entry begins that a credit note made."""
+NOT_OWED = "refund not owed: "
+"""How it begins where a lower price is not refunded. Nothing was paid, so nothing is ever charged back."""
 
 # Every draft runs this, and building a statement takes longer than running it.
 _SETTLEMENTS = (
@@ -41,6 +43,7 @@ class _Settled:
 
     def __init__(self) -> None:
         self.amount, self.waived, self.by_rate = 0, 0, Counter[str | None]()
+        self.not_owed = 0
 
 
 def is_waiver(entry: LedgerEntry) -> bool:
@@ -104,7 +107,7 @@ def read_fee(
     """What the invoice of `term` charges: the price on its first date. A replacement keeps the voided
     invoice's fee once a difference to that fee was settled or waived, or the difference would count twice."""
     settled = _read_settled(connection, subscription.id, entries)[term[0]]
-    if (settled.amount or settled.waived) and (
+    if (settled.amount or settled.waived or settled.not_owed) and (
         voided := read_invoiced_terms(connection, subscription.id).get(term[0])
     ):
         return voided.fee
@@ -127,6 +130,8 @@ def _sum_settled(lines: Iterable[Row[Any]], entries: Iterable[LedgerEntry]) -> d
     for entry in entries:
         if is_waiver(entry):
             terms[date.fromisoformat(entry.period)].waived += entry.amount
+        elif entry.cause == PRICE and (entry.note or "").startswith(NOT_OWED):
+            terms[date.fromisoformat(entry.period)].not_owed -= entry.amount
         elif entry.cause == PRICE:
             terms[date.fromisoformat(entry.period)].amount += entry.amount
     return terms
@@ -141,7 +146,8 @@ def _open_change(
         # A refund on a credit note has no lines here, but it had the rates of the difference.
         by_rate = Counter({percent: -part for percent, part in (settled.by_rate or by_rate).items()})
     else:
-        amount = price_difference(subscription, invoiced.term, invoiced.fee) - settled.amount
+        amount = price_difference(subscription, invoiced.term, invoiced.fee)
+        amount += min(settled.not_owed, max(0, -amount)) - settled.amount
         days, is_void = _changed_days(subscription, invoiced.term, invoiced.fee), False
         by_rate.subtract(settled.by_rate)
     # The customer never paid what was waived, so it must not become a refund when the rise shrinks.

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import URL, Column, Connection, Engine, MetaData, String, Table, inspect, select
 from sqlalchemy.exc import DBAPIError
 
@@ -75,7 +76,7 @@ def convert_databases(old: Mapping[str, str], new: Mapping[str, str], history: C
         targets = []
         for name, conversion in CONVERSIONS.items():
             if name in new:
-                engine = open_engine(new[name], conversion.config)
+                engine = open_engine(new[name], replace(conversion.config, setting=_setting(name)))
                 stack.callback(engine.dispose)
                 with _transaction(engine, name) as connection:
                     digests = {one: sources[one].digest() for one in conversion.sources}
@@ -97,14 +98,23 @@ def convert_databases(old: Mapping[str, str], new: Mapping[str, str], history: C
 def _check_urls(old: Mapping[str, str], new: Mapping[str, str]) -> None:
     taken = {_identify(parse_old_url(name, url)): f"old {name}" for name, url in old.items()}
     for name, conversion in CONVERSIONS.items():
-        advice = f"Set {conversion.config.setting} to an empty database of its own."
+        advice = _ask_for_empty(name)
         if name in new:
-            identity = _identify(parsed_url(new[name], conversion.config))
+            identity = _identify(parsed_url(new[name], replace(conversion.config, setting=_setting(name))))
             if identity in taken:
                 raise NotConverted(f"The new {name} database is also the {taken[identity]} one. {advice}")
             taken[identity] = f"new {name}"
         elif old.keys() & conversion.sources:
             raise NotConverted(f"There is no new {name} database to convert to. {advice}")
+
+
+def _setting(service: str) -> str:
+    """During the upgrade, the service's own setting names the old database."""
+    return f"GARANT_UPGRADE_{service.upper()}_DATABASE_URL"
+
+
+def _ask_for_empty(service: str) -> str:
+    return f"Set {_setting(service)} to an empty database of its own, or choose another --to-home."
 
 
 def _identify(url: URL) -> object:
@@ -132,7 +142,7 @@ def _is_converted(connection: Connection, service: str, digests: Mapping[str, st
     """Returns False for a database that may be filled. Raises NotConverted for one with other data."""
     tables = inspect(connection).get_table_names()
     which = f"The new {service} database {redacted_url(connection.engine.url)}"
-    advice = f"It was not changed. Set {CONVERSIONS[service].config.setting} to an empty database."
+    advice = f"It was not changed. {_ask_for_empty(service)}"
     if _converted_from.name in tables:
         if {row.service: row.digest for row in connection.execute(select(_converted_from))} == digests:
             return True

@@ -10,16 +10,16 @@ from sqlalchemy import Connection, select
 from services.billing.credit_balances import PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credit_events import publish_approved, record_use
 from services.billing.credit_ledger import read_entries
-from services.billing.price_settlement import read_changes_of_all
+from services.billing.price_settlement import NOT_OWED, read_changes_of_all
 from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
 from services.billing.tables import CREDIT_OUTBOX, ledger_entries
-from shared.database import wall_clock
+from shared.clock import wall_clock
 from shared.events.billing import CreditSettled, SettledBy
 from shared.money import Amount
 from shared.time import Instant
 
 _SETTLED_BY: dict[str, SettledBy] = {"deduction": "invoice", "reversal": "void", "settlement": "hand"}
-_PRICE_NOTE = "neither charged nor paid out: before the upgrade, a new price counted from the next term"
+_PRICE_NOTE = "before the upgrade, a new price counted from the next term"
 
 
 def publish_ledger(connection: Connection) -> None:
@@ -58,5 +58,6 @@ def close_price_changes(connection: Connection) -> None:
                 period = change.term_start.isoformat()
                 credit = CreditBalance(account, id, f"{id}/{PRICE}/{period}", PRICE, period, currency)
                 key = f"waiver/{period}/format-1"
-                entry = {"kind": "settlement", "settlement_key": key, "note": _PRICE_NOTE}
+                note = ("waived: " if change.amount > 0 else NOT_OWED) + _PRICE_NOTE
+                entry = {"kind": "settlement", "settlement_key": key, "note": note}
                 record_use(connection, now, key, credit, change.amount, **entry)
