@@ -7,7 +7,8 @@ from pathlib import Path
 import click
 
 from cli.archive import command as archive
-from cli.format1.locations import convert_backup, is_old_backup
+from cli.format1.backup_folder import is_old_backup
+from cli.format1.locations import convert_backup
 
 _cut_option = click.option("--cut", help="A cut of a backup of format 1; by default the newest.")
 

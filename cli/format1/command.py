@@ -22,6 +22,7 @@ from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from cli.format1.upgrade import Outcome, Plan
 from cli.format1.upgrade import upgrade as run_upgrade
+from shared.checkout import link_docs
 from shared.private_files import home_folder
 from shared.settings import KafkaSettings
 
@@ -192,6 +193,8 @@ def _print_outcome(plan: Plan, outcome: Outcome, as_json: bool) -> None:
         else "\nEverything is there, with the same totals. Nothing is emailed or paid again.",
         "Digests begin anew: only the old version confirms an earlier one, on the old data.",
         f"Kafka keeps probe results for a shorter time now. All of them are in {plan.archive}: keep it.",
+        "Programs that read the old APIs need GARANT_FORMAT1_ANSWERS=true, and CHF totals are now rounded.",
+        link_docs("All that is different: docs/operations/upgrade-from-format-1.md"),
         "\nStart Garant with these settings, and then run `garant verify`:",
         *(f"  export {name}={shlex.quote(value)}" for name, value in settings.items()),
         *(

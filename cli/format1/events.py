@@ -5,6 +5,9 @@ What needs no change keeps its bytes, and so does what cannot be read: it is rej
 
 from __future__ import annotations
 
+from contextlib import suppress
+from decimal import Decimal
+
 import msgspec
 from msgspec import Raw
 
@@ -28,13 +31,15 @@ _LONGEST = {
     "SubscriptionStarted": {"language": 35},
 }
 """Texts that had no limit. A longer one would make the whole event invalid today, and change credits."""
+_DECIMALS = ("target_percent", "below_percent", "percent_of_fee", "chf_per_hour")
+_MAX_DECIMALS = 9
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 _decode_fields = msgspec.json.Decoder(dict[str, Raw]).decode
 _decode, _encode = msgspec.json.decode, msgspec.json.encode
 
 
 def convert_event(value: bytes) -> bytes:
-    """Returns an event with today's name, and with its free texts cut to today's limits."""
+    """Returns an event with today's name, and with its free texts and numbers within today's limits."""
     try:
         fields = _decode_fields(value)
         name = _decode(fields.get("type", b"null"), type=str)
@@ -46,6 +51,10 @@ def convert_event(value: bytes) -> bytes:
             fitted = [vote | _fit_texts(vote, {"error": _MAX_ERROR}) for vote in votes[:_MAX_VOTES]]
             if fitted != votes:
                 changes["because"] = fitted
+        elif name == "TermsPublished":
+            terms = _decode(fields.get("terms", b"null"))
+            if (plain := _with_plain_numbers(terms)) != terms:
+                changes["terms"] = plain
     except _UNREADABLE:
         return value
     return _encode(fields | changes) if changes else value
@@ -59,6 +68,20 @@ def _fit_texts(fields: dict[str, Raw], longest: dict[str, int]) -> dict[str, obj
         if isinstance(text, str) and (len(text) > limit or "\0" in text):
             changes[name] = text[:limit].replace("\0", "\N{REPLACEMENT CHARACTER}")
     return changes
+
+
+def _with_plain_numbers(value: object, name: str = "") -> object:
+    """Terms could have "1E+3", or any number of decimals. Today they would be rejected for that."""
+    if isinstance(value, dict):
+        return {key: _with_plain_numbers(one, key) for key, one in value.items()}
+    if isinstance(value, list):
+        return [_with_plain_numbers(one) for one in value]
+    if name in _DECIMALS:
+        with suppress(ArithmeticError):
+            number = Decimal(str(value))
+            if number.as_tuple().exponent not in range(-_MAX_DECIMALS, 1):
+                return f"{round(number, _MAX_DECIMALS).normalize():f}"
+    return value
 
 
 def convert_entry(value: bytes) -> bytes:

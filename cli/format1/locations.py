@@ -7,15 +7,7 @@ from tempfile import TemporaryDirectory
 
 import click
 
-
-def list_cuts(folder: Path) -> list[str]:
-    """Returns the names of the moments that a backup can restore, oldest first."""
-    return sorted(path.stem for path in (folder / "cuts").glob("*.json"))
-
-
-def is_old_backup(location: str) -> bool:
-    """An archive that was written into the same folder since is newer, and counts instead."""
-    return bool(list_cuts(Path(location))) and not Path(location, "manifest.json").exists()
+from cli.format1.backup_folder import is_old_backup
 
 
 def readable_archive(context: click.Context, _: click.Parameter, location: str | None) -> str | None:

@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from cli.archive.record_files import ArchivedRecord
 from cli.archive.storage import ArchiveDamaged, Storage
-from cli.format1.locations import list_cuts
+from cli.format1.backup_folder import list_cuts
 from cli.format1.old_topics import OLD_TOPICS, NotConverted, Ranges
 from shared.topics import Topic
 

@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import Struct
 
 from services.console.people import Role
-from shared.demonstration import DEMO_TERMS, DEMO_TERMS_WITH_CLAIMS
+from shared.demonstration import DEMO_VERSIONS
 
 SKIPPING_ROLES = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
 
@@ -24,8 +24,9 @@ class Step(Struct, frozen=True):
 
 def has_demo_terms(terms: Sequence[dict[str, Any]] | None) -> bool:
     """Whether the demonstration's terms apply, or are about to."""
-    versions = (DEMO_TERMS, DEMO_TERMS_WITH_CLAIMS)
-    return any(one["version"] in versions and one["state"] in ("in force", "coming") for one in terms or ())
+    return any(
+        one["version"] in DEMO_VERSIONS and one["state"] in ("in force", "coming") for one in terms or ()
+    )
 
 
 def list_steps(

@@ -14,7 +14,7 @@ from cli.publish import publish_events
 from shared.api_client import BILLING, SUPPORT
 from shared.calendar import local_date, month_of, next_month
 from shared.codec import decode_event
-from shared.demonstration import DEMO_TERMS
+from shared.demonstration import DEMO_TERMS, DEMO_VERSIONS
 from shared.events import TermsPublished
 from shared.kafka import read_topic
 from shared.settings import KafkaSettings
@@ -80,4 +80,4 @@ def _start_subscription(**dates: str) -> None:
 def are_terms_published(kafka: KafkaSettings) -> bool:
     """Whether the demonstration's terms are on the topic."""
     events = (decode_event(record.value or b"") for record in read_topic(kafka, TERMS_EVENTS))
-    return any(isinstance(event, TermsPublished) and event.version == TERMS for event in events)
+    return any(isinstance(event, TermsPublished) and event.version in DEMO_VERSIONS for event in events)
