@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 import pytest
 
+from cli.format1.command import upgrade
 from cli.main import app
 from tests.docs.test_reference import PAGES, ROOT, named, settings_variables
 
@@ -54,6 +55,7 @@ def test_tests_named_in_the_text_exist(page: Path) -> None:
 def test_no_page_names_a_setting_that_does_not_exist() -> None:
     known = {*settings_variables(), "GARANT_HOME"}
     known |= {"GARANT_COMPLETE", "GARANT_ORACLE_ALL"}  # of click, and of the tests
+    known |= {"GARANT_NOTIFY_DATABASE_URL", *(one.envvar for one in upgrade.params if one.envvar)}
     for file in (ROOT / "tests").rglob("*.py"):  # what tests read themselves
         known |= set(re.findall(r'(?:environ\.get|choose_image)\("(GARANT_[A-Z_]+)"', file.read_text()))
     for page in PAGES:
