@@ -19,8 +19,8 @@ TESTS ?= $(filter-out $(PLATFORM) $(CLUSTER) $(INSTALLED) tests/__pycache__,$(pa
 # What asks most of Kafka and PostgreSQL themselves.
 CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
   tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
-# Most tests wait for processes: two workers at a time halve the time, on two cores too.
-WORKERS ?= 2
+# Most tests wait for processes: it takes four workers to keep two cores busy.
+WORKERS ?= 4
 
 .PHONY: help
 help: ## Say what can be made

@@ -2,24 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
+from kafka import KafkaAdminClient
+from kafka.errors import UnknownTopicOrPartitionError
 from rich.console import Console
 
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
 from shared.kafka import wait_for_broker
+from shared.kafka_security import blocking_arguments
 from shared.settings import KafkaSettings
 from tests.containers import KAFKA_IMAGE, choose_image, kafka_container
 
+WITHOUT_JMX = {"metric.reporters": "", "metrics.jmx.exclude": ".*"}
+"""Broker properties. No test reads the metrics that Kafka registers for each partition and connection."""
+
 
 @contextmanager
-def running_broker(data: Path, console: Console, *, use_docker: bool = False) -> Iterator[str]:
+def running_broker(
+    data: Path, console: Console, *, use_docker: bool = False, properties: Mapping[str, str] | None = None
+) -> Iterator[str]:
     """Yields the address of the Kafka in GARANT_KAFKA_BOOTSTRAP. If there is none, starts a broker and stops
-    it at the end: with `use_docker` in a container where Docker has the image, else with its data in `data`.
-    Raises BrokerFailed, BrokerUnreachable and ImageMissing."""
+    it at the end: with `use_docker` in a container where Docker has the image, else with its data in `data`
+    and with `properties`. Raises BrokerFailed, BrokerUnreachable and ImageMissing."""
     settings = KafkaSettings()
     if "bootstrap" in settings.model_fields_set:
         wait_for_broker(settings, report=console.print)
@@ -29,8 +37,17 @@ def running_broker(data: Path, console: Console, *, use_docker: bool = False) ->
         with kafka_container(image) as address:
             yield address
         return
-    kafka = start_local_kafka(data, free_port(), fetch_kafka(console))
+    kafka = start_local_kafka(data, free_port(), fetch_kafka(console), properties)
     try:
         yield kafka.bootstrap
     finally:
         kafka.stop()
+
+
+def delete_topics(settings: KafkaSettings) -> None:
+    """Deletes the topics that have the prefix of `settings`. Each new client reads the description of every
+    topic, so those that are left behind slow down all later tests."""
+    with closing(KafkaAdminClient(**blocking_arguments(settings))) as admin:
+        names = [name for name in admin.list_topics() if not name.startswith("__")]
+        with suppress(UnknownTopicOrPartitionError):  # a deleted topic is listed for a moment longer
+            admin.delete_topics([name for name in names if name.startswith(settings.prefix)])

@@ -30,16 +30,16 @@ from cli.local.local_kafka import (
 )
 from cli.local.ports import free_port
 from shared.kafka import BrokerUnreachable
-from shared.kafka_security import blocking_arguments
 from shared.settings import KafkaSettings
 from shared.topic_admin import ensure_topics
-from tests.broker import running_broker
+from tests.broker import WITHOUT_JMX, delete_topics, running_broker
 from tests.containers import ImageMissing
 from tests.mail.relay import Relay
 from tests.mail.servers import MailServer, mail_server
+from tests.memory_folder import make_memory_folder
 from tests.waiting import WITHIN_S
 
-pytest_plugins = ["tests.overhead"]
+pytest_plugins = ["tests.overhead", "tests.scheduling"]
 
 for _client in (KafkaAdminClient, KafkaConsumer, KafkaProducer):  # two seconds are too few on a busy machine
     _client.DEFAULT_CONFIG["api_version_auto_timeout_ms"] = 30_000
@@ -56,7 +56,22 @@ if worker := os.environ.get("PYTEST_XDIST_WORKER"):  # no two of them choose the
     ports.HIGHEST = ports.LOWEST + _share
 
 _console = Console(file=sys.__stderr__)
+_IS_BROKER_NAMED = "bootstrap" in KafkaSettings().model_fields_set
 _BROWSERS = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
+_DISABLED_FEATURES = (
+    # Each new context would load the pages of the browser's own toolbar, and each navigation set up more.
+    *("WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "PreloadTopChromeWebUI", "InitialWebUI"),
+    *("SpareRendererForSitePerProcess", "RenderDocument"),
+    # Our list replaces Playwright's, which has these.
+    *("AvoidUnnecessaryBeforeUnloadCheckSync", "DestroyProfileOnBrowserClose", "PaintHolding", "LensOverlay"),
+    *("HttpsUpgrades", "HttpsFirstBalancedModeAutoEnable", "MediaRouter", "ThirdPartyStoragePartitioning"),
+    *("AvoidCorsURLLoaderRestartOnRedirect", "OptimizationHints", "NetworkTimeServiceQuerying"),
+    *("AimEnabled", "PreconnectToSearch"),
+)
+_BROWSER_OPTIONS = (
+    *("--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"),
+    f"--disable-features={','.join(_DISABLED_FEATURES)}",
+)
 
 StartKafka = Callable[..., LocalKafka]
 StartMail = Callable[..., MailServer]
@@ -86,17 +101,28 @@ def default_logs() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session")
-def kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+def kafka_broker() -> Iterator[str]:
     """The address of a broker that lives as long as the test run, e.g. "127.0.0.1:34567"."""
     if "GARANT_KAFKA_BOOTSTRAP" not in os.environ:  # ours allows it: a dead instance is noticed sooner
         os.environ.setdefault("GARANT_KAFKA_SESSION_S", "4")
     with ExitStack() as stack:
+        data = make_memory_folder("garant-kafka-")
+        stack.callback(shutil.rmtree, data)
         try:
-            broker = running_broker(tmp_path_factory.mktemp("kafka"), _console, use_docker=True)
+            broker = running_broker(data, _console, use_docker=True, properties=WITHOUT_JMX)
             address = stack.enter_context(broker)
         except (BrokerFailed, BrokerUnreachable, ImageMissing) as error:
             pytest.fail(f"no Kafka for the tests: {error}", pytrace=False)
         yield address
+
+
+@pytest.fixture(scope="module")
+def kafka(kafka_broker: str) -> Iterator[str]:
+    """The address of that broker. If the tests have started it, its topics are deleted after the module."""
+    settings = KafkaSettings(bootstrap=kafka_broker, prefix="")
+    yield kafka_broker
+    if not _IS_BROKER_NAMED:
+        delete_topics(settings)
 
 
 @pytest.fixture
@@ -114,11 +140,7 @@ def topics(kafka_settings: KafkaSettings) -> Iterator[KafkaSettings]:
     """`kafka_settings` with all topics of the registry made, empty; they are deleted after the test."""
     ensure_topics(kafka_settings)
     yield kafka_settings
-    admin = KafkaAdminClient(**blocking_arguments(kafka_settings))
-    try:
-        admin.delete_topics([name for name in admin.list_topics() if name.startswith(kafka_settings.prefix)])
-    finally:
-        admin.close()
+    delete_topics(kafka_settings)
 
 
 @pytest.fixture
@@ -202,7 +224,7 @@ def browser() -> Iterator[Browser]:
     if found is None:
         pytest.fail("no Chromium here; on Debian: apt-get install chromium", pytrace=False)
     with sync_playwright() as play:
-        started = play.chromium.launch(executable_path=found, args=["--no-sandbox"])
+        started = play.chromium.launch(executable_path=found, args=_BROWSER_OPTIONS)
         started.on("context", lambda context: context.set_default_timeout(WITHIN_S * 1_000))
         expect.set_options(timeout=WITHIN_S * 1_000)
         yield started

@@ -21,6 +21,7 @@ from pathlib import Path
 import psutil
 
 from cli.local.trial import find_postgres
+from tests.memory_folder import make_memory_folder
 
 _SETTINGS = """
 listen_addresses = ''
@@ -28,6 +29,7 @@ unix_socket_directories = '{folder}'
 # Nothing has to survive a power cut, and waiting for the disk would take most of the time.
 fsync = off
 full_page_writes = off
+max_wal_size = 128MB
 """
 
 
@@ -51,7 +53,7 @@ class PostgresServer:
 
     def __init__(self) -> None:
         # Not in a folder of pytest's, because these are private, and as root the server runs as another user.
-        self._folder = Path(tempfile.mkdtemp(prefix="garant-postgres-"))
+        self._folder = make_memory_folder("garant-postgres-")
         self._data = self._folder / "data"
         self._user = "nobody" if os.geteuid() == 0 else None
         if self._user:

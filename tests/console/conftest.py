@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import os
-import subprocess
 from collections.abc import Callable, Generator, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
@@ -17,7 +16,8 @@ from cli.local.ports import free_port
 from cli.local.programs import DEMO_SELLER
 from shared.api_client import send_request
 from tests.accessibility import find_violations
-from tests.garant_up import GARANT, new_environment, running
+from tests.faults.garant_processes import GarantProcess, process_starter
+from tests.garant_up import new_environment, running
 from tests.waiting import eventually
 
 _ACCESSIBILITY_RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]
@@ -57,7 +57,8 @@ def is_ready(url: str) -> bool:
 def start_console(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Iterator[StartConsole]:
     """`start_console(port, GARANT_...="...")`: a console that runs beside the test, without other services.
     Returns its address."""
-    started: list[subprocess.Popen[bytes]] = []
+    started: list[GarantProcess] = []
+    log = tmp_path / "console.log"
 
     def start(port: int | None = None, **settings: str) -> str:
         port = port or free_port()
@@ -65,7 +66,7 @@ def start_console(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Iter
         away = {f"GARANT_{name}_URL": "http://127.0.0.1:1" for name in services}
         home = {"GARANT_HOME": str(tmp_path / "home"), "GARANT_CONSOLE_PORT": str(port)}
         environment = {**away, **os.environ, **home, **settings}
-        started.append(subprocess.Popen([GARANT, "run", "console"], env=environment))
+        started.append(process_starter().start(["run", "console"], environment, log))
         address = f"http://127.0.0.1:{port}"
         eventually(lambda: is_ready(f"{address}/ready"))
         return address
@@ -73,17 +74,34 @@ def start_console(tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> Iter
     yield start
     for process in started:
         process.terminate()
-        assert process.wait(30) == 0
+        assert process.wait(30) == 0, log.read_text()
 
 
 @pytest.fixture(scope="session")
-def installation(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
-    """The environment of a `garant up` that runs, with its demonstration, for the tests of all screens. Its
-    console is at `console_address`."""
+def shared_installation(
+    tmp_path_factory: pytest.TempPathFactory,
+) -> Iterator[tuple[dict[str, str], ExitStack]]:
+    """The environment of `installation`, and what stops it."""
     environment = new_environment(tmp_path_factory.mktemp("up") / "home")
     environment["GARANT_BILLING_SELLER_FILE"] = str(DEMO_SELLER)
-    with running(environment):
-        yield environment
+    with ExitStack() as stack:
+        stack.enter_context(running(environment))
+        yield environment, stack
+
+
+@pytest.fixture(scope="module")
+def installation(
+    shared_installation: tuple[dict[str, str], ExitStack], request: pytest.FixtureRequest
+) -> Iterator[dict[str, str]]:
+    """The environment of a `garant up` that runs, with its demonstration, for the tests of all screens. Its
+    console is at `console_address`. It stops after the last of them, because its probes keep it busy."""
+    environment, stack = shared_installation
+    yield environment
+    tests = [
+        one for one in request.session.items if "shared_installation" in getattr(one, "fixturenames", ())
+    ]
+    if tests and tests[-1].path == request.path:
+        stack.close()
 
 
 def console_address(environment: dict[str, str]) -> str:

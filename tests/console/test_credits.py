@@ -16,6 +16,7 @@ from shared.api_client import BILLING, quote_path
 from shared.codec import encode
 from shared.events import Check, CheckOutcome, DowntimeCorrected, Event, ProbeResults, TargetDeclared
 from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
+from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.garant_up import garant_in
 from tests.waiting import eventually
@@ -60,6 +61,7 @@ def grant_credit(installation: dict[str, str], address: str, tmp_path: Path) -> 
         }
         BILLING.post("/subscriptions", {**subscription, "starts_on": format_instant(start - 30 * DAY)[:10]})
         BILLING.put(f"/customers/{account}", {"name": account, "postal_code": "3920", "town": "Zermatt"})
+        garant("invoice issue --subscription", account)  # sooner than billing's next round
         eventually(lambda: BILLING.get("/invoices", account=account))  # a later one would deduct the credit
         history = tmp_path / f"{account}.jsonl"
         history.write_bytes(b"\n".join(encode(event) for event in probe_results(account, start)))

@@ -34,7 +34,8 @@ IMPORTED: Final = (
     *("services.probe.app", "alembic.command", "alembic.runtime.migration", "sqlalchemy.dialects.sqlite"),
     *("uvicorn.protocols.http.auto", "uvicorn.protocols.websockets.auto", "uvicorn.loops.auto"),
     *("uvicorn.lifespan.off", "kafka", "aiokafka", "logging.config", "pydantic.v1", "psycopg", "tzdata"),
-    "anyio._backends._asyncio",
+    *("anyio._backends._asyncio", "services.status.app", "services.console.app", "cli.main"),
+    "sqlalchemy.dialects.postgresql",
 )
 """What the services that are started most often import, at the start or later."""
 CLOCK: Final = "GARANT_TEST_CLOCK"
@@ -67,6 +68,10 @@ class GarantProcess:
             with suppress(ProcessLookupError):
                 os.kill(self.pid, number)
 
+    def terminate(self) -> None:
+        """Sends SIGTERM."""
+        self.send_signal(signal.SIGTERM)
+
     def kill(self) -> None:
         """Sends SIGKILL, and waits."""
         self.send_signal(signal.SIGKILL)
@@ -87,6 +92,7 @@ class Starter:
     def start(self, arguments: Sequence[str], environment: Mapping[str, str], log: Path) -> GarantProcess:
         """Run `garant ARGUMENTS` with `environment` as its whole environment. Its output is appended to
         `log`."""
+        log.touch()
         request = json.dumps({"arguments": list(arguments), "env": dict(environment), "log": str(log)})
         assert self._process.stdin is not None
         with self._lock:
@@ -181,6 +187,7 @@ def main() -> None:
     _make_clock_changeable()
     for name in IMPORTED:
         importlib.import_module(name)
+    importlib.import_module("services.console.screen").find_screens()
     gc.freeze()
     os.environ.clear()  # a process has only the variables that it was started with
     running: list[ForkedProcess] = []

@@ -40,6 +40,7 @@ from shared.settings import KafkaSettings
 from shared.time import DAY, HOUR, Instant
 from shared.topics import DEAD_LETTERS, DEADLINES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TOPIC_OF, Topic
 from tests.billing.helper import SetClock, started
+from tests.broker import delete_topics
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.faults.service_environment import (
     Storage,
@@ -378,6 +379,7 @@ def support_service(
         yield service
     finally:
         service.close()
+        delete_topics(service.kafka)
 
 
 def _empty_mailbox(server: MailServer, address: str) -> None:

@@ -5,12 +5,15 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
+import pytest
+
 from tests.faults.fault_run import fault_run
 from tests.faults.faults import FAILPOINTS, FAULTS
 
 SEED = 5
 
 
+@pytest.mark.slow
 def test_whatever_breaks_nothing_is_lost_and_nothing_doubled(tmp_path: Path) -> None:
     """Instances, broker and database are killed, also at each failpoint. An instance stands still, or loses
     its network; clocks change; snapshots are damaged; records are repeated, and some are unreadable. The ids

@@ -39,6 +39,7 @@ from cli.platform.permissions import apply_grants
 from shared.kafka_permissions import user
 from shared.kafka_security import BrokerRefused, check_connection, connect
 from shared.settings import KafkaSettings
+from tests.broker import WITHOUT_JMX
 from tests.waiting import eventually
 
 MECHANISMS = {"SCRAM-SHA-256": (1, "sha256"), "SCRAM-SHA-512": (2, "sha512")}
@@ -176,7 +177,7 @@ def secure_kafka(directory: Path) -> Iterator[SecureKafka]:
     found = SecureKafka(directory)
     jars = fetch_kafka(Console(stderr=True))
     port = int(found.plain.rpartition(":")[2])
-    broker = start_local_kafka(directory / "kafka", port, jars, found.properties())
+    broker = start_local_kafka(directory / "kafka", port, jars, found.properties() | WITHOUT_JMX)
     try:
         eventually(lambda: _has_group_offsets(found.plain))
         yield found

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +10,9 @@ import httpx
 from kafka import KafkaAdminClient
 
 from cli.local.ports import HOST, free_port
+from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.platform.secure_kafka import SecureKafka
 
-GARANT = str(Path(sys.executable).with_name("garant"))
 TOKEN = "token-of-the-test"  # noqa: S105
 
 
@@ -24,7 +22,7 @@ class Installation:
     def __init__(self, secure: SecureKafka, prefix: str, directory: Path) -> None:
         self.secure, self.prefix, self.directory = secure, prefix, directory
         self.ports = {name: free_port() for name in ("sla", "billing", "support")}
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.processes: dict[str, GarantProcess] = {}
 
     def start(self, service: str) -> None:
         environment = {
@@ -36,10 +34,7 @@ class Installation:
             "GARANT_SLA_UPTIME_SNAPSHOT_EVERY_S": "0.2",
             "GARANT_SLA_SNAPSHOT_EVERY_S": "0.3",
         }
-        with self.log(service).open("ab") as log:
-            self.processes[service] = subprocess.Popen(
-                [GARANT, "run", service], env=environment, stdout=log, stderr=log
-            )
+        self.processes[service] = process_starter().start(["run", service], environment, self.log(service))
 
     def log(self, service: str) -> Path:
         return self.directory / f"{service}.log"

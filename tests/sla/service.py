@@ -134,7 +134,6 @@ class SlaProcess:
         self.port, self.log = free_port(), log
         arguments = ["run", "sla", "--port", str(self.port)]
         environment = {**os.environ, "GARANT_SLA_INSTANCE": instance, **environment}
-        log.touch()
         self.process: GarantProcess | subprocess.Popen[bytes]
         if rules is None:
             self.process = process_starter().start(arguments, environment, log)

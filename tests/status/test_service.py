@@ -27,6 +27,7 @@ from shared.database import wall_clock
 from shared.events import State, TargetStateChanged
 from shared.settings import KafkaSettings
 from shared.webhook_signature import signed_headers
+from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.postgres_server import PostgresServer
 from tests.status.helper import ANNA, rows
 from tests.support.helper import TOKEN as SUPPORT_TOKEN
@@ -67,13 +68,12 @@ class StatusPage:
             "GARANT_STATUS_SAVE_EVERY_S": "0.2",
             **{name.upper(): str(value) for name, value in settings.items()},
         }
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: GarantProcess | None = None
 
     def start(self, failpoint: str = "") -> None:
         """Starts it; with a `failpoint` it is killed there."""
         env = {**self.env, "GARANT_FAILPOINTS": failpoint}
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen([GARANT, "run", "status"], env=env, stdout=log, stderr=log)
+        self.process = process_starter().start(["run", "status"], env, self.log)
         if failpoint:
             assert self.process.wait(120) == -signal.SIGKILL, self.log.read_text()
         else:
