@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import importlib.util
 import os
 import shutil
@@ -41,12 +42,16 @@ def record_start(jars: Sequence[Path], run: Callable[[str], None]) -> None:
     recorded = _recording_path(jars)
     if recorded.exists():
         return
-    new = recorded.with_suffix(f".{os.getpid()}")
-    run(f"-XX:AOTCacheOutput={new}")
-    if new.exists():
-        new.replace(recorded)
-    else:
-        recorded.touch()  # an older Java, which records nothing
+    with recorded.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # of processes that start together, one records for all
+        if recorded.exists():
+            return
+        new = recorded.with_suffix(f".{os.getpid()}")
+        run(f"-XX:AOTCacheOutput={new}")
+        if new.exists():
+            new.replace(recorded)
+        else:
+            recorded.touch()  # an older Java, which records nothing
 
 
 def _recording_path(jars: Sequence[Path]) -> Path:
