@@ -50,6 +50,8 @@ test: $(STAMP) ## Test the services and commands (needs Chromium), or TESTS=test
 	$(BIN)/pytest -n $(WORKERS) --dist loadfile $(TESTS)
 
 .PHONY: test-postfix
+# Each worker starts servers of its own, which does not pay for these few tests.
+test-postfix test-containers: WORKERS = 2
 test-postfix: $(STAMP) ## Run the tests that use a mail server with Postfix and Dovecot (needs both, and root)
 	GARANT_TEST_MAIL=postfix $(BIN)/pytest -n $(WORKERS) --dist loadfile -m mail $(TESTS)
 
