@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from aiokafka import ConsumerRebalanceListener, TopicPartition
+from aiokafka import AIOKafkaConsumer, ConsumerRebalanceListener, TopicPartition
 from sqlalchemy import BigInteger, Column, Connection, Engine, MetaData, String, Table, select
 
 from shared.database import read_transaction, upsert_all, write_transaction
@@ -76,7 +76,7 @@ def consume_topics(
         with write_transaction(engine) as transaction:
             advance_offsets(transaction, table, offsets)
 
-    async def handle_batch(batch: Batch, consumer: Any) -> None:
+    async def handle_batch(batch: Batch, consumer: AIOKafkaConsumer) -> None:
         if failed.done():
             return
         busy(True)

@@ -9,7 +9,7 @@ from importlib.metadata import version
 from shutil import disk_usage
 from typing import Any
 
-from aiokafka import TopicPartition
+from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import IllegalStateError, KafkaError
 from prometheus_client import (
     REGISTRY,
@@ -49,7 +49,7 @@ def _disk_used() -> float:
     return disk.used / (disk.used + disk.free)
 
 
-async def end_offsets(consumer: Any) -> dict[TopicPartition, int]:
+async def end_offsets(consumer: AIOKafkaConsumer | None) -> dict[TopicPartition, int]:
     """The offset that the next record will get, for each partition assigned to `consumer` (None: no consumer
     yet).
 
@@ -58,7 +58,7 @@ async def end_offsets(consumer: Any) -> dict[TopicPartition, int]:
     that wait behind a transaction which stays open.
     """
     partitions = consumer.assignment() if consumer else ()
-    if not partitions:
+    if consumer is None or not partitions:
         return {}
     ends: dict[TopicPartition, int] = {}
     with suppress(KafkaError, TimeoutError):

@@ -5,13 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from contextlib import closing
-from typing import Any
 
 from kafka import KafkaConsumer, TopicPartition
 from kafka.errors import KafkaError
 
 from shared.kafka_security import blocking_arguments
-from shared.read_topic import BrokerUnreachable, partition_offsets
+from shared.read_topic import BrokerUnreachable, OffsetLookup, partition_offsets
 from shared.settings import KafkaSettings
 from shared.topics import Topic
 
@@ -19,7 +18,7 @@ _ASK_AGAIN_S = 0.2
 
 
 def find_open_transactions(
-    kafka: KafkaSettings, topics: Sequence[Topic], wait_s: float, reader: Any = None
+    kafka: KafkaSettings, topics: Sequence[Topic], wait_s: float, reader: OffsetLookup | None = None
 ) -> dict[tuple[Topic, int], int]:
     """Waits until all that is on `topics` now can be read, for `wait_s` at most. Returns the partitions for
     which that was too short, each with the offset at which reading ends. Raises like `partition_offsets`."""

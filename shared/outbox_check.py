@@ -8,7 +8,6 @@ silently drop what it publishes under them.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 import structlog
 from msgspec import Struct
@@ -22,6 +21,7 @@ from shared.event_outbox import EventOutbox
 from shared.events import BillingEvent, Event
 from shared.kafka import BrokerUnreachable, offsets_since, open_reader, read_topic
 from shared.open_transactions import find_open_transactions
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import DAY, parse_instant
 from shared.topics import Topic
@@ -70,7 +70,7 @@ def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0)
             yield PublishedEvent(origin.offset, recorded_at, record.timestamp_ms, record.value or b"", event)
 
 
-def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: Any) -> None:
+def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: OffsetLookup) -> None:
     """Returns once all that is on `topic` now can be read. An open transaction hides every later record of
     its partition, also ours; the broker aborts it after its `transaction.timeout.ms` at the latest. Raises
     BrokerUnreachable after some seconds, upon which a service that starts tries again."""

@@ -51,6 +51,5 @@ class RangeReader:
 @contextmanager
 def open_range_reader(settings: KafkaSettings) -> Iterator[RangeReader]:
     """Opens a reader. Raises like `shared.read_topic.read_topic`; after an error it cannot be used again."""
-    with _blocking_reader(settings) as (reader, run):
-        reader.consumer._fetcher._max_partition_fetch_bytes = _FETCH_BYTES
+    with _blocking_reader(settings, _FETCH_BYTES) as (reader, run):
         yield RangeReader(settings, reader, run)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, contextmanager, nullcontext
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from aiokafka import AIOKafkaConsumer
 from aiokafka.errors import KafkaError as ClientError
@@ -19,6 +19,7 @@ from kafka import KafkaConsumer, TopicPartition
 from kafka.errors import KafkaError, TopicAuthorizationFailedError
 from kafka.future import Future
 from kafka.protocol.offset import OffsetRequest
+from kafka.structs import OffsetAndTimestamp
 
 from shared.errors import OperatorError
 from shared.kafka_permissions import PERMISSION_ERRORS, explain_error, permission_missing
@@ -47,6 +48,20 @@ class BrokerUnreachable(OperatorError):
     """No broker answered in time."""
 
 
+class OffsetLookup(Protocol):
+    """What `open_reader` returns. It finds partitions and offsets; records come through a TopicReader."""
+
+    def partitions_for_topic(self, topic: str) -> set[int] | None: ...
+
+    def beginning_offsets(self, partitions: list[TopicPartition]) -> dict[TopicPartition, int]: ...
+
+    def end_offsets(self, partitions: list[TopicPartition]) -> dict[TopicPartition, int]: ...
+
+    def offsets_for_times(
+        self, timestamps: dict[TopicPartition, int]
+    ) -> dict[TopicPartition, OffsetAndTimestamp | None]: ...
+
+
 class Record(NamedTuple):
     """A record that was read; `timestamp_ms` is when the broker appended it, on topics with append time."""
 
@@ -59,7 +74,10 @@ class Record(NamedTuple):
 
 
 def read_topic(
-    settings: KafkaSettings, topic: Topic, starts: Mapping[int, int] | None = None, reader: Any = None
+    settings: KafkaSettings,
+    topic: Topic,
+    starts: Mapping[int, int] | None = None,
+    reader: OffsetLookup | None = None,
 ) -> Iterator[Record]:
     """Reads the committed records that are on the topic now, partition by partition, each in order.
 
@@ -124,12 +142,16 @@ _Run: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
 
 
 @contextmanager
-def _blocking_reader(settings: KafkaSettings) -> Iterator[tuple[TopicReader, _Run]]:
+def _blocking_reader(
+    settings: KafkaSettings, fetch_bytes: int = MAX_RECORD_BYTES
+) -> Iterator[tuple[TopicReader, _Run]]:
     """A reader, and a function that runs its coroutines to their end."""
     runner, stack = asyncio.Runner(loop_factory=asyncio.new_event_loop), AsyncExitStack()
     run = partial(_outside_event_loop, _run_to_end, runner)
     try:
-        opening = follow_partitions(settings, "garant-reader", fetch_max_wait_ms=_READER_WAIT_MS)
+        opening = follow_partitions(
+            settings, "garant-reader", fetch_max_wait_ms=_READER_WAIT_MS, fetch_bytes=fetch_bytes
+        )
         yield run(stack.enter_async_context(opening)), run
     except PERMISSION_ERRORS as error:
         raise explain_error(settings, error) from error
@@ -154,10 +176,18 @@ def _run_to_end(runner: asyncio.Runner, work: Coroutine[Any, Any, Any]) -> Any:
 
 def _outside_event_loop(work: Callable[..., Any], *arguments: Any) -> Any:
     """Returns what `work` returns. It runs an event loop, which a thread cannot do inside of another."""
-    if asyncio._get_running_loop() is None:
+    if not _is_in_event_loop():
         return work(*arguments)
     with ThreadPoolExecutor(1) as thread:
         return thread.submit(work, *arguments).result()
+
+
+def _is_in_event_loop() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 def _read_range(
@@ -180,7 +210,7 @@ def _read_range(
 
 
 def partition_offsets(
-    settings: KafkaSettings, *topics: Topic, reader: Any = None
+    settings: KafkaSettings, *topics: Topic, reader: OffsetLookup | None = None
 ) -> dict[Topic, dict[int, tuple[int, int]]]:
     """For each partition of each of `topics`: the first offset that the broker has, and the one up to which
     it can be read: that of the next record, or of the first transaction that is open. A topic that does not
@@ -199,7 +229,9 @@ def partition_offsets(
         return offsets
 
 
-def offsets_since(settings: KafkaSettings, topic: Topic, time_ms: int, reader: Any) -> dict[int, int]:
+def offsets_since(
+    settings: KafkaSettings, topic: Topic, time_ms: int, reader: OffsetLookup
+) -> dict[int, int]:
     """For each partition of `topic` the offset of the first record that was appended at `time_ms` or later;
     leaves out partitions that have none. The broker has an index for it. Raises PermissionMissing."""
     name = settings.topic(topic)
@@ -209,7 +241,7 @@ def offsets_since(settings: KafkaSettings, topic: Topic, time_ms: int, reader: A
 
 
 @contextmanager
-def open_reader(settings: KafkaSettings) -> Iterator[Any]:
+def open_reader(settings: KafkaSettings) -> Iterator[OffsetLookup]:
     """Opens a connection with which the functions above read several topics, one after another. Raises
     BrokerUnreachable."""
     try:
@@ -243,7 +275,7 @@ def _request_committed_offsets(fetcher: Any, broker: int, times: Mapping[TopicPa
     return offsets
 
 
-def _list_partitions(consumer: Any, settings: KafkaSettings, name: str) -> list[int]:
+def _list_partitions(consumer: OffsetLookup, settings: KafkaSettings, name: str) -> list[int]:
     partitions = consumer.partitions_for_topic(name)
     if settings.secured and not partitions:  # the broker does not show topics that we may not read
         raise permission_missing(settings, f"read {name}, or there is no such topic")

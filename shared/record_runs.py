@@ -82,7 +82,7 @@ class RunReader(TopicReader):
         return 0 if full else most
 
     async def _read(self, partition: TopicPartition, position: int | None, most: int | None) -> list[Any]:
-        fetched = getattr(self.consumer._fetcher._records.get(partition), "_partition_records", None)
+        fetched = getattr(self._fetcher._records.get(partition), "_partition_records", None)
         if fetched is not None and not hasattr(fetched, "is_drained"):
             if not isinstance(fetched._records, _MemoryRecordsPy):  # fetched before this reader was made
                 self.consumer.seek(partition, position)

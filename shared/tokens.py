@@ -32,7 +32,8 @@ class Token(NamedTuple):
 
 PORTAL_TOKEN = Token("portal", "GARANT_PORTAL_TOKEN")
 """What the customers' portal sends to other services. It opens only their routes below `/portal`, so the
-process that faces the public can change no terms, corrections or money."""
+process that faces the public can change no terms, corrections or amounts. It can claim a credit that the SLA
+service has computed."""
 
 
 def service_token(token: Token, given: SecretStr, home: Path) -> str:

@@ -120,6 +120,14 @@ class TopicReader:
                 if record.offset < end:
                     yield record
 
+    def set_fetch_wait(self, wait_ms: int) -> None:
+        """Changes the consumer's `fetch_max_wait_ms`, from its next request on."""
+        self._fetcher._fetch_max_wait_ms = wait_ms
+
+    @property
+    def _fetcher(self) -> Any:
+        return self.consumer._fetcher
+
     def _room(self, read: Sequence[Any], max_records: int | None) -> int | None:
         """How many more records a batch takes that has `read` so far; None for any number."""
         return None if max_records is None else max_records - len(read)
@@ -128,13 +136,13 @@ class TopicReader:
         """The partitions for which the broker has answered with records or with an error."""
         # This reads nothing. It waits while partitions change hands, and raises the errors of the group.
         await self.consumer.getmany(_NO_PARTITION)
-        if not (fetched := self.consumer._fetcher._records):
+        if not (fetched := self._fetcher._records):
             return []
         paused = self.consumer.paused()
         return [partition for partition in fetched if partition not in paused]
 
     async def _wait_for_fetch(self, timeout_ms: int) -> None:
-        fetcher = self.consumer._fetcher
+        fetcher = self._fetcher
         if fetcher.error_future.done():  # the task that fetches has died, and nothing would ever come
             self._error = RecordsUnreadable(
                 "Kafka's answer to a fetch could not be understood. Nothing was skipped. If it happens again "
@@ -212,10 +220,12 @@ async def follow_partitions(
     client_id: str,
     starts: Mapping[TopicPartition, int] | None = None,
     fetch_max_wait_ms: int = FOLLOWER_WAIT_MS,
+    fetch_bytes: int = MAX_RECORD_BYTES,
 ) -> AsyncIterator[TopicReader]:
     """Opens a reader for this process alone. It reads the partitions in `starts`, each from that offset on;
     without them, those that it is assigned later. Raises what the client raises."""
     options = {**READER_OPTIONS, "client_id": client_id, "fetch_max_wait_ms": fetch_max_wait_ms}
+    options["max_partition_fetch_bytes"] = fetch_bytes
     if fetch_max_wait_ms > FOLLOWER_WAIT_MS:  # else the client wakes five times a second while it waits
         options["consumer_timeout_ms"] = fetch_max_wait_ms
     async with open_consumer(settings, **options) as consumer:
@@ -235,7 +245,7 @@ async def list_partitions(consumer: AIOKafkaConsumer, topics: Iterable[str]) -> 
     ]
 
 
-async def check_next_offsets(consumer: Any, next_offsets: Mapping[Any, int]) -> None:
+async def check_next_offsets(consumer: AIOKafkaConsumer, next_offsets: Mapping[TopicPartition, int]) -> None:
     """Raises RecordsMissing unless each partition still has the record at its offset, or ends there.
 
     A gap would change the results. On a topic that was created again, new records would be taken for known

@@ -11,7 +11,6 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any
 
 from cli.archive import snapshots
 from cli.archive.kafka_records import KafkaPartition
@@ -34,6 +33,7 @@ from cli.archive.repair_archive import FileRepair, adopt_files, list_record_file
 from cli.archive.storage import ArchiveDamaged, Storage
 from shared.errors import OperatorError
 from shared.kafka import RecordsMissing, open_reader, partition_offsets
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import format_instant
 from shared.topics import (
@@ -139,7 +139,7 @@ def _count_records(partition: ArchivedPartition) -> int:
     return sum(file.records for file in partition.files)
 
 
-def _ranges(settings: KafkaSettings, consumer: Any) -> Iterator[KafkaPartition]:
+def _ranges(settings: KafkaSettings, consumer: OffsetLookup) -> Iterator[KafkaPartition]:
     """Yields the offsets of all partitions, effects before their causes."""
     effects = [topic for topic in HISTORY if topic not in (JOURNAL, *_SOURCES, PROBE_RESULTS)]
     for tier in (effects, [JOURNAL], _SOURCES, [PROBE_RESULTS]):
@@ -232,7 +232,7 @@ def _different_log(at: KafkaPartition, end: int) -> DifferentLog:
 
 
 def read_range(
-    settings: KafkaSettings, consumer: Any, topic: Topic, partition: int, start: int, end: int
+    settings: KafkaSettings, consumer: OffsetLookup, topic: Topic, partition: int, start: int, end: int
 ) -> Iterator[ArchivedRecord]:
     """Yields the committed records from offset `start` up to, but not including, `end`. It has a connection
     of its own, and needs no `consumer`. Raises like `read_topic`."""

@@ -38,8 +38,8 @@ WHAT_TO_DO = {
     ),
     "changed-checkpoint": (
         "This checkpoint is damaged, or the journal does not lead to it. Rely only on `garant explain "
-        "--full-replay` until `garant journal rewrite-checkpoints` has replaced it. Find out who may write "
-        "to sla.projection.state: garant platform permissions."
+        "--full-replay CREDIT` until `garant journal rewrite-checkpoints` has replaced it. Find out who may "
+        "write to sla.projection.state: garant platform permissions."
     ),
     "missing-entry": (
         "This credit was granted, but billing has not booked it. Start billing and verify again. If it is "

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Mapping
-from typing import Any
 
 from services.sla.audit.journal import KafkaJournal
 from services.sla.projections.history import EMPTY_DIGEST, History, extend_digest
@@ -19,6 +18,7 @@ from shared.codec import decode_emitted_event
 from shared.errors import OperatorError
 from shared.events import JournalPosition
 from shared.kafka import offsets_since, open_reader, read_topic
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import DAY, HOUR
 from shared.topics import CREDITS, DEADLINES, MONTHS, NOTICES, QUOTA, REJECTED, SLA_STATE, Topic
@@ -98,7 +98,7 @@ def _last_event(settings: KafkaSettings, history: History) -> tuple[JournalPosit
     return None
 
 
-def find_starts(settings: KafkaSettings, since: int, reader: Any) -> Starts:
+def find_starts(settings: KafkaSettings, since: int, reader: OffsetLookup) -> Starts:
     """Returns where to read the topics of emitted events, to find all that were published after `since`
     (ms)."""
     since = max(since - _CLOCK_DIFFERENCE, 0)

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 import structlog
-from aiokafka import TopicPartition
+from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import KafkaError
 from prometheus_client import Counter
 from sqlalchemy import Engine
@@ -37,6 +37,7 @@ from shared.failpoints import failpoint
 from shared.kafka import Batch, send_to_dead_letters
 from shared.read_topic import to_record
 from shared.service_runner import KafkaConnection
+from shared.topic_reader import KafkaRecord
 from shared.topics import CREDITS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from shared.tracing import spans
 from shared.tracing.context import cause_of
@@ -76,7 +77,7 @@ class _Consumer:
         self._broker, self._kafka, self._engine = connection.broker, connection.kafka, engine
         self._clock, self._limits = clock, limits
 
-    async def handle_batch(self, batch: Batch, consumer: Any) -> None:
+    async def handle_batch(self, batch: Batch, consumer: AIOKafkaConsumer) -> None:
         """Stores what the records say, then how far the topics were read."""
         failpoint("billing.batch.read")
         topics = {self._kafka.topic(topic): topic for topic in CREDITS_ONLY_TOPICS}
@@ -100,10 +101,10 @@ class _Consumer:
         with write_transaction(self._engine) as connection:
             advance_offsets(connection, positions, offsets)
 
-    async def handle_credits(self, records: list[Any]) -> None:
+    async def handle_credits(self, records: list[KafkaRecord]) -> None:
         """Books credits in the ledger, in one transaction."""
         readable = [
-            (record, ReceivedCredit(credit, record.value, _origin(record, CREDITS)))
+            (record, ReceivedCredit(credit, record.value or b"", _origin(record, CREDITS)))
             for record in records
             if (credit := await self._decode(record, CREDITS, decode_credit, metrics.CREDITS)) is not None
         ]
@@ -117,20 +118,20 @@ class _Consumer:
         for (record, one), result in zip(readable, results, strict=True):
             _report(record, CREDITS, "credit", one.credit, result, metrics.CREDITS)
 
-    async def handle_quota_event(self, record: Any) -> None:
+    async def handle_quota_event(self, record: KafkaRecord) -> None:
         """Stores a warning about a quota, or its end; other events of quotas change nothing here."""
         warning = await self._decode(record, QUOTA, decode_warning, metrics.WARNINGS)
         if warning is not None:
             result = await asyncio.to_thread(store_warning, self._engine, warning, self._clock)
             _report(record, QUOTA, "warning", warning, result, metrics.WARNINGS)
 
-    async def handle_subscription_events(self, records: list[Any]) -> None:
+    async def handle_subscription_events(self, records: list[KafkaRecord]) -> None:
         """Stores what another system has published about subscriptions."""
         published = map(to_record, records)
         await asyncio.to_thread(store_published, self._engine, published, self._clock, self._kafka)
 
     async def _decode(
-        self, record: Any, topic: Topic, decode: Callable[[bytes], T], counter: Counter | None = None
+        self, record: KafkaRecord, topic: Topic, decode: Callable[[bytes], T], counter: Counter | None = None
     ) -> T | None:
         """Returns the event in `record`; sends what cannot be read to dead.letters, and returns None."""
         try:
@@ -141,7 +142,7 @@ class _Consumer:
                 counter.labels("dead").inc()
             return None
 
-    async def handle_months(self, consumer: Any, records: list[Any]) -> None:
+    async def handle_months(self, consumer: AIOKafkaConsumer, records: list[KafkaRecord]) -> None:
         """Stores which months the `records` close.
 
         The SLA service publishes the credits of a month before the month. So they lie before the present end
@@ -160,11 +161,13 @@ class _Consumer:
             log.info("billing.months.closed", partition=one.partition, months=len(closed))
 
 
-def _origin(record: Any, topic: Topic) -> str:
+def _origin(record: KafkaRecord, topic: Topic) -> str:
     return str(Origin(topic.name, record.partition, record.offset))
 
 
-def _report(record: Any, topic: Topic, name: str, event: object, result: str, counter: Counter) -> None:
+def _report(
+    record: KafkaRecord, topic: Topic, name: str, event: object, result: str, counter: Counter
+) -> None:
     """Counts, logs and traces what became of the event in `record`, once that is stored."""
     failpoint("billing.record.stored")
     cause = cause_of(record, topic.name)
@@ -179,7 +182,9 @@ def _report(record: Any, topic: Topic, name: str, event: object, result: str, co
     spans.record_consumed("billing", cause, record.timestamp, event, result=result)
 
 
-async def _read_ends(consumer: Any, partitions: list[TopicPartition]) -> dict[TopicPartition, int]:
+async def _read_ends(
+    consumer: AIOKafkaConsumer, partitions: list[TopicPartition]
+) -> dict[TopicPartition, int]:
     """The offset that the next record of each partition will get. Asks until the broker answers."""
     while True:
         try:

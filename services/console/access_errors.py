@@ -15,3 +15,7 @@ class RoleMissing(Exception):
     def __init__(self, roles: tuple[Role, ...]) -> None:
         super().__init__(f"needs one of {', '.join(roles)}")
         self.roles = roles
+
+
+class ForeignForm(Exception):
+    """What was sent does not come from a form of this session."""

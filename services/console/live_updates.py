@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable, Mapping
-from typing import Any
 
 import msgspec
 import structlog
@@ -19,7 +18,7 @@ from msgspec import Struct
 
 from shared.errors import OperatorError
 from shared.settings import KafkaSettings
-from shared.topic_reader import follow_partitions, list_partitions
+from shared.topic_reader import KafkaRecord, follow_partitions, list_partitions
 from shared.topics import (
     CREDITS,
     DEADLINES,
@@ -147,7 +146,7 @@ class LiveUpdates:
                 for record in await reader.fetch():
                     self._announce_record(subjects[record.topic], record)
 
-    def _announce_record(self, subject: str, record: Any) -> None:
+    def _announce_record(self, subject: str, record: KafkaRecord) -> None:
         try:
             event = msgspec.json.decode(record.value or b"", type=_Subject)
         except (msgspec.DecodeError, UnicodeDecodeError):

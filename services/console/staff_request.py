@@ -14,6 +14,7 @@ import structlog
 from fastapi import Depends, Request
 from starlette.datastructures import FormData, UploadFile
 
+from services.console.access_errors import ForeignForm as ForeignForm
 from services.console.access_errors import SignInNeeded
 from services.console.colleagues import read_colleagues, read_contact_name
 from services.console.console_zone import ConsoleZone
@@ -34,10 +35,6 @@ log = structlog.get_logger()
 _TIMEOUT_S = 10.0
 """How long a page waits for a service: after that people would rather know that it does not answer."""
 NOTICE_COOKIE, LANGUAGE_COOKIE = "garant-notice", "garant-language"
-
-
-class ForeignForm(Exception):
-    """What was sent does not come from a form of this session."""
 
 
 class Console:

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 import structlog
+from aiokafka import AIOKafkaConsumer
 from aiokafka.cluster import ClusterMetadata
 from aiokafka.coordinator.assignors.abstract import AbstractPartitionAssignor
 from aiokafka.coordinator.protocol import ConsumerProtocolMemberAssignment, ConsumerProtocolMemberMetadata
@@ -172,15 +173,16 @@ class Membership(NamedTuple):
         return self.member == previous.member and self.generation == previous.generation + 1
 
 
-def membership(consumer: Any) -> Membership:
+def membership(consumer: AIOKafkaConsumer) -> Membership:
     """The membership of a consumer, as far as it knows."""
-    coordinator = consumer._coordinator
+    coordinator: Any = consumer._coordinator
     return Membership(str(coordinator.member_id), coordinator.generation)
 
 
-async def is_member(consumer: Any) -> bool:
+async def is_member(consumer: AIOKafkaConsumer) -> bool:
     """Asks the group whether it still counts on this consumer. Waits for the broker if that is away."""
-    coordinator, member = consumer._coordinator, membership(consumer).member
+    coordinator: Any = consumer._coordinator
+    member = membership(consumer).member
     while member and member == membership(consumer).member:
         await coordinator.ensure_coordinator_known()
         if await coordinator._do_heartbeat():
@@ -190,7 +192,7 @@ async def is_member(consumer: Any) -> bool:
 
 
 async def check_instance_name(
-    settings: KafkaSettings, group: str, instance: str, consumer: Any, member: str
+    settings: KafkaSettings, group: str, instance: str, consumer: AIOKafkaConsumer, member: str
 ) -> None:
     """Raises NameTaken if another instance has joined under the name `instance`.
 

@@ -40,8 +40,8 @@ class GaugeUpdater:
     async def update(self) -> None:
         """Sets every gauge to its current value. Waits for the broker for 2 s at most."""
         owned: tuple[PartitionOwnership[Any], ...] = self._uptime.ownership, self._sla.ownership
-        writer_lags, *ends = await asyncio.gather(
-            self._sla.writer.lag(), *[end_offsets(each.subscriber.consumer) for each in owned]
+        writer_lags, ends = await asyncio.gather(
+            self._sla.writer.lag(), asyncio.gather(*(end_offsets(each.subscriber.consumer) for each in owned))
         )
         for gauge in (metrics.PROJECTION_POSITION, metrics.PROJECTION_LAG, metrics.PROJECTION_AGE):
             gauge.clear()  # another instance may own a partition now

@@ -31,8 +31,9 @@ from services.sla.state_store import StateStore
 from shared.errors import OperatorError
 from shared.kafka import Batch, check_next_offsets, commit_offsets, subscribe_batches
 from shared.kafka_permissions import explain_error
+from shared.record_runs import RecordRun
 from shared.settings import KafkaSettings
-from shared.topic_reader import next_offsets_of
+from shared.topic_reader import KafkaRecord, next_offsets_of
 from shared.topics import Topic
 
 log = structlog.get_logger()
@@ -212,7 +213,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             raise MembershipLost
         self._asked_at = asked_at
 
-    def note_applied(self, records: Sequence[Any]) -> None:
+    def note_applied(self, records: Sequence[KafkaRecord | RecordRun]) -> None:
         """Notes that `records` are applied."""
         self.last_applied_at |= {record.partition: record.timestamp / 1_000 for record in records}
 

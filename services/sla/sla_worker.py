@@ -32,6 +32,7 @@ from shared.events import EmittedEvent
 from shared.failpoints import failpoint
 from shared.ordered_producer import OutgoingRecord, append_by_key
 from shared.settings import KafkaSettings
+from shared.topic_reader import KafkaRecord
 from shared.topics import JOURNAL, MONTHS, SLA_STATE, TOPIC_OF
 from shared.tracing.context import Cause, cause_of
 
@@ -74,7 +75,7 @@ class AppliedEntries(Struct):
 
     oldest: int
     """When the first record that caused an event was appended (ms)."""
-    records: list[Any] = []
+    records: list[KafkaRecord] = []
     outgoing: dict[str, list[OutgoingRecord]] = {}
     spans: list[tracing.PublishedSpan] = []
 

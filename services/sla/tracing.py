@@ -13,6 +13,7 @@ from msgspec import Struct
 from shared.cloudevents import Origin, event_headers
 from shared.events import ProbeEvent, ProbeResults, TargetDeclared
 from shared.ordered_producer import OutgoingRecord
+from shared.topic_reader import KafkaRecord
 from shared.topics import PROBE_RESULTS, TOPIC_OF, Topic, key_of
 from shared.tracing import spans
 from shared.tracing.context import Cause, Trace, add_trace_header
@@ -61,7 +62,7 @@ def record_published(published: list[PublishedSpan]) -> None:
         )
 
 
-def record_probe_results(record: Any, event: ProbeEvent, cause: Cause) -> Cause:
+def record_probe_results(record: KafkaRecord, event: ProbeEvent, cause: Cause) -> Cause:
     """Records the span of a record of probe results, from its slot until it was appended. Returns the cause
     with that span.
 

@@ -27,8 +27,8 @@ from services.status.plans_in_use import note_subscription
 from services.status.snapshot import encode_snapshot
 from services.status.topic_follower import Records, TopicFollower, TopicReplaced
 from shared import topic_reader
+from shared.clock import Clock
 from shared.codec import decode_event
-from shared.database import Clock
 from shared.errors import OperatorError, Unavailable
 from shared.kafka import MAX_EVENT_BYTES
 from shared.kafka_permissions import explain_error

@@ -17,9 +17,9 @@ from fastapi import params
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
+from shared.clock import Clock
 from shared.cloudevents import ORIGIN, Origin, event_headers
 from shared.codec import encode
-from shared.database import Clock
 from shared.errors import OperatorError, Unavailable
 from shared.events import TermsPublished
 from shared.kafka import send_record, service_broker

@@ -20,7 +20,7 @@ from services.status.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.site import Condition
 from services.status.targets.target_view import TargetViews
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import Unavailable
 
 Series = Mapping[tuple[str, ...], float]

@@ -24,7 +24,7 @@ from services.status.page_config import public_id
 from services.status.pages.page_folder import PageFolder
 from services.status.site import Site
 from services.status.text_watcher import TextWatcher
-from shared.database import Clock
+from shared.clock import Clock
 
 log = structlog.get_logger()
 

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from services.sla.projections.uptime import format_percent
 from shared.calendar import local_date, month_of
 from shared.locale import LANGUAGES, Language
+from shared.promise_rules import measured_time
 from shared.terms_wording.sections import Section
 
 DAYS = 90
@@ -78,7 +79,7 @@ class Figure(Struct, frozen=True):
 
     @property
     def measured_ms(self) -> int:
-        return self.window_ms - (0 if self.excluded_is_up else self.excluded_ms) - self.unmeasured_ms
+        return measured_time(self, self.excluded_is_up)
 
     @property
     def uptime_percent(self) -> str | None:

@@ -14,7 +14,7 @@ import structlog
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaConnectionError, KafkaError
 
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import OperatorError
 from shared.kafka_permissions import explain_error, permission_missing
 from shared.settings import KafkaSettings

@@ -15,7 +15,7 @@ from itertools import groupby
 from typing import Any
 
 import structlog
-from aiokafka import TopicPartition
+from aiokafka import AIOKafkaConsumer, TopicPartition
 from faststream.kafka import KafkaBroker
 from msgspec import Struct
 from sqlalchemy import Connection, Engine
@@ -45,6 +45,7 @@ from shared.kafka import Batch, send_to_dead_letters
 from shared.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.time import Instant, parse_instant, plausible_instant
+from shared.topic_reader import KafkaRecord
 from shared.topics import (
     DEADLINES,
     NOTICES,
@@ -104,7 +105,7 @@ def subscribe(
     return consume_topics(connection, TOPICS, engine, positions, handle_batch, busy, _MOST_AT_ONCE)
 
 
-async def _decode(broker: KafkaBroker, kafka: KafkaSettings, record: Any) -> ConsumedEvent:
+async def _decode(broker: KafkaBroker, kafka: KafkaSettings, record: KafkaRecord) -> ConsumedEvent:
     topic = next(one for one in TOPICS if kafka.topic(one) == record.topic)
     data, event = record.value or b"", None
     try:
@@ -128,7 +129,7 @@ async def _decode(broker: KafkaBroker, kafka: KafkaSettings, record: Any) -> Con
     )
 
 
-def _recorded_at(record: Any) -> Instant:
+def _recorded_at(record: KafkaRecord) -> Instant:
     """The time in the event's header, or else when the record was appended."""
     for name, value in record.headers or ():
         if name == "ce_time":
@@ -232,7 +233,7 @@ def _handle(
     return acknowledgement
 
 
-async def wait_for_subscriptions(consumer: Any, kafka: KafkaSettings, engine: Engine) -> None:
+async def wait_for_subscriptions(consumer: AIOKafkaConsumer, kafka: KafkaSettings, engine: Engine) -> None:
     """Return once every subscription that is on the log now is known here."""
     topic = kafka.topic(SUBSCRIPTION_EVENTS)
     partitions = [TopicPartition(topic, number) for number in range(kafka.partitions(SUBSCRIPTION_EVENTS))]

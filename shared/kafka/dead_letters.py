@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import structlog
 
@@ -10,6 +10,7 @@ from shared import cloudevents
 from shared.kafka.publish import MAX_EVENT_BYTES, send_record
 from shared.settings import KafkaSettings
 from shared.time import plausible_instant
+from shared.topic_reader import KafkaRecord
 from shared.topics import DEAD_LETTERS
 from shared.tracing import spans
 from shared.tracing.context import add_trace_header, cause_of
@@ -21,7 +22,12 @@ log = structlog.get_logger()
 
 
 async def send_to_dead_letters(
-    broker: KafkaBroker, settings: KafkaSettings, record: Any, source_topic: str, reason: str, service: str
+    broker: KafkaBroker,
+    settings: KafkaSettings,
+    record: KafkaRecord,
+    source_topic: str,
+    reason: str,
+    service: str,
 ) -> None:
     """Publishes a record that cannot be read on dead.letters: its bytes as they are (at most
     MAX_EVENT_BYTES), where it came from, and the reason."""

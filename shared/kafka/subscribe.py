@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 import structlog
-from aiokafka import AIOKafkaConsumer
+from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import ConsumerStoppedError
 from aiokafka.errors import KafkaError as ClientError
 
@@ -35,7 +35,7 @@ _FETCHER_TIMEOUT_MS = 1_000
 """How often the client's fetching task wakes without a cause. An answer, a seek or a rebalance wakes it at
 once. With the default, these wake-ups are the most frequent ones of an idle service."""
 
-BatchHandler: TypeAlias = "Callable[[Batch, Any], Awaitable[None]]"
+BatchHandler: TypeAlias = "Callable[[Batch, AIOKafkaConsumer], Awaitable[None]]"
 
 
 def subscribe_batches(
@@ -91,7 +91,7 @@ def subscribe_batches(
         # The framework's message and its parser's cache refer to each other. With the batch in it, every
         # record would stay in memory until the garbage collector runs, which costs more than handling them.
         batch = cast("list[Batch]", message.raw_message).pop()
-        await handle(batch, message.consumer)
+        await handle(batch, cast("AIOKafkaConsumer", message.consumer))
 
     subscriber(handle_message, parser=parse, decoder=keep_message)
 
@@ -121,9 +121,9 @@ def subscribe_batches(
         if batch.next_offsets:
             fetched.append(batch)
             if len(batch) == subscriber.max_records:  # a backlog: its handler may ask the broker each time
-                consumer._fetcher._fetch_max_wait_ms = _FETCH_WAIT_MS
+                reader.set_fetch_wait(_FETCH_WAIT_MS)
         elif had_partitions:
-            consumer._fetcher._fetch_max_wait_ms = idle_wait_ms
+            reader.set_fetch_wait(idle_wait_ms)
         return fetched
 
     cast("Any", subscriber).get_msg = fetch_or_report
@@ -131,7 +131,7 @@ def subscribe_batches(
     return subscriber
 
 
-async def commit_offsets(consumer: Any, next_offsets: dict[Any, int]) -> None:
+async def commit_offsets(consumer: AIOKafkaConsumer, next_offsets: dict[TopicPartition, int]) -> None:
     """Commits the offsets of the records that are to be read next, so that the lag can be seen.
 
     The broker refuses that where the partitions have gone to another instance. That is no loss, because the

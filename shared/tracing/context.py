@@ -10,9 +10,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from hashlib import sha256
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from shared.cloudevents import Origin
+
+if TYPE_CHECKING:
+    from shared.topic_reader import KafkaRecord
 
 TRACEPARENT = "traceparent"
 """Header name, in the form of W3C Trace Context."""
@@ -68,7 +71,7 @@ class Cause(NamedTuple):
         return self.trace if self.has_span else None
 
 
-def cause_of(record: Any, topic: str) -> Cause:
+def cause_of(record: KafkaRecord, topic: str) -> Cause:
     """The trace of a record that was consumed: that of its headers, or a new one that begins with it. `topic`
     is the topic's name in the registry."""
     trace = trace_from_headers(record.headers)

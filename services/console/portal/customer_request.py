@@ -11,13 +11,12 @@ from fastapi import Depends, Request
 from starlette.datastructures import FormData
 from starlette.exceptions import HTTPException
 
-from services.console.access_errors import SignInNeeded
+from services.console.access_errors import ForeignForm, SignInNeeded
 from services.console.page_context import PageContext, choose_language
 from services.console.page_renderer import read_locale
 from services.console.portal.sessions import Contact, Session, check_session
 from services.console.portal.settings import PortalSettings
 from services.console.portal.vendor import KnownVendor, Vendor
-from services.console.staff_request import ForeignForm
 from shared import api_client
 from shared.api_client import ServiceClient, quote_path
 from shared.clock import Clock

@@ -11,10 +11,9 @@ from fastapi.exceptions import RequestValidationError
 from fastapi.responses import RedirectResponse, Response
 from starlette.exceptions import HTTPException
 
-from services.console.access_errors import SignInNeeded
+from services.console.access_errors import ForeignForm, SignInNeeded
 from services.console.browser_security import add_security_headers
 from services.console.portal.customer_request import CustomerContext
-from services.console.staff_request import ForeignForm
 from shared.api_client import RequestRefused
 from shared.tokens import TokenMissing
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from difflib import get_close_matches
-from typing import Any
 
 from msgspec import Struct
 
@@ -24,6 +23,7 @@ from shared.events import (
     TargetStateChanged,
 )
 from shared.kafka import Record, read_topic
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import Instant
 from shared.topics import CREDITS
@@ -81,7 +81,7 @@ class ReplayedCredit(Struct, frozen=True):
 
 
 def find_revisions(
-    settings: KafkaSettings, name: str, reader: Any = None, account: str | None = None
+    settings: KafkaSettings, name: str, reader: OffsetLookup | None = None, account: str | None = None
 ) -> list[CreditRevision]:
     """Returns every revision of the credit with the id `name` once, in order. `reader` is a connection from
     `open_reader`. Raises UnknownCredit."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby, pairwise
-from typing import Any
 
 from msgspec import Struct
 
@@ -14,6 +13,7 @@ from services.sla.audit.probe_evidence import probe_origin, results_in
 from services.sla.projections.uptime_projection import MAX_CLOCK_AHEAD
 from shared.events import ProbeResult
 from shared.kafka import offsets_since, read_partition
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import DAY, MINUTE, Instant
 from shared.topics import PROBE_RESULTS
@@ -41,7 +41,7 @@ class LocationResults(Struct, frozen=True):
 
 
 def find_location_results(
-    settings: KafkaSettings, found: Explanation, reader: Any
+    settings: KafkaSettings, found: Explanation, reader: OffsetLookup
 ) -> tuple[LocationResults, ...]:
     """Reads how each location saw the outage that `found` explains, by the checks that failed. Returns
     nothing for a month, nor where Kafka no longer has the probe results."""
@@ -66,7 +66,7 @@ def find_location_results(
 
 
 def _read_results(
-    settings: KafkaSettings, last_offsets: dict[int, int], since: int, until: int, reader: Any
+    settings: KafkaSettings, last_offsets: dict[int, int], since: int, until: int, reader: OffsetLookup
 ) -> Iterator[ProbeResult]:
     """Yields the results from `since` until `until` (ms). Some may have been recorded much later, so each
     partition is read at least up to its last offset that matters."""

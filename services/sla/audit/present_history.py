@@ -6,7 +6,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from itertools import chain
-from typing import Any
 
 from aiokafka.errors import KafkaError as AsyncKafkaError
 from kafka.errors import KafkaError
@@ -19,6 +18,7 @@ from services.sla.sla_snapshots import restore_history
 from shared.codec import Undecodable, decode_event, encode, encode_entry
 from shared.events import ClockAdvanced, EmittedEvent, Event, SubscriptionChanged, SubscriptionStarted
 from shared.kafka import BrokerUnreachable, Record, open_reader, partition_offsets, read_topic
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 
@@ -27,7 +27,7 @@ class PresentHistories:
     """Reads the histories of the installation that `settings` name, through the connection `reader`. Raises
     JournalMissing, and the errors of `read_topic`."""
 
-    def __init__(self, settings: KafkaSettings, reader: Any) -> None:
+    def __init__(self, settings: KafkaSettings, reader: OffsetLookup) -> None:
         self._journal = KafkaJournal(settings)
         self.partitions = range(len(self._journal.partition_sizes()))
         self._settings = settings.model_copy(update={"account_partitions": len(self.partitions)})

@@ -16,6 +16,7 @@ from shared.codec import Undecodable, decode_probe_event
 from shared.events import ProbeResult, ProbeResults, TargetStateChanged
 from shared.kafka import offsets_since, open_reader
 from shared.range_reader import RangeReader, open_range_reader
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import DAY, Instant
 from shared.topics import PROBE_RESULTS, Topic
@@ -65,7 +66,7 @@ def find_evidence(
     settings: KafkaSettings,
     changes: Sequence[JournalledEvent],
     read_archive: ReadArchive | None = None,
-    reader: Any = None,
+    reader: OffsetLookup | None = None,
 ) -> list[ConfirmedChange]:
     """Returns the probe results behind each of the first `MAX_CHANGES` of `changes`, in their order.
 
@@ -98,7 +99,7 @@ def _slots(change: JournalledEvent) -> tuple[str, int, int]:
 
 
 def _read_results(
-    ranges: RangeReader, read_archive: ReadArchive | None, change: JournalledEvent, reader: Any
+    ranges: RangeReader, read_archive: ReadArchive | None, change: JournalledEvent, reader: OffsetLookup
 ) -> list[ProbeResult]:
     """Returns every result in the slots that confirmed `change`, in the order in which they were recorded, up
     to the one that decided it."""
@@ -127,7 +128,7 @@ def _read_values(
     partition: int,
     since_ms: int,
     last_offset: int,
-    reader: Any,
+    reader: OffsetLookup,
 ) -> Iterator[bytes]:
     """Yields the records that were appended at `since_ms` or later, up to `last_offset`: from the archive, or
     from Kafka if they are not archived yet."""

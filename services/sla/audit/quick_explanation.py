@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any
 
 import structlog
 from msgspec import Struct
@@ -34,6 +33,7 @@ from shared.calendar import day_start
 from shared.credit_periods import period_dates
 from shared.events import Credit
 from shared.kafka import offsets_since, open_reader
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import DAY, parse_instant
 from shared.topics import JOURNAL
@@ -105,7 +105,7 @@ def _explain_from_checkpoints(
         yield _add_results(settings, explanation, reader)
 
 
-def _add_results(settings: KafkaSettings, explanation: Explanation, reader: Any) -> ExplainedCredit:
+def _add_results(settings: KafkaSettings, explanation: Explanation, reader: OffsetLookup) -> ExplainedCredit:
     evidence = find_evidence(settings, explanation.changes, reader=reader)
     return ExplainedCredit(explanation, evidence, find_location_results(settings, explanation, reader))
 
@@ -134,7 +134,7 @@ def explain_from_snapshot(
 
 
 def _restore_credit(
-    settings: KafkaSettings, revisions: Sequence[CreditRevision], reader: Any
+    settings: KafkaSettings, revisions: Sequence[CreditRevision], reader: OffsetLookup
 ) -> ReplayedCredit:
     """Returns the present state of the partition that caused `revisions`, with the events that were recorded
     since the outage or the month began, and the one before. Raises RecordsMissing and JournalCorrupted."""

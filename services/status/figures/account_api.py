@@ -9,7 +9,7 @@ from fastapi import APIRouter, Path
 
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.replica import JournalReplica
-from shared.database import Clock
+from shared.clock import Clock
 from shared.figures.account_month import AccountMonth
 from shared.http import AnyId
 

@@ -17,7 +17,7 @@ from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budget_causes import group_by_cause, sum_up
 from services.sla.figures.budgets import BudgetGroup, read_account_budgets
 from services.sla.figures.replica import JournalReplica
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import Unavailable
 from shared.figures.budget import Budget, BudgetCause
 from shared.http import AnyId, Text

@@ -18,7 +18,7 @@ from services.sla.projections.history import STATE_VERSION, History
 from services.sla.sla_snapshots import decode_snapshot
 from services.sla.state_store import StateStore
 from services.status.topic_follower import Records, TopicFollower, TopicReplaced
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import OperatorError
 from shared.kafka_permissions import permission_missing
 from shared.settings import KafkaSettings

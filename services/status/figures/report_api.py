@@ -11,7 +11,7 @@ from fastapi import APIRouter, Query, Response
 
 from services.sla.figures.report import CustomerPage, read_report
 from services.sla.figures.report_store import ReportStore
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import Unavailable
 from shared.figures.report import Report
 from shared.http import AnyId

@@ -11,8 +11,8 @@ from services.status.history.target_history import TargetHistory
 from services.status.page_config import ComponentConfig
 from services.status.site import Exclusion, MaintenanceText, MaintenanceWindow, Phase, in_every_language
 from shared import calendar
+from shared.promise_rules import excludes_maintenance, terms_of_month
 from shared.terms import UptimeTerms
-from shared.time import HOUR
 
 NO_TEXT = MaintenanceText({}, {}, NEVER)
 
@@ -93,9 +93,7 @@ def is_excluded(starts_at: int, announced_at: int, terms: TermsVersions) -> bool
     """Whether the time of a maintenance does not count: the terms of its month say so, and it was
     announced early enough (ms)."""
     uptime = _promise_at(starts_at, terms)
-    if uptime is None or not uptime.maintenance.excluded:
-        return False
-    return starts_at - announced_at >= uptime.maintenance.notice_hours * HOUR
+    return uptime is not None and excludes_maintenance(uptime.maintenance, starts_at - announced_at)
 
 
 def exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
@@ -108,12 +106,7 @@ def exclusion_at(starts_at: int, terms: TermsVersions) -> Exclusion:
 def _promise_at(instant: int, terms: TermsVersions) -> UptimeTerms | None:
     """That of the instant's month, or of its quarter where that is judged as a whole."""
     month = calendar.month_of(calendar.local_date(instant, terms.zone))
-    of_quarter = terms.on(calendar.quarter_of(month)).terms.uptime
-    return (
-        of_quarter
-        if of_quarter is not None and of_quarter.period == "quarter"
-        else terms.on(month).terms.uptime
-    )
+    return terms_of_month(terms.on, month).terms.uptime
 
 
 def is_running(targets: Iterable[TargetHistory], now: int) -> bool:

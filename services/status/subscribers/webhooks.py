@@ -20,7 +20,7 @@ from services.status.subscribers.webhook_options import PUBLIC_JSON, WebhookOpti
 from services.status.tables import webhook_calls, webhooks
 from shared.alerts.messages import StaffAlert
 from shared.alerts.wording import alert_locale, describe_alert
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import NotFound
 from shared.time import DAY, Instant, format_instant
 

@@ -15,7 +15,7 @@ from services.status.history.projection import PageProjection
 from services.status.history.target_history import TargetHistory, is_corrected
 from services.status.targets.target_view import TargetViews
 from shared.author import current_author
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import DowntimeCorrected
 from shared.time import MINUTE, Instant

@@ -14,8 +14,8 @@ from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec import Struct
 
+from shared.clock import Clock
 from shared.codec import Undecodable, decode_probe_event
-from shared.database import Clock
 from shared.errors import OperatorError
 from shared.events import ProbeOutcome, ProbeResults, TargetDeclared
 from shared.kafka_permissions import explain_error

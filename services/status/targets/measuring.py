@@ -9,7 +9,7 @@ from fastapi import APIRouter, Query
 from services.status.history.projection import PageProjection
 from services.status.site import Condition
 from services.status.targets.target_view import TargetView, TargetViews
-from shared.database import Clock
+from shared.clock import Clock
 from shared.http import AnyId
 
 Measuring = Literal["measured", "silent", "removed"]

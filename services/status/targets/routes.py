@@ -32,7 +32,7 @@ from services.status.targets.messages import (
 )
 from services.status.targets.target_view import TargetView, TargetViews, page_components
 from shared.author import current_author
-from shared.database import Clock
+from shared.clock import Clock
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import DowntimeCorrected, TargetConfigured
 from shared.paging import PAGED, CutPage

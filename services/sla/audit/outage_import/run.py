@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from hashlib import sha256
-from typing import Any
 
 from msgspec import Struct
 
@@ -18,6 +17,7 @@ from shared.codec import Undecodable, decode_event, encode
 from shared.errors import OperatorError
 from shared.events import DowntimeCorrected
 from shared.kafka import offsets_since, read_topic
+from shared.read_topic import OffsetLookup
 from shared.settings import KafkaSettings
 from shared.time import DAY, Instant, format_instant
 from shared.topics import UPTIME_CHANGES
@@ -113,7 +113,7 @@ def _check_published(billing: ServiceClient) -> None:
 
 
 def _imported_corrections(
-    settings: KafkaSettings, timelines: Mapping[str, Timeline], reader: Any
+    settings: KafkaSettings, timelines: Mapping[str, Timeline], reader: OffsetLookup
 ) -> Iterator[CorrectionKey]:
     """Those of the corrections in `timelines` that an import has published. Only their events say so."""
     stated_at = [each.at for timeline in timelines.values() for each in timeline.corrections]
