@@ -1,16 +1,21 @@
-"""What may import what: projections are pure, and services know each other only by their events."""
+"""What may import what: projections are pure, no service imports another, there are no cycles, and each
+thing has the one owner that docs/explanation/architecture.md names."""
 
 from __future__ import annotations
 
 import ast
+import re
 import sys
-from pathlib import Path
+from collections.abc import Callable, Iterable, Iterator
+from graphlib import CycleError, TopologicalSorter
+from typing import NamedTuple
 
 import pytest
 
+from shared.kafka_permissions import ACCESS
 from shared.topics import TOPICS
+from tests.source_files import Source, module, read_product, read_source, sources
 
-ROOT = Path(__file__).resolve().parents[1]
 PROJECTIONS = "services/sla/projections"
 PURE_SHARED = (
     *("shared/events", "shared/calendar.py", "shared/codec.py", "shared/money.py", "shared/target_lists.py"),
@@ -24,30 +29,10 @@ IMPURE = {
 """Standard modules that bring in a clock, randomness, the environment or other programs."""
 
 
-def sources(*paths: str) -> list[str]:
-    """The Python files in these folders, and these files."""
-    files = [
-        file
-        for path in paths
-        for file in ([ROOT / path] if path.endswith(".py") else (ROOT / path).rglob("*.py"))
-    ]
-    return sorted(str(file.relative_to(ROOT)) for file in files)
-
-
-def module(path: str) -> str:
-    return path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
-
-
 def imported(path: str) -> set[str]:
     """Every module that a file imports, also inside functions. `from a import b` counts as a.b, and as a."""
-    names = set()
-    for node in ast.walk(ast.parse((ROOT / path).read_text())):
-        if isinstance(node, ast.Import):
-            names |= {alias.name for alias in node.names}
-        elif isinstance(node, ast.ImportFrom):
-            assert node.level == 0, f"{path}: imports are absolute"
-            names |= {node.module or ""} | {f"{node.module}.{alias.name}" for alias in node.names}
-    return names
+    source = read_source(path)
+    return {name for _, name in source.imports} | {node.module for node in source.nodes(ast.ImportFrom)}
 
 
 PURE = sources(PROJECTIONS, *PURE_SHARED, "shared/time.py")
@@ -124,6 +109,245 @@ def test_topics_are_named_in_the_registry_only(path: str) -> None:
     """A topic that is named by hand lacks the prefix of the installation."""
     if path == "shared/topics.py":
         return
-    nodes = ast.walk(ast.parse((ROOT / path).read_text()))
-    texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
+    texts = {node.value for node in read_source(path).nodes(ast.Constant)}
     assert not texts & {topic.name for topic in TOPICS}, f"{path} names a topic; take it from shared.topics"
+
+
+def find_cycle(files: Iterable[Source]) -> list[str]:
+    """Modules that import one another, each the next; empty where there are none."""
+    by_module = {module(one.path): one for one in files}
+    graph = {
+        importer: {name if name in by_module else name.rpartition(".")[0] for _, name in source.imports}
+        for importer, source in by_module.items()
+    }
+    try:
+        TopologicalSorter(graph).prepare()
+    except CycleError as error:
+        return error.args[1][::-1]
+    return []
+
+
+def test_no_modules_import_one_another() -> None:
+    assert find_cycle(read_product()) == []
+
+
+@pytest.mark.parametrize(
+    "text", ["import p.a", "def f():\n from p import a", "if TYPE_CHECKING:\n from p.a import A"]
+)
+def test_a_cycle_is_found_wherever_its_import_stands(text: str) -> None:
+    chain = [Source("p/a.py", "from p.b import B"), Source("p/b/__init__.py", "import p.c")]
+    assert find_cycle([*chain, Source("p/c.py", "")]) == []
+    assert set(find_cycle([*chain, Source("p/c.py", text)])) == {"p.a", "p.b", "p.c"}
+
+
+Finder = Callable[[Source], Iterable[str]]
+
+
+class Rule(NamedTuple):
+    """Of the files whose paths begin with `within`, only the `owners` may have what `find` finds. Each of the
+    `offenders` is code that it must find."""
+
+    find: Finder
+    owners: tuple[str, ...]
+    offenders: tuple[str, ...]
+    within: str = ""
+
+    def check(self, files: Iterable[Source]) -> list[str]:
+        bound = (
+            one for one in files if one.path.startswith(self.within) and not one.path.startswith(self.owners)
+        )
+        return sorted({f"{one.path}: {found}" for one in bound for found in self.find(one)})
+
+
+def uses(*patterns: str) -> Finder:
+    """Finds those of `Source.names` that match a pattern, or belong to something that does."""
+    pattern = re.compile(rf"({'|'.join(patterns)})(\.|$)")
+    return lambda source: filter(pattern.match, source.names)
+
+
+PROMISE_FIELDS = {
+    *("target_percent", "below_percent", "percent_of_fee", "hours_of_fee", "chf_per_hour", "at_risk_percent"),
+    *("notice_hours", "longer_than_hours", "close_after_hours", "min_outage_minutes", "step_minutes"),
+    *("within_days", "business_day_minutes"),
+}
+
+
+def find_calculations(source: Source) -> Iterator[str]:
+    """Arithmetic and comparisons with the numbers of a promise, and choices between month and quarter."""
+    for node in source.nodes(ast.BinOp, ast.Compare):
+        operator = node.op if isinstance(node, ast.BinOp) else node.ops[0]
+        if (
+            not isinstance(operator, ast.BitOr | ast.Is | ast.IsNot)
+            and any(isinstance(one, ast.Attribute) and one.attr in PROMISE_FIELDS for one in ast.walk(node))
+        ) or (isinstance(operator, ast.Sub) and getattr(node.left, "attr", "") == "window_ms"):
+            yield ast.unparse(node)
+    if "shared.calendar.quarter_of" in source.names:
+        calls = map(ast.unparse, source.nodes(ast.Call))
+        yield from (text for text in calls if re.search(r"(\.|terms_)on\(.*quarter_of\(", text))
+
+
+def find_untyped_readers(source: Source) -> Iterator[str]:
+    for node in source.nodes(ast.arg):
+        if node.arg in ("consumer", "reader", "record", "records") and re.search(
+            r": (list\[|Sequence\[)?Any\b", text := ast.unparse(node)
+        ):
+            yield text
+
+
+def find_parsed_fields(source: Source) -> Iterator[str]:
+    """A form's text that goes straight to a parser of machine formats, and options that click reads so."""
+    parsers = ("int", "float", "Decimal", "fromisoformat", "parse_amount")
+    for node in source.nodes(ast.Call):
+        if getattr(node.func, "id", getattr(node.func, "attr", "")) in parsers and re.search(
+            r"\bform\.(text|line|values)\b", text := ast.unparse(node)
+        ):
+            yield text
+    for node in source.nodes(ast.keyword):
+        if node.arg == "type" and ast.unparse(node.value) in ("float", "Decimal"):
+            yield ast.unparse(node)
+
+
+RULES = {
+    "figures come from the SLA projection or shared.promise_rules": Rule(
+        find_calculations,
+        (
+            *("services/sla/", "shared/promise_rules.py", "shared/terms.py"),
+            "shared/terms_wording/",  # it only converts units
+            # Warnings about a draft, which judge no customer's month.
+            *("shared/terms_drafts/traps.py", "shared/terms_drafts/example_credits.py"),
+        ),
+        (
+            "allowed = ms * (100 - uptime.target_percent) / 100",
+            "measured = month.window_ms - month.excluded_ms",
+            "from shared.calendar import quarter_of\nterms.on(quarter_of(day)).uptime.period == 'quarter'",
+        ),
+    ),
+    "only publish_terms puts terms in force": Rule(
+        lambda source: (
+            ast.unparse(node)
+            for node in source.nodes(ast.Call)
+            if (node.args or node.keywords)
+            and re.search(r"\.Terms(Versions?|Rejected)$", source.full_name(node.func) or "")
+        ),
+        ("services/sla/", "shared/terms_versions.py"),
+        ("from shared.terms_versions import TermsVersion\nTermsVersion('1', day, terms, 1)",),
+    ),
+    "records are fetched by TopicReader": Rule(
+        uses(r"\.(getmany|getone|get_one)", r"(aio)?kafka\.protocol\.fetch"),
+        ("shared/topic_reader.py",),
+        ("await consumer.getmany()", "await subscriber.get_one()"),
+    ),
+    "consumers are opened by shared.topic_reader, or only to look up offsets": Rule(
+        lambda source: (
+            ast.unparse(node.func)
+            for node in source.nodes(ast.Call)
+            if (source.full_name(node.func) or "").endswith("KafkaConsumer")
+            or getattr(node.func, "attr", "") == "subscriber"
+        ),
+        (
+            "shared/topic_reader.py",
+            "shared/kafka/subscribe.py",
+            "shared/read_topic.py",
+            "shared/open_transactions.py",
+        ),
+        (
+            "from aiokafka import AIOKafkaConsumer as C\nC()",
+            "import kafka\nkafka.KafkaConsumer()",
+            "broker.subscriber(topic)",
+        ),
+    ),
+    "nobody iterates over a consumer": Rule(
+        lambda source: (
+            ast.unparse(node.iter)
+            for node in source.nodes(ast.For, ast.AsyncFor, ast.comprehension)
+            if getattr(node.iter, "id", getattr(node.iter, "attr", "")).endswith("consumer")
+        ),
+        (),
+        ("async for record in reader.consumer: pass",),
+    ),
+    "consumers and their records are typed": Rule(
+        find_untyped_readers,
+        ("shared/codec.py", "shared/topics.py"),  # their records are events of any type
+        ("def f(consumer: Any): pass", "def f(records: list[Any]): pass"),
+    ),
+    "tables, YAML, dates and numbers are read by shared.user_input": Rule(
+        uses(
+            r"csv\.(reader|DictReader|Sniffer)",
+            r"yaml\.(\w*load\w*|compose\w*|parse|scan)",
+            "openpyxl",
+            "dateutil",
+            r".*\.strptime",
+            r"babel\.\w+\.parse_\w+",
+            r"click\.(DateTime|FLOAT|FloatRange)",
+        ),
+        ("shared/user_input/",),
+        (
+            "import csv\ncsv.reader(f)",
+            "from yaml import safe_load",
+            "datetime.strptime(text, form)",
+            "import click\nclick.FloatRange()",
+        ),
+    ),
+    "fields and options are read by shared.user_input": Rule(
+        find_parsed_fields, (), ("Decimal(request.form.text('price'))", "click.option('--price', type=float)")
+    ),
+    "commands open databases only to read": Rule(
+        uses(
+            r"shared\.database.*\.(open_engine|migrate|write_transaction|insert_\w+|upsert\w*|next_numbers?)",
+            r"sqlalchemy.*\.(create_engine|insert|update|delete)",
+            r"services\..*tables\.\w+\.(insert|update|delete)",
+            r"(sqlite3|psycopg)\.connect",
+            r"alembic\.command",
+            r".*\.open_stopped_database",
+        ),
+        ("cli/format1/",),  # it fills new databases, before any service has them
+        (
+            "from shared.database import open_engine",
+            "from services.billing.tables import positions\npositions.delete()",
+        ),
+        within="cli/",
+    ),
+    "only the demonstration asks services to backdate": Rule(
+        uses(r"services\.\w+\.backdate"), ("cli/local/demo/",), ("from services.billing import backdate",)
+    ),
+    "only commands know format 1": Rule(uses(r"cli\.format1"), ("cli/",), ("from cli import format1",)),
+    "the public status page has no Kafka, database, token or staff code": Rule(
+        uses(
+            r"services\.(?!status\.public\b)\w+",
+            "aiokafka|kafka|faststream|sqlalchemy",
+            r"shared\.(kafka\w*|database|api_client|support_client|tokens|http|service_runner)",
+        ),
+        (),
+        ("from services.status.terms_api import terms_routes", "from shared.kafka import send_record"),
+        within="services/status/public/",
+    ),
+    "the portal has no staff routes and no producer": Rule(
+        uses(
+            r"services\.console\.(app|staff_request|screen|menu)",
+            r".*\.(SCREEN|service_broker|send_record|\w*KafkaProducer)",
+            r"shared\.(ordered_producer|event_outbox|database)",
+        ),
+        (),
+        ("from services.console.screens.terms import SCREEN", "from shared.kafka import service_broker"),
+        within="services/console/portal/",
+    ),
+}
+
+
+@pytest.mark.parametrize("rule", RULES.values(), ids=list(RULES))
+def test_each_thing_has_one_owner(rule: Rule) -> None:
+    product = read_product()
+    for place in (rule.within, *rule.owners):
+        assert any(one.path.startswith(place) for one in product), f"{place} has moved"
+    assert not (found := rule.check(product)), "\n".join(found)
+
+
+@pytest.mark.parametrize("rule", RULES.values(), ids=list(RULES))
+def test_each_rule_catches_its_offenders(rule: Rule) -> None:
+    path = f"{rule.within or 'services/billing/'}new.py"
+    assert rule.offenders
+    assert [text for text in rule.offenders if not rule.check([Source(path, text)])] == []
+
+
+def test_kafka_lets_the_portal_write_nothing() -> None:
+    assert (ACCESS["portal"].writes, ACCESS["portal"].creates) == ((), ())
