@@ -11,6 +11,7 @@ from pathlib import Path
 from subprocess import check_output
 from threading import Thread
 
+import pytest
 from openpyxl import Workbook
 
 from cli.local.ports import HOST
