@@ -188,7 +188,7 @@ def rows(line: dict[str, Any]) -> list[Row]:
         Row("The report's CSV with a row for each customer", "", f"{line['csv_s']} s", None),
         Row("Preparing the report and the budgets after a start", "", prepared, None),
         Row("Renewing the budgets in the outage, and queueing its alerts", "", outage, None),
-        Row("The longest that any of this work holds up the public page", "", f"{held} ms", None),
+        Row("The longest that any of this work holds up the page writer", "", f"{held} ms", None),
     ]
 
 

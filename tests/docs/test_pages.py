@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import cache
 from pathlib import Path
 
 import click
@@ -40,14 +41,19 @@ def test_files_named_in_the_text_exist(page: Path) -> None:
         assert (ROOT / path).exists(), f"{named(page)} names {path}"
 
 
-@pytest.mark.parametrize("page", PAGES, ids=named)
-def test_tests_named_in_the_text_exist(page: Path) -> None:
-    """A test in backquotes, like `test_an_outage_must_be_longer_than_24_hours`."""
-    known = {
+@cache
+def names_of_tests() -> set[str]:
+    return {
         name
         for path in (ROOT / "tests").rglob("test_*.py")
         for name in [path.stem, *re.findall(r"def (test_\w+)", path.read_text())]
     }
+
+
+@pytest.mark.parametrize("page", PAGES, ids=named)
+def test_tests_named_in_the_text_exist(page: Path) -> None:
+    """A test in backquotes, like `test_an_outage_must_be_longer_than_24_hours`."""
+    known = names_of_tests()
     for name in re.findall(r"`(?:[\w/]+\.py::)?(test_\w+)`", page.read_text()):
         assert name in known, f"{named(page)} names {name}"
 
