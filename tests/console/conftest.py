@@ -114,7 +114,9 @@ def signed_in(browser: Browser, address: str, person: str = "Anna", **options: A
     """The page of somebody who has signed in. Fails where the browser complains: of a script that failed, or
     of something that the policy forbids."""
     complaints: list[str] = []
-    context = browser.new_context(**{"locale": "en-GB", "base_url": address, **options})
+    # Without a graphics card, the fade from one page to the next takes a third of the browser's time.
+    usual = {"locale": "en-GB", "base_url": address, "reduced_motion": "reduce"}
+    context = browser.new_context(**{**usual, **options})
     page = context.new_page()
 
     def note_complaint(text: str) -> None:

@@ -35,8 +35,8 @@ def open_ticket(subject: str, key: str) -> None:
 
 @pytest.fixture
 def page(browser: Browser, address: str) -> Iterator[Page]:
-    """Anna's browser."""
-    with signed_in(browser, address) as page:
+    """Anna's browser, with animations."""
+    with signed_in(browser, address, reduced_motion="no-preference") as page:
         yield page
 
 

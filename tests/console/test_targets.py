@@ -137,7 +137,7 @@ def test_downtime_is_corrected_by_keyboard(olga: Page, installation: dict[str, s
     settings = KafkaSettings(bootstrap=f"127.0.0.1:{installation['GARANT_BROKER_PORT']}")
     events = [decode_event(record.value or b"") for record in read_topic(settings, UPTIME_CHANGES)]
     noon = int(datetime.combine(yesterday, time(12), ZoneInfo(ZONE)).timestamp()) * 1_000
-    corrected = next(event for event in events if isinstance(event, DowntimeCorrected))
+    corrected = next(one for one in events if isinstance(one, DowntimeCorrected) and one.target == target)
     assert (corrected.author, corrected.state, format_instant(corrected.starts_at)) == (
         "olga",
         "up",

@@ -47,7 +47,7 @@ def every_detail_open(page: Page) -> None:
     [("light", {"type": "tag", "values": TAGS}), ("dark", {"type": "rule", "values": ["color-contrast"]})],
 )
 def test_every_page_is_accessible(browser: Browser, served: str, scheme: Any, rules: dict[str, Any]) -> None:
-    page = browser.new_page(color_scheme=scheme)
+    page = browser.new_page(color_scheme=scheme, reduced_motion="reduce")  # or each click waits for scrolling
     for path in (*(kind.format("fr") for kind in KINDS.values()), *OTHERS):
         page.goto(f"{served}/{path}")
         every_detail_open(page)
@@ -68,7 +68,7 @@ def test_the_accessibility_check_finds_what_was_added_since_its_last_run(
 
 def test_no_page_is_wider_than_a_small_phone(browser: Browser, served: str) -> None:
     width = 320
-    page = browser.new_page(viewport={"width": width, "height": 700})
+    page = browser.new_page(viewport={"width": width, "height": 700}, reduced_motion="reduce")
     paths = [kind.format(language) for kind in KINDS.values() for language in ("fr", "de")]
     for path in (*paths, *OTHERS):
         page.goto(f"{served}/{path}")
