@@ -60,7 +60,9 @@ _Contact = Annotated[
     str,
     Field(pattern=r"^((https?://|mailto:)[!-~]+|[!-~]+@[!-~]+)?$"),
     AfterValidator(
-        lambda text: text if not text or text.startswith(("http", "mailto:")) else f"mailto:{text}"
+        lambda text: (
+            text if not text or text.startswith(("http://", "https://", "mailto:")) else f"mailto:{text}"
+        )
     ),
 ]
 _EMPTY: dict[Language, str] = dict.fromkeys(LANGUAGES, "")

@@ -112,3 +112,8 @@ def test_a_missing_file_is_reported_with_its_setting(tmp_path: Path) -> None:
 @pytest.mark.parametrize("text", ["", "- a", "just words", "a: [", "\0"])
 def test_a_file_without_a_mapping_has_one_mistake(text: str) -> None:
     assert len(mistakes(text)) == 1
+
+
+def test_a_contact_that_begins_like_a_web_address_is_an_email_address() -> None:
+    text = "{vendor: V, product: P, contact: httpd@example.ch, groups: [{id: all}]}"
+    assert parse(text, "page.yaml").contact == "mailto:httpd@example.ch"
