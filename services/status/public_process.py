@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import socket
 import sys
 from contextlib import suppress
@@ -15,8 +16,10 @@ from shared.errors import OperatorError
 
 log = structlog.get_logger()
 
-_INHERITED = ("FORWARDED_ALLOW_IPS", "GARANT_LOG_LEVEL", "LANG", "LC_", "LD_LIBRARY_PATH", "PYTHON", "TZ")
-"""How the names of the child's variables begin. A list of secrets to leave out would miss the next one."""
+_INHERITED = re.compile(
+    r"FORWARDED_ALLOW_IPS|GARANT_LOG_LEVEL|HOME|LANG|LC_ALL|LC_CTYPE|LD_LIBRARY_PATH|PYTHON[A-Z0-9]+"
+)
+"""The child's variables. A list of secrets to leave out would miss the next one."""
 _RESTART_S = 1.0
 
 
@@ -33,7 +36,7 @@ async def run_public_process(listener: socket.socket, folder: Path, origin: str,
             # A new interpreter: a fork would have this one's secrets in its memory.
             child = await asyncio.create_subprocess_exec(
                 *(sys.executable, "-P", "-m", "services.status.public", *arguments),
-                env={name: value for name, value in os.environ.items() if name.startswith(_INHERITED)},
+                env={name: value for name, value in os.environ.items() if _INHERITED.fullmatch(name)},
                 stdin=asyncio.subprocess.PIPE,
                 pass_fds=[listener.fileno()],
                 start_new_session=True,  # Ctrl-C is for the parent
