@@ -16,11 +16,15 @@ CLUSTER := tests/images tests/cluster
 CLUSTER_TESTS ?= $(CLUSTER)
 INSTALLED := tests/installed
 TESTS ?= $(filter-out $(PLATFORM) $(CLUSTER) $(INSTALLED) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
+# Whoever names TESTS gets all that are there.
+WITHOUT_SCENARIOS := $(if $(filter file,$(origin TESTS)),-m 'not scenario')
 # What asks most of Kafka and PostgreSQL themselves.
 CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
   tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
 # Most tests wait for processes: it takes four workers to keep two cores busy.
 WORKERS ?= 4
+# Each worker starts servers of its own, which does not pay for these few tests.
+test-scenarios test-postfix test-containers test-platform: WORKERS = 2
 
 .PHONY: help
 help: ## Say what can be made
@@ -47,11 +51,13 @@ up: $(STAMP) ## Run everything here, until Ctrl-C; EMPTY=1 without the demonstra
 
 .PHONY: test
 test: $(STAMP) ## Test the services and commands (needs Chromium), or TESTS=tests/sla; WORKERS=1 one after another
-	$(BIN)/pytest -n $(WORKERS) --dist loadfile $(TESTS)
+	$(BIN)/pytest -n $(WORKERS) --dist loadfile $(WITHOUT_SCENARIOS) $(TESTS)
+
+.PHONY: test-scenarios
+test-scenarios: $(STAMP) ## Take whole installations through faults, upgrades, a move-in and the demonstration
+	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m scenario $(TESTS)
 
 .PHONY: test-postfix
-# Each worker starts servers of its own, which does not pay for these few tests.
-test-postfix test-containers: WORKERS = 2
 test-postfix: $(STAMP) ## Run the tests that use a mail server with Postfix and Dovecot (needs both, and root)
 	GARANT_TEST_MAIL=postfix $(BIN)/pytest -n $(WORKERS) --dist loadfile -m mail $(TESTS)
 
@@ -70,7 +76,7 @@ test-installed: $(STAMP) ## Install the wheel and the git URL into clean environ
 
 .PHONY: test-platform
 test-platform: $(STAMP) ## Test chart, alerts, dashboards, Prometheus locations and connectors (needs the programs that CONTRIBUTING.md names)
-	$(BIN)/pytest $(PLATFORM)
+	$(BIN)/pytest -n $(WORKERS) --dist loadfile $(PLATFORM)
 
 .PHONY: test-cluster
 test-cluster: $(STAMP) ## Test images and chart with Docker and the Kubernetes of KUBECONFIG (docs/operations/prove-it.md)

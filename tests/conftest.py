@@ -79,6 +79,7 @@ StartMail = Callable[..., MailServer]
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "mail: uses a mail server")
+    config.addinivalue_line("markers", "scenario: takes minutes on a whole installation: make test-scenarios")
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -35,7 +35,7 @@ class _ByGroupOrFile(LoadFileScheduling):
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: takes a minute or more, so its file begins early")
+    config.addinivalue_line("markers", "slow: its file takes long, and begins early")
 
 
 def pytest_configure_node(node: WorkerController) -> None:

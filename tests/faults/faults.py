@@ -28,7 +28,7 @@ Inject = Callable[[LocalInstallation, Random, EventStream], int]
 
 class Fault(NamedTuple):
     """A kind of fault. `long` is how many stories are published meanwhile by `make faults`, `short` by
-    `make test`; None where it is no part of it."""
+    `make test-scenarios`; None where it is no part of it."""
 
     name: str
     description: str

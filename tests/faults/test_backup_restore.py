@@ -139,6 +139,7 @@ def other_events(it: Installation) -> Iterator[None]:
         thread.join()
 
 
+@pytest.mark.slow
 def test_everything_is_lost_and_restored_from_an_archive_written_while_all_ran(it: Installation) -> None:
     """What was published after the last run is lost; published again, it counts once. The digests of the
     journal are the same at the same positions."""

@@ -97,7 +97,7 @@ def mailbox_settings(mail, relay):
     return settings | {f"GARANT_SUPPORT_{name}": str(value) for name, value in ours.items()}
 
 
-@pytest.mark.slow
+@pytest.mark.scenario
 def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
     kafka, mail, relay, tmp_path, clean_environment
 ):

@@ -41,6 +41,7 @@ def pool() -> Iterator[ProcessPoolExecutor]:
         (compare_support_hours, 10_000),
     ],
 )
+@pytest.mark.slow
 def test_product_and_model_agree(
     pool: ProcessPoolExecutor, compare: Callable[[int], str | None], seeds: int
 ) -> None:

@@ -111,6 +111,7 @@ def test_everything_that_a_release_offered_is_still_there() -> None:
     assert not breaks, "\n".join(breaks)
 
 
+@pytest.mark.slow
 def test_a_removal_of_each_kind_is_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for folder in (*PACKAGES, "deploy/chart"):
         shutil.copytree(ROOT / folder, tmp_path / folder)

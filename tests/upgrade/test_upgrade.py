@@ -43,7 +43,7 @@ _SETTINGS = {
 _ISSUING = {"GARANT_BILLING_ISSUE_INVOICES": "true", "GARANT_BILLING_ISSUE_EVERY_S": "0.5"}
 
 
-@pytest.mark.slow
+@pytest.mark.scenario
 def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: Path) -> None:
     before = recorded_answers(release)["home"]
     environment = new_environment(unpack(release, "home", tmp_path)) | _SETTINGS
@@ -60,7 +60,7 @@ def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: 
                 check_the_rise_stays_waived(garant)
 
 
-@pytest.mark.slow
+@pytest.mark.scenario
 def test_the_backup_of_a_release_is_restored_and_goes_on(
     release: str, tmp_path: Path, topics: KafkaSettings
 ) -> None:
