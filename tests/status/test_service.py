@@ -20,7 +20,7 @@ from typing import Any
 import httpx
 import pytest
 
-from cli.local.ports import free_port
+from cli.local.ports import free_port, port_taken
 from cli.publish import publish_events
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock
@@ -73,6 +73,8 @@ class StatusPage:
     def start(self, failpoint: str = "") -> None:
         """Starts it; with a `failpoint` it is killed there."""
         env = {**self.env, "GARANT_FAILPOINTS": failpoint}
+        if self.process is not None:  # its public process ends a moment after it
+            eventually(lambda: not port_taken(self.port))
         self.process = process_starter().start(["run", "status"], env, self.log)
         if failpoint:
             assert self.process.wait(120) == -signal.SIGKILL, self.log.read_text()
