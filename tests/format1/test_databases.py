@@ -28,12 +28,12 @@ from cli.archive.storage import Storage
 from cli.audit.billing_credits import compare_billing_credits
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.verification import compare_replay
+from cli.format1.backup_folder import list_cuts
 from cli.format1.converted_archive import write_converted_archive
 from cli.format1.converted_history import ConvertedHistory, convert_history
 from cli.format1.databases import compare_totals, convert_databases
 from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.databases.old_schema import OLD_TABLES
-from cli.format1.locations import list_cuts
 from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from services.billing import api as billing_api
