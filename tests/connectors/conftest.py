@@ -56,7 +56,8 @@ def stripe_url() -> Iterator[str]:
     program = shutil.which("stripe-mock")
     assert program, "stripe-mock is missing: go install github.com/stripe/stripe-mock@v0.203.0"
     url = f"http://127.0.0.1:{free_port()}"
-    with running(url, program, "-http-addr", url.removeprefix("http://")):
+    unused = f"127.0.0.1:{free_port()}"  # or the mocks of two workers take the same port for HTTPS
+    with running(url, program, "-http-addr", url.removeprefix("http://"), "-https-addr", unused):
         yield url
 
 

@@ -47,6 +47,7 @@ def outbox(home: Path) -> dict[str, tuple]:
     return {id: (to, message_from_bytes(data or b"")["Subject"], *rest) for id, to, data, *rest in rows}
 
 
+@pytest.mark.slow
 def test_garant_up_goes_on_from_a_converted_folder(tmp_path):
     home, new_home, before = unpack_home(tmp_path), tmp_path / "home-2", recorded_answers("sqlite")
     stored, old = contents(home), garant_in(new_environment(home))

@@ -73,8 +73,8 @@ class StatusPage:
     def start(self, failpoint: str = "") -> None:
         """Starts it; with a `failpoint` it is killed there."""
         env = {**self.env, "GARANT_FAILPOINTS": failpoint}
-        if self.process is not None:  # its public process ends a moment after it
-            eventually(lambda: not port_taken(self.port))
+        if self.process is not None and "GARANT_STATUS_ORIGIN_PORT" not in env:
+            eventually(lambda: not port_taken(self.port))  # its child ends a moment after it
         self.process = process_starter().start(["run", "status"], env, self.log)
         if failpoint:
             assert self.process.wait(120) == -signal.SIGKILL, self.log.read_text()
