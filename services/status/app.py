@@ -38,7 +38,7 @@ from services.status.page_config import PageConfig, load
 from services.status.page_writer import PageWriter
 from services.status.preview import preview_routes
 from services.status.public.listening import listen
-from services.status.public_process import run_public_process
+from services.status.public_process import run_public_process, wait_for_port
 from services.status.publishing_turns import PublishingTurns
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
 from services.status.short_collections import short_collections
@@ -103,7 +103,7 @@ async def serve(
 
 def _check_ports(settings: StatusSettings) -> None:
     if settings.origin_port is None:
-        check_port(settings.host, settings.port, "GARANT_STATUS_PORT")
+        wait_for_port(settings.host, settings.port, "GARANT_STATUS_PORT")
     check_port(settings.api_host, settings.api_port, "GARANT_STATUS_API_PORT")
     if settings.origin_port == settings.api_port:
         raise PortTaken(

@@ -9,10 +9,12 @@ import socket
 import sys
 from contextlib import suppress
 from pathlib import Path
+from time import sleep
 
 import structlog
 
 from shared.errors import OperatorError
+from shared.health import PortTaken, check_port
 
 log = structlog.get_logger()
 
@@ -21,10 +23,20 @@ _INHERITED = re.compile(
 )
 """The child's variables. A list of secrets to leave out would miss the next one."""
 _RESTART_S = 1.0
+_PORT_ATTEMPTS, _PORT_RETRY_S = 50, 0.1
 
 
 class PublicProcessFailed(OperatorError):
     """The child has ended with an error."""
+
+
+def wait_for_port(host: str, port: int, setting: str) -> None:
+    """Like `check_port`, but the child of a service that was just killed gets time to release the port."""
+    for _ in range(_PORT_ATTEMPTS):
+        with suppress(PortTaken):
+            return check_port(host, port, setting)
+        sleep(_PORT_RETRY_S)
+    check_port(host, port, setting)
 
 
 async def run_public_process(listener: socket.socket, folder: Path, origin: str, public_url: str) -> None:
