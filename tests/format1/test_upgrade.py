@@ -48,6 +48,7 @@ def outbox(home: Path) -> dict[str, tuple]:
 
 
 @pytest.mark.slow
+@pytest.mark.scenario
 def test_garant_up_goes_on_from_a_converted_folder(tmp_path):
     home, new_home, before = unpack_home(tmp_path), tmp_path / "home-2", recorded_answers("sqlite")
     stored, old = contents(home), garant_in(new_environment(home))
@@ -104,6 +105,7 @@ def old_kafka(kafka_settings, tmp_path):
         admin.delete_topics([name for name in admin.list_topics() if name.startswith(kafka_settings.prefix)])
 
 
+@pytest.mark.scenario
 def test_kafka_and_postgresql_are_converted_after_kills(old_kafka, kafka_settings, tmp_path):
     new_kafka = KafkaSettings(prefix=f"{kafka_settings.prefix}v2-", target_partitions=6, account_partitions=3)
     with pytest.raises(TopicMismatch, match=f"have format 1.*{COMMAND}"):
