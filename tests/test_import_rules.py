@@ -293,7 +293,8 @@ RULES = {
     ),
     "commands open databases only to read": Rule(
         uses(
-            r"shared\.database.*\.(open_engine|migrate|write_transaction|insert_\w+|upsert\w*|next_numbers?)",
+            r"shared\.database.*\.(open_engine|migrate|apply_migrations|write_transaction"
+            r"|insert_\w+|upsert\w*|next_numbers?)",
             r"sqlalchemy.*\.(create_engine|insert|update|delete)",
             r"services\..*tables\.\w+\.(insert|update|delete)",
             r"(sqlite3|psycopg)\.connect",

@@ -33,10 +33,6 @@ class ConvertedHistory:
         self.old = old
         self._outputs = outputs
 
-    def output(self, partition: int, offset: int, index: int) -> bytes | None:
-        """Returns the event with this journal position as it is written today, with its new digest."""
-        return self._outputs.get((partition, offset, index))
-
     def read(self, topic: Topic, partition: int, start: int = 0) -> Iterator[ArchivedRecord]:
         """Yields the converted records of a partition from offset `start` on."""
         for record in self.old.read(topic, partition, start):

@@ -42,17 +42,21 @@ def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
     has changed it.
     """
     _wait(engine, config, wait_s)
-    alembic = Config()
-    alembic.set_main_option("script_location", str(config.migrations).replace("%", "%%"))
     try:
         with engine.begin() as connection:
             if connection.dialect.name == "postgresql":
                 connection.execute(select(func.pg_advisory_xact_lock(LOCK_NAMESPACE, MIGRATING)))
             refuse_newer(connection, config)
-            alembic.attributes["connection"] = connection
-            command.upgrade(alembic, "head")
+            apply_migrations(connection, config)
     except DBAPIError as error:
         raise database_unusable(engine.url, config, error) from error
+
+
+def apply_migrations(connection: Connection, config: DatabaseConfig, revision: str = "head") -> None:
+    """Migrates up to `revision` in the caller's transaction, without the lock and the checks of `migrate`."""
+    alembic = Config(attributes={"connection": connection})
+    alembic.set_main_option("script_location", str(config.migrations).replace("%", "%%"))
+    command.upgrade(alembic, revision)
 
 
 def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:

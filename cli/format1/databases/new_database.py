@@ -6,14 +6,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from itertools import islice
 
-from alembic import command
-from alembic.config import Config
-from sqlalchemy import JSON, Connection, LargeBinary, MetaData, Table, func, select
+from sqlalchemy import JSON, Connection, MetaData, Table, func, select
 
-from cli.format1.databases.old_database import OldDatabase, Values
+from cli.format1.databases.old_database import OldDatabase, Values, rows_per_batch
 from cli.format1.databases.old_schema import OLD_TABLES
 from cli.format1.events import convert_event
 from shared.database import DatabaseConfig
+from shared.database.schema import apply_migrations
 from shared.failpoints import failpoint
 
 FIRST_REVISION = "0001"
@@ -26,9 +25,7 @@ class NewDatabase:
         self.connection, self._config, self._schema = connection, config, MetaData()
 
     def migrate(self, revision: str = "head") -> None:
-        alembic = Config(attributes={"connection": self.connection})
-        alembic.set_main_option("script_location", str(self._config.migrations).replace("%", "%%"))
-        command.upgrade(alembic, revision)
+        apply_migrations(self.connection, self._config, revision)
         self._schema.clear()
 
     def copy(self, old: OldDatabase, table: str, change: Callable[[Values], Values] = lambda _: {}) -> None:
@@ -43,7 +40,7 @@ class NewDatabase:
         for column in table.c:
             if isinstance(column.type, JSON):
                 column.type.none_as_null = True
-        at_once = 10 if any(isinstance(one.type, LargeBinary) for one in table.c) else 500
+        at_once = rows_per_batch(table.c)
         while batch := list(islice(remaining, at_once)):
             self.connection.execute(table.insert(), batch)
         if self.connection.dialect.name == "postgresql" and (key := table.autoincrement_column) is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import fcntl
 import shutil
 import sqlite3
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from hashlib import sha256
 from pathlib import Path
@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from alembic.runtime.migration import MigrationContext
-from sqlalchemy import URL, Connection, LargeBinary, MetaData, NullPool, create_engine, select, text
+from sqlalchemy import URL, Column, Connection, LargeBinary, MetaData, NullPool, create_engine, select, text
 from sqlalchemy.exc import DBAPIError
 
 from cli.format1.databases.old_schema import OLD_REVISIONS, OLD_TABLES
@@ -39,6 +39,11 @@ _LEADERS = text(
 """Each of the old services holds such a lock for as long as it runs."""
 
 
+def rows_per_batch(columns: Iterable[Column[Any]]) -> int:
+    """Few where a row may hold a whole email."""
+    return 10 if any(isinstance(one.type, LargeBinary) for one in columns) else 500
+
+
 class OldDatabase:
     """The database of `service` at one instant. That of a service which never ran has no rows."""
 
@@ -57,7 +62,7 @@ class OldDatabase:
             return
         source = self._schema.tables[table]
         chosen = [source.c[name] for name in columns or sorted(source.c.keys())]
-        at_once = 10 if any(isinstance(one.type, LargeBinary) for one in chosen) else 500
+        at_once = rows_per_batch(chosen)
         query = select(*chosen).order_by(*source.primary_key).execution_options(yield_per=at_once)
         with self._connection.execute(query) as result:
             yield from map(dict, result.mappings())
