@@ -26,7 +26,7 @@ def list_questions() -> list[str]:
         *(f"billing /subscriptions/{one}/{part}" for one in subscriptions for part in ("ledger", "credits")),
         *(f"billing /customers/{row['account']}" for row in BILLING.get_all("/customers")),
         *(f"support /tickets/{row['ticket']}" for row in SUPPORT.get_all("/tickets")),
-        *("support /contacts", "support /quarantine", "status /terms"),
+        *("support /contacts", "support /quarantine", "support /rejections", "status /terms"),
         *(f"status /incidents/{row['incident']}" for row in STATUS.get("/incidents", days=365)),
         *(f"status /maintenance/{row['maintenance']}" for row in STATUS.get("/maintenance")),
     ]

@@ -32,6 +32,7 @@ def live_through_story(garant: Garant, folder: Path) -> None:
     _write_to_support(garant, folder)
     _tell_the_public(garant)
     _publish_what_is_rejected(garant, folder)
+    garant("customer", "emails", "--statements", "on", "--credits", "on")
     garant("demo", "break")
     garant("demo", "mend")
     eventually(lambda: "demo-app/outage/" in garant("invoice", "next", "demo-app"))
