@@ -62,7 +62,8 @@ async def end_offsets(consumer: AIOKafkaConsumer | None) -> dict[TopicPartition,
         return {}
     ends: dict[TopicPartition, int] = {}
     with suppress(KafkaError, TimeoutError):
-        ends = dict(await asyncio.wait_for(consumer.end_offsets(partitions), _TIMEOUT_S))
+        async with asyncio.timeout(_TIMEOUT_S):
+            ends = dict(await consumer.end_offsets(partitions))
     for partition in consumer.assignment():
         if (last_known := consumer.highwater(partition)) is not None:
             ends[partition] = max(last_known, ends.get(partition, 0))
@@ -77,7 +78,8 @@ async def update_lag(gauge: Gauge, subscriber: Any, kafka: KafkaSettings, topics
     consumer = subscriber.consumer
     for partition, end in (await end_offsets(consumer)).items():
         try:
-            position = await asyncio.wait_for(consumer.position(partition), _TIMEOUT_S)
+            async with asyncio.timeout(_TIMEOUT_S):
+                position = await consumer.position(partition)
         except (TimeoutError, IllegalStateError):
             continue  # not known yet, or reassigned meanwhile
         lag[names[partition.topic]] += max(0, end - position)

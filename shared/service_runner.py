@@ -16,7 +16,7 @@ from starlette.types import ASGIApp
 from shared.api_wrapper import wrap_api
 from shared.database import DatabaseConfig, translate_database_errors
 from shared.health import Server
-from shared.kafka import BrokerUnreachable, service_broker, wait_for_broker
+from shared.kafka import BrokerUnreachable, reach_broker, service_broker
 from shared.kafka_permissions import ACCESS, PERMISSION_ERRORS, explain_error
 from shared.kafka_security import watch_connection
 from shared.settings import KafkaSettings
@@ -51,7 +51,7 @@ class KafkaConnection:
     async def run(self, check: Callable[[], Awaitable[None]] | None = None) -> None:
         """Waits for the broker, calls `check`, and consumes records until that fails. Raises what `check`
         raises, and the exception that ended consuming."""
-        await asyncio.to_thread(wait_for_broker, self.kafka)
+        await reach_broker(self.kafka)
         await asyncio.to_thread(ensure_topics, self.kafka, ACCESS[self.service])
         while check is not None:
             try:
@@ -59,7 +59,7 @@ class KafkaConnection:
                 break
             except BrokerUnreachable:  # it answered a moment ago, so it is only busy
                 await asyncio.sleep(1)
-                await asyncio.to_thread(wait_for_broker, self.kafka)
+                await reach_broker(self.kafka)
         await self.broker.start()
         self.connected.set()
         watching = asyncio.create_task(watch_connection(self.kafka))

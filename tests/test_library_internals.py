@@ -54,10 +54,15 @@ USES = {
         "tests/sla/test_consumer_group.py",
     ),
     "shared/consumer_stop.py": Use(
-        "Fetcher _pending_tasks close",
-        ("aiokafka.consumer.fetcher",),
-        "d7ee9eeb185c",
-        "tests/platform/test_kafka_oauth.py",
+        "Fetcher _client _pending_tasks close stop",
+        (
+            "aiokafka.consumer.fetcher",
+            "aiokafka.consumer.consumer",
+            "aiokafka.producer.producer",
+            "aiokafka.admin.client",
+        ),
+        "3e14b4af7731",
+        "tests/shared/test_cancellation.py",
     ),
     "shared/header_names.py": Use(
         "DefaultRecordBatch MemoryRecords _DefaultRecordBatchPy _MemoryRecordsPy _maybe_uncompress "
@@ -74,6 +79,9 @@ USES = {
         ("uvicorn.protocols.http.httptools_impl",),
         "1d4e1c579df4",
         "tests/shared/test_http_limits.py",
+    ),
+    "shared/kafka/publish.py": Use(
+        "stop", ("faststream.kafka.broker.broker",), "ebd25ac0585c", "tests/shared/test_cancellation.py"
     ),
     "shared/kafka/subscribe.py": Use(
         "get_log_context get_msg",

@@ -66,7 +66,8 @@ class HoleFiller:
         self._stack.push_async_callback(producer.stop)
         # The client waits for ever where the broker cannot create its topic for transactions.
         try:
-            await asyncio.wait_for(producer.start(), _MARKER_TIMEOUT_S)
+            async with asyncio.timeout(_MARKER_TIMEOUT_S):
+                await producer.start()
         except TimeoutError:
             raise KafkaTimeoutError(
                 "it begins no transaction; see transaction.state.log.replication.factor in its settings"

@@ -77,7 +77,8 @@ class StartupGate:
 
     async def _opens_within(self, seconds: float) -> bool:
         with suppress(TimeoutError):
-            await asyncio.wait_for(self._open.wait(), seconds)
+            async with asyncio.timeout(seconds):
+                await self._open.wait()
         return self._open.is_set()
 
     def _is_unconfirmed(self) -> bool:

@@ -103,9 +103,11 @@ class LiveUpdates:
             yield b"retry: 1000\n\n"
             while is_open():
                 try:
-                    yield await asyncio.wait_for(messages.get(), _ALIVE_S)
+                    async with asyncio.timeout(_ALIVE_S):
+                        message = await messages.get()
                 except TimeoutError:
-                    yield b": alive\n\n"
+                    message = b": alive\n\n"
+                yield message
         finally:
             self._browsers.discard(messages)
 

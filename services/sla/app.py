@@ -26,7 +26,7 @@ from services.sla.sla_worker import SlaWorker
 from services.sla.uptime_worker import UptimeWorker
 from shared import health
 from shared.api_wrapper import wrap_api
-from shared.kafka import service_broker, wait_for_broker
+from shared.kafka import reach_broker, service_broker
 from shared.kafka_permissions import ACCESS
 from shared.kafka_security import watch_connection
 from shared.settings import KafkaSettings
@@ -133,7 +133,7 @@ def _format(instant: int) -> str | None:
 async def serve(settings: SlaSettings, kafka: KafkaSettings) -> None:
     """Runs the service until it is told to stop. Raises OperatorError if it cannot start."""
     health.check_port(settings.host, settings.port, "GARANT_SLA_PORT")
-    await asyncio.to_thread(wait_for_broker, kafka)
+    await reach_broker(kafka)
     await asyncio.to_thread(ensure_topics, kafka, ACCESS["sla"])
     app = build_app(settings, kafka)
     sys.setswitchinterval(_SWITCH_EVERY_S)

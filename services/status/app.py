@@ -57,6 +57,7 @@ from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.terms_api import terms_routes
 from services.status.text_watcher import TextWatcher
+from shared.cancellation import heed_cancellation
 from shared.database import (
     Clock,
     DatabaseUnusable,
@@ -199,7 +200,7 @@ async def _run(
         while True:
             beat()
             try:
-                await part(beat)
+                await heed_cancellation(part(beat))
             except DBAPIError as error:
                 if (message := database_message(error)) != problem:
                     log.warning("status.database.away", part=name, error=message)

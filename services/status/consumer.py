@@ -27,6 +27,7 @@ from services.status.plans_in_use import note_subscription
 from services.status.snapshot import encode_snapshot
 from services.status.topic_follower import Records, TopicFollower, TopicReplaced
 from shared import topic_reader
+from shared.cancellation import heed_cancellation
 from shared.clock import Clock
 from shared.codec import decode_event
 from shared.errors import OperatorError, Unavailable
@@ -137,11 +138,7 @@ class EventConsumer:
         try:
             while True:
                 try:
-                    async with asyncio.TaskGroup() as tasks:
-                        tasks.create_task(self._follow_events())
-                        tasks.create_task(self._follow_journal())
-                        tasks.create_task(self._read_earlier_subscriptions())
-                        tasks.create_task(self._save_snapshots())
+                    await heed_cancellation(self._follow_and_save())
                 except* TopicReplaced as errors:
                     log.error("status.topic.replaced", why=str(errors.exceptions[0]), next="reads all events")
                     self._projection.restart(ProjectionState(partial=True))
@@ -265,6 +262,13 @@ class EventConsumer:
         state = self._projection.state
         journal = state.journal
         return dict(state.positions), dict(journal.positions), state.partial, journal.subscriptions.is_in_step
+
+    async def _follow_and_save(self) -> None:
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._follow_events())
+            tasks.create_task(self._follow_journal())
+            tasks.create_task(self._read_earlier_subscriptions())
+            tasks.create_task(self._save_snapshots())
 
     async def _save_snapshots(self) -> None:
         """Saves also while Kafka is away: a process that starts then writes its pages from the snapshot."""

@@ -55,7 +55,8 @@ class PageFeed:
             while chunk := await asyncio.to_thread(next, chunks, b""):
                 yield chunk
             with suppress(TimeoutError):
-                await asyncio.wait_for(changed.wait(), HEARTBEAT_S)
+                async with asyncio.timeout(HEARTBEAT_S):
+                    await changed.wait()
 
 
 def _changes(folder: Path, sent: dict[str, object]) -> Iterator[bytes]:

@@ -118,7 +118,8 @@ class PageWriter:
         if self._wake.is_set():
             return
         try:
-            await asyncio.wait_for(self._wake.wait(), pause_s)
+            async with asyncio.timeout(pause_s):
+                await self._wake.wait()
             await asyncio.sleep(GATHER_S)
         except TimeoutError:
             return

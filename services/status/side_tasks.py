@@ -8,6 +8,8 @@ from collections.abc import Awaitable, Callable
 import structlog
 from sqlalchemy.exc import DBAPIError
 
+from shared.cancellation import heed_cancellation
+
 log = structlog.get_logger()
 
 _AFTER_FAILURE_S = 10.0
@@ -17,7 +19,7 @@ async def despite_faults(name: str, task: Callable[..., Awaitable[None]], *argum
     """Runs `task`, and again after each failure. Raises DBAPIError: the caller waits for the database."""
     while True:
         try:
-            return await task(*arguments)
+            return await heed_cancellation(task(*arguments))
         except DBAPIError:
             raise
         except Exception as error:

@@ -89,7 +89,8 @@ class TextWatcher:
             self._read_at = time.monotonic()
             beat()
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._wake.wait(), CHECK_EVERY_S)
+                async with asyncio.timeout(CHECK_EVERY_S):
+                    await self._wake.wait()
             self._wake.clear()
 
 

@@ -142,7 +142,8 @@ async def _wait_for_subscriptions(
     Kafka is away, a service that has known subscriptions before waits for half a minute only.
     """
     try:
-        await asyncio.wait_for(connection.connected.wait(), _WAIT_FOR_KAFKA_S)
+        async with asyncio.timeout(_WAIT_FOR_KAFKA_S):
+            await connection.connected.wait()
     except TimeoutError:
         if await asyncio.to_thread(read_positions, engine):
             log.warning("support.email.without_kafka")

@@ -6,7 +6,7 @@
 from shared.kafka.dead_letters import log, send_to_dead_letters
 from shared.kafka.publish import MAX_EVENT_BYTES, send_record, service_broker
 from shared.kafka.subscribe import BatchHandler, commit_offsets, subscribe_batches
-from shared.kafka.wait import wait_for_broker
+from shared.kafka.wait import reach_broker, wait_for_broker
 from shared.read_topic import (
     BrokerUnreachable,
     Record,

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, cast
 
 from aiokafka.structs import RecordMetadata
 
+from shared.consumer_stop import shield_stop
 from shared.kafka_security import (
     TOKEN_PROVIDER,
     aiokafka_arguments,
@@ -32,7 +33,7 @@ def service_broker(
     and compresses with gzip, which every client can read."""
     from faststream.kafka import KafkaBroker
 
-    return (kind or KafkaBroker)(
+    broker = (kind or KafkaBroker)(
         settings.bootstrap,
         security=faststream_security(settings),
         sasl_oauth_token_provider=aiokafka_arguments(settings).get(TOKEN_PROVIDER),
@@ -46,6 +47,9 @@ def service_broker(
         apply_types=False,
         logger=None,
     )
+    # It stops one client after the other, and a cancellation would leave the later ones open.
+    cast("Any", broker).stop = shield_stop(broker.stop)
+    return broker
 
 
 async def send_record(

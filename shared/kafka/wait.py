@@ -26,11 +26,16 @@ def wait_for_broker(settings: KafkaSettings, *, report: Callable[[str], None] | 
     """Returns once the broker answers and accepts our credentials. Where it has to wait, it says so once: to
     people with `report`, else in the log. Raises BrokerUnreachable after `wait_s`, and BrokerRefused at
     once."""
+    asyncio.run(reach_broker(settings, report=report))
+
+
+async def reach_broker(settings: KafkaSettings, *, report: Callable[[str], None] | None = None) -> None:
+    """`wait_for_broker` for a task. Unlike a thread, it ends when it is cancelled."""
     deadline = time.monotonic() + settings.wait_s
     reported = False
     while True:
         try:
-            asyncio.run(check_connection(settings))
+            await check_connection(settings)
             return
         except BrokerRefused:
             raise
@@ -49,7 +54,7 @@ def wait_for_broker(settings: KafkaSettings, *, report: Callable[[str], None] | 
                     log.warning("kafka.waiting", bootstrap=settings.bootstrap, up_to_s=settings.wait_s)
                 else:
                     report(f"waiting for Kafka at {settings.bootstrap} (up to {settings.wait_s:g} s)")
-            time.sleep(0.5)
+            await asyncio.sleep(0.5)
 
 
 _HINT = (

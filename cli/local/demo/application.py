@@ -37,7 +37,8 @@ def _exists(path: Path) -> bool:
 
 async def _wait(stop: asyncio.Event) -> None:
     with suppress(TimeoutError):
-        await asyncio.wait_for(stop.wait(), _LOOK_S)
+        async with asyncio.timeout(_LOOK_S):
+            await stop.wait()
 
 
 async def _answer_http(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
