@@ -76,7 +76,7 @@ LABEL org.opencontainers.image.title="garant-trial" \
 
 FROM build-trial AS build-tests
 RUN /uv/bin/uv sync --group dev --no-install-package playwright --no-install-package mypy --no-install-package ruff \
-    --no-install-package uv --no-install-package axe-playwright-python --no-install-package pgserver
+    --no-install-package uv --no-install-package axe-playwright-python
 COPY . /garant
 RUN python deploy/images/finish.py --venv /opt/garant --sbom /sbom.json --out /rootfs \
     --also /kafka=/opt/kafka --also /mail=/opt/mail --also /garant=/garant

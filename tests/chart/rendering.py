@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 from collections.abc import Iterator
 from functools import cache
@@ -12,34 +11,22 @@ from typing import Any
 
 import yaml
 
+from tests.cluster.kube import find_tool
+
 ROOT = Path(__file__).parents[2]
 CHART = ROOT / "deploy" / "chart"
 VALUES = Path(__file__).parent / "values"
 EVERY_VALUES = ("trial", "production", "everything")
 RELEASE = "garant"
 Object = dict[str, Any]
-
-
-class NoHelm(AssertionError):
-    """There is no Helm here; the message says where to get it."""
-
-
-@cache
-def helm() -> str:
-    """Helm 3: `HELM`, on the PATH, or in ~/.cache/kube. Raises NoHelm."""
-    kept = sorted((Path.home() / ".cache" / "kube").glob("v*/bin/helm"))
-    found = os.environ.get("HELM") or shutil.which("helm") or (str(kept[-1]) if kept else None)
-    if found is None:
-        raise NoHelm(
-            "The chart's tests need Helm 3.19: CGO_ENABLED=0 go install helm.sh/helm/v3/cmd/helm@v3.19.5, "
-            "then put it on the PATH or name it with HELM."
-        )
-    return found
+HELM = os.environ.get("HELM") or find_tool("helm")
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+"""Python's own parser takes longer for a rendering than Helm does."""
 
 
 def run(*argv: str) -> subprocess.CompletedProcess[str]:
     """Helm's own answer."""
-    return subprocess.run([helm(), *argv], capture_output=True, text=True, check=False, timeout=120)
+    return subprocess.run([HELM, *argv], capture_output=True, text=True, check=False)
 
 
 @cache
@@ -48,7 +35,7 @@ def render(values: str = "trial", *options: str, release: str = RELEASE) -> tupl
     Do not change what is returned: it is shared."""
     answer = _template(values, options, release)
     assert answer.returncode == 0, answer.stderr
-    return tuple(one for one in yaml.safe_load_all(answer.stdout) if one)
+    return tuple(one for one in yaml.load_all(answer.stdout, _LOADER) if one)
 
 
 def refusal(values: str, *options: str) -> str:
@@ -57,6 +44,7 @@ def refusal(values: str, *options: str) -> str:
     return answer.stderr if answer.returncode else ""
 
 
+@cache
 def _template(values: str, options: tuple[str, ...], release: str) -> subprocess.CompletedProcess[str]:
     file = str(VALUES / f"{values}.yaml")
     return run("template", release, str(CHART), "--namespace", "garant", "--values", file, *options)

@@ -68,6 +68,7 @@ class Beside:
         self._production = production
         self._authority = trustme.CA()
         self._database, self._mail = secrets.token_hex(16), secrets.token_hex(16)
+        self._console = {name: secrets.token_hex(32) for name in ("session-key", "oidc-client-secret")}
         self._tokens = {name: secrets.token_hex(20) for name in ON_POSTGRES}
         self.passwords = {access.service: secrets.token_hex(16) for access in ACCESSES}
 
@@ -118,14 +119,15 @@ class Beside:
             data |= {"database-url": self._url(service), "token": self._tokens[service]}
         if service == "support":
             data |= {"imap-password": self._mail, "smtp-password": self._mail}
+        if service == "console":
+            data |= self._console
         return _secret(f"garant-{service}", data)
 
     def first(self) -> list[dict[str, Any]]:
-        """What must be in Garant's namespace before it is installed."""
-        services = ("sla", "probe", "auditor", "admin", *ON_POSTGRES)
+        """What must be in Garant's namespace before it is installed: each Secret that the values name."""
         return [
             _secret(CA_SECRET, {"ca.crt": self._authority.cert_pem.bytes().decode()}),
-            *(self.secret(service) for service in services),
+            *(self.secret(service) for service in self.values()["secrets"]),
         ]
 
     def values(self) -> dict[str, Any]:
@@ -146,6 +148,8 @@ class Beside:
             "secrets": {"admin": "garant-admin"},
             "support": {"mail": support, "settings": {"GARANT_SUPPORT_AUTHSERV_ID": AUTHSERV_ID}},
             "status": {"config": {"vendor": "V", "product": {"en": "P"}, "language": "en", "groups": [page]}},
+            # Nobody signs in, and the page's provider is not ours to call.
+            "console": {"oidc": {"issuer": f"https://login.{DOMAIN}/realms/staff"}},
             "probe": {
                 "agents": [{"location": name} for name in locations],
                 "config": {"locations": locations, "allow": ["private"], "targets": [target]},

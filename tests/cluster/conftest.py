@@ -18,10 +18,10 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from tests.cluster.images import Images, images_before
+from tests.cluster.images import Images
 from tests.cluster.images import images as images_to_try
-from tests.cluster.installed import CHART, Installation
-from tests.cluster.other_charts import Before, before
+from tests.cluster.installed import Installation
+from tests.cluster.kube import find_tool
 from tests.cluster.table import Found
 
 collect_ignore_glob = [] if os.environ.get("GARANT_TEST_CLUSTER") else ["test_*.py"]
@@ -38,6 +38,12 @@ ORDER = (
 )
 """Production first, alone on the cluster, and gone before a trial is there, which is broken last."""
 FOUND = Found()
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    builds = () if os.environ.get("CLUSTER_IMAGES") else ("docker",)
+    item.add_marker(pytest.mark.needs(find_tool("kubectl"), find_tool("helm"), *builds))
+    item.add_marker(pytest.mark.deadline(1_800))  # whichever runs first builds the images
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -66,22 +72,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     terminalreporter.write(shown.getvalue())
     if path := os.environ.get("CLUSTER_REPORT"):
         FOUND.write(Path(path))
-
-
-@pytest.fixture(scope="session")
-def previous() -> Before:
-    """The chart before this one, as far as there is one."""
-    return before(CHART)
-
-
-@pytest.fixture(scope="session")
-def second(images: Images, previous: Before) -> Iterator[Installation]:
-    """Another trial, of the chart before, with a witness: to be upgraded and restored."""
-    made = Installation("second", images)
-    made.install(*images_before(images, previous), chart=previous.chart)
-    made.witness.start()
-    yield made
-    made.remove()
 
 
 @pytest.fixture(scope="session")

@@ -1,9 +1,10 @@
 """The images that are tried: those that CLUSTER_IMAGES names, or built here and given to the cluster.
 
-CLUSTER_IMAGES       REGISTRY:TAG of images the cluster has: "localhost:0.1.0" is localhost/garant:0.1.0;
-                     of `garant` also TAG-next (the same under another name) and TAG-rules (other rules)
-CLUSTER_LOAD         otherwise: the command that gives the cluster the images named behind it
-PYTHON_IMAGE         the base image to build on
+CLUSTER_IMAGES           REGISTRY:TAG of images the cluster has: "localhost:0.1.0" is localhost/garant:0.1.0;
+                         of `garant` also TAG-next (the same under another name) and TAG-rules (other rules)
+CLUSTER_PREVIOUS_IMAGES  REGISTRY:TAG of the last release's images
+CLUSTER_LOAD             otherwise: the command that gives the cluster the images named behind it
+PYTHON_IMAGE             the base image to build on
 """
 
 from __future__ import annotations
@@ -14,16 +15,15 @@ import re
 import shlex
 import sys
 import tempfile
-from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from cli.local.local_kafka import DEPLOY
 from tests.cluster.kube import Failed, run
-from tests.cluster.other_charts import OTHER_RULES, Before
+from tests.cluster.other_charts import OTHER_RULES, RELEASE, RELEASE_COMMIT, ROOT
 from tests.containers import run_to_end
 
-BUILD = DEPLOY.parent / "images" / "build.py"
+BUILD = ROOT / "deploy" / "images" / "build.py"
+INSTALLED = ("garant", "garant-trial")
 NEXT, RULES = "-next", "-rules"
 
 
@@ -51,36 +51,51 @@ class Images(NamedTuple):
         return [word for name, value in chosen.items() for word in ("--set-string", f"{name}={value}")]
 
 
-def named(environment: Mapping[str, str]) -> Images | None:
-    """The images that the environment names; None where they are to be built. Raises Failed."""
-    told = environment.get("CLUSTER_IMAGES", "")
+def named(variable: str) -> Images | None:
+    """The images that an environment variable names; None where they are to be built. Raises Failed."""
+    told = os.environ.get(variable, "")
     if not told:
         return None
     registry, _, tag = told.rpartition(":")
     if not registry or not tag or "/" in tag:
-        raise Failed(f"CLUSTER_IMAGES is {told!r}: name a registry and a tag, as in localhost:0.1.0")
+        raise Failed(f"{variable} is {told!r}: name a registry and a tag, as in localhost:{RELEASE}")
     return Images(registry, tag)
 
 
 def images() -> Images:
     """The images to try, in the cluster when this returns. Raises Failed."""
-    if (told := named(os.environ)) is not None:
+    if (told := named("CLUSTER_IMAGES")) is not None:
         return told
-    load = os.environ.get("CLUSTER_LOAD", "")
-    if not load:
+    load, built = _load_command("CLUSTER_IMAGES"), Images("localhost", "test")
+    names = _build(BUILD, built, *INSTALLED, "garant-tests")
+    make_others(names[0])
+    run([*load, *names, names[0] + NEXT, names[0] + RULES], within_s=900)
+    return built
+
+
+def released_images(sources: Path) -> Images:
+    """Those of the last release, cloned at `sources`; in the cluster when this returns. Raises Failed."""
+    if (told := named("CLUSTER_PREVIOUS_IMAGES")) is not None:
+        return told
+    load, built = _load_command("CLUSTER_PREVIOUS_IMAGES"), Images("localhost", f"git-{RELEASE_COMMIT[:8]}")
+    run([*load, *_build(sources / BUILD.relative_to(ROOT), built, *INSTALLED)], within_s=900)
+    return built
+
+
+def _load_command(instead_of: str) -> list[str]:
+    if not (load := shlex.split(os.environ.get("CLUSTER_LOAD", ""))):
         raise Failed(
-            "name images that the cluster has (CLUSTER_IMAGES=localhost:0.1.0), or the command that "
+            f"name images that the cluster has ({instead_of}=localhost:{RELEASE}), or the command that "
             "gives it the ones built here (CLUSTER_LOAD)"
         )
-    built = Images("localhost", "test")
-    build = [sys.executable, str(BUILD), "--registry", built.registry]
-    run([*build, "--tag", built.tag], within_s=1_800)
-    make_others(f"{built.registry}/garant:{built.tag}")
-    names = ["garant", "garant-trial", "garant-tests"]
-    all_of_them = [f"localhost/{name}:{built.tag}" for name in names]
-    all_of_them += [f"localhost/garant:{built.tag}{suffix}" for suffix in (NEXT, RULES)]
-    run([*shlex.split(load), *all_of_them], within_s=900)
-    return built
+    return load
+
+
+def _build(script: Path, built: Images, *names: str) -> list[str]:
+    """Returns the images' whole names."""
+    chosen = ["--registry", built.registry, "--tag", built.tag, *(f"--only={name}" for name in names)]
+    run([sys.executable, str(script), *chosen], within_s=1_800)
+    return [f"{built.registry}/{name}:{built.tag}" for name in names]
 
 
 def make_others(image: str) -> None:
@@ -90,7 +105,7 @@ def make_others(image: str) -> None:
     source, compiled = run_to_end(image, "-c", asked, entrypoint="python").split()
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        text = (DEPLOY.parents[1] / "services/sla/projections/rules_version.py").read_text()
+        text = (ROOT / "services/sla/projections/rules_version.py").read_text()
         changed = re.sub(r"^(RULES_VERSION\b.*=) \d+", rf"\1 {OTHER_RULES}", text, flags=re.M)
         (folder / "rules.py").write_text(changed)
         # An image's byte code is never compared with its source.
@@ -104,13 +119,3 @@ def make_others(image: str) -> None:
         copies = f"COPY rules.py {source}\nCOPY rules.pyc {compiled}\n"
         (folder / "Dockerfile").write_text(f"FROM {image}\n{copies}")
         run(["docker", "build", "--tag", image + RULES, name], within_s=600)
-
-
-def images_before(this: Images, previous: Before) -> list[str]:
-    """Helm's arguments that choose the images of the chart before. Raises Failed where they are not told."""
-    if not previous.released:
-        return this.values()
-    told = named({"CLUSTER_IMAGES": os.environ.get("CLUSTER_PREVIOUS_IMAGES", "")})
-    if told is None:
-        raise Failed(f"name the images of {previous.what}: CLUSTER_PREVIOUS_IMAGES=REGISTRY:TAG")
-    return told.values()

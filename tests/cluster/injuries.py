@@ -186,6 +186,16 @@ INJURIES = (
 )
 
 
+def choose_injuries(told: str) -> tuple[Injury, ...]:
+    """Those named, by commas; for "2/3" the second of every three; all for "". Raises Failed."""
+    if share := re.fullmatch(r"([1-9]\d*)/([1-9]\d*)", told):
+        return INJURIES[int(share[1]) - 1 :: int(share[2])]
+    names, known = set(filter(None, told.split(","))), [one.name for one in INJURIES]
+    if names - set(known):
+        raise Failed(f"CLUSTER_FAULTS is {told!r}: name some of {','.join(known)}, or a share like 2/3")
+    return tuple(one for one in INJURIES if one.name in names or not names)
+
+
 def _delete(trial: Installation, component: str, rng: Random, *more: str) -> str:
     """Deletes a pod of a component and does not wait; returns its name."""
     pods = trial.kube.pods(component)

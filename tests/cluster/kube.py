@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -14,8 +13,11 @@ from typing import Any, NamedTuple
 
 from cli.local.ports import HOST, accepts, free_port
 from tests.cluster.answers import Pod, memory_of, pods_of, unready
+from tests.selection import find_program
+from tests.waiting import PATIENCE
 
 RESTRICTED = "pod-security.kubernetes.io/enforce"
+WAIT = ("--wait", f"--timeout={360 * PATIENCE:g}s")
 
 
 class Failed(AssertionError):
@@ -30,17 +32,15 @@ class Said(NamedTuple):
     err: str
 
 
-def program(name: str) -> str:
-    """Where kubectl or helm is: on PATH, or where a local cluster keeps it. Raises Failed."""
-    found = shutil.which(name)
+def find_tool(name: str) -> str:
+    """Where kubectl or helm is: installed, or where a local cluster keeps it. Else its name, for `needs`."""
     kept = sorted(Path("~/.cache/kube").expanduser().glob(f"*/bin/{name}"))
-    if not found and not kept:
-        raise Failed(f"{name} is not on PATH: the tests on a cluster need kubectl and helm")
-    return found or str(kept[-1])
+    return find_program(name) or (str(kept[-1]) if kept else name)
 
 
 def run(argv: Sequence[str], text: str | None = None, within_s: float = 300, check: bool = True) -> Said:
     """Runs a command, with `text` as its input. Raises Failed for its failure, unless `check` is off."""
+    within_s *= PATIENCE
     try:
         done = subprocess.run(argv, input=text, capture_output=True, text=True, timeout=within_s)
     except subprocess.TimeoutExpired as late:
@@ -57,7 +57,7 @@ class Kube:
 
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
-        self._kubectl = program("kubectl")
+        self._kubectl = find_tool("kubectl")
 
     def __call__(self, *words: str, text: str | None = None, within_s: float = 300) -> str:
         """What `kubectl` says. Raises Failed."""
@@ -120,6 +120,7 @@ class Kube:
 
     def wait(self, met: Callable[[], object], what: str, within_s: float = 300, every_s: float = 0.5) -> None:
         """Returns once it is so. Raises Failed with what the namespace looks like."""
+        within_s *= PATIENCE
         deadline = time.monotonic() + within_s
         while not met():
             if time.monotonic() > deadline:
@@ -128,6 +129,7 @@ class Kube:
 
     def wait_ready(self, within_s: float = 300) -> None:
         """Returns once every workload of the release is rolled out and every pod ready."""
+        within_s *= PATIENCE
         deadline = time.monotonic() + within_s
         while waiting := self.waiting_for():
             if time.monotonic() > deadline:
@@ -173,7 +175,7 @@ class Helm:
     def __init__(self, kube: Kube, release: str = "garant") -> None:
         self.kube = kube
         self.release = release
-        self._helm = program("helm")
+        self._helm = find_tool("helm")
 
     def __call__(self, *words: str, within_s: float = 660) -> str:
         return self.said(*words, within_s=within_s).out
@@ -187,16 +189,16 @@ class Helm:
 
     def install(self, chart: Path, *more: str, check: bool = True) -> Said:
         """`helm install --wait`; `more` are its further arguments."""
-        return self.said("install", self.release, str(chart), "--wait", "--timeout=6m", *more, check=check)
+        return self.said("install", self.release, str(chart), *WAIT, *more, check=check)
 
     def upgrade(self, chart: Path, *more: str, check: bool = True) -> Said:
         """`helm upgrade --wait` with the values of before and `more`."""
-        words = ("upgrade", self.release, str(chart), "--reset-then-reuse-values", "--wait", "--timeout=6m")
+        words = ("upgrade", self.release, str(chart), "--reset-then-reuse-values", *WAIT)
         return self.said(*words, *more, check=check)
 
     def rollback(self, revision: int = 0) -> None:
         """To a revision, by default the one before."""
-        self("rollback", self.release, *([str(revision)] if revision else []), "--wait", "--timeout=6m")
+        self("rollback", self.release, *([str(revision)] if revision else []), *WAIT)
 
     @property
     def revision(self) -> int:

@@ -1,28 +1,19 @@
-"""Charts that differ from the one of this work tree: of other rules, and the one before."""
+"""Charts that differ from the one of this work tree: of other rules, and of the last release."""
 
 from __future__ import annotations
 
 import re
 import shutil
-import tarfile
 import tempfile
-from io import BytesIO
 from pathlib import Path
-from subprocess import run
-from typing import NamedTuple
 
 from services.sla.projections.rules_version import RULES_VERSION
+from tests.cluster.kube import Failed, run
 
 ROOT = Path(__file__).resolve().parents[2]
 OTHER_RULES = RULES_VERSION + 1
-
-
-class Before(NamedTuple):
-    """The chart before this one. `released`: of a tag; else this one made older, for want of one."""
-
-    chart: Path
-    what: str
-    released: bool
+RELEASE, RELEASE_COMMIT = "0.2.0", "68a16df67ae39aa1047ca4e15b779559bdf34e24"
+"""What an upgrade starts from."""
 
 
 def with_other_rules(chart: Path, rules: int = OTHER_RULES) -> Path:
@@ -32,19 +23,17 @@ def with_other_rules(chart: Path, rules: int = OTHER_RULES) -> Path:
     return copy
 
 
-def before(chart: Path) -> Before:
-    """The chart of the last tag that has one; where none has, a copy under an earlier version."""
-    for tag in _git("tag", "--list", "v*", "--sort=-v:refname", "--merged", "HEAD").decode().split():
-        found = _git("ls-tree", tag, "--name-only", "deploy/chart/Chart.yaml")
-        if found and _git("rev-parse", f"{tag}^{{commit}}") != _git("rev-parse", "HEAD"):
-            folder = Path(tempfile.mkdtemp(prefix="garant-chart-"))
-            packed = _git("archive", tag, "deploy/chart", "deploy/observability")
-            with tarfile.open(fileobj=BytesIO(packed)) as archive:
-                archive.extractall(folder, filter="data")
-            return Before(folder / "deploy" / "chart", tag, True)
-    copy = _copy(chart)
-    _rewrite(copy / "Chart.yaml", r"^version: .*$", "version: 0.0.1")
-    return Before(copy, "this chart as 0.0.1: none has been released", False)
+def check_out_release(folder: Path, repository: Path = ROOT) -> Path:
+    """Makes the empty `folder` a clone at the last release. Raises Failed where git lacks its commit."""
+    if run(["git", "-C", str(repository), "cat-file", "-e", RELEASE_COMMIT], check=False).status:
+        raise Failed(
+            f"the upgrade starts from release {RELEASE}, but git in {repository} has no commit "
+            f"{RELEASE_COMMIT}: run `git fetch --unshallow`, or test in a clone with the whole history"
+        )
+    # Not an archive: the images' build asks git for their revision.
+    run(["git", "clone", "--quiet", "--shared", "--no-checkout", str(repository), str(folder)])
+    run(["git", "-C", str(folder), "switch", "--quiet", "--detach", RELEASE_COMMIT])
+    return folder
 
 
 def _copy(chart: Path) -> Path:
@@ -58,7 +47,3 @@ def _rewrite(path: Path, pattern: str, line: str) -> None:
     text, times = re.subn(pattern, line, path.read_text(), flags=re.M)
     assert times == 1, f"{path} has no line like {pattern}"
     path.write_text(text)
-
-
-def _git(*words: str) -> bytes:
-    return run(["git", "-C", str(ROOT), *words], capture_output=True, check=True).stdout

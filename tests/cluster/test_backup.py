@@ -6,7 +6,11 @@ As docs/operations/backup-and-restore.md tells it: databases first, then the log
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 
+import pytest
+
+from tests.cluster.images import Images
 from tests.cluster.installed import Installation
 from tests.cluster.witnessed import LABELS, copied, pod
 
@@ -32,6 +36,16 @@ with psycopg.connect(os.environ["GARANT_BILLING_DATABASE_URL"]) as connection:
     asked = f"SELECT {columns} FROM ledger_entries WHERE kind = 'credit' ORDER BY sequence"
     print(json.dumps(connection.execute(asked).fetchall()))
 """
+
+
+@pytest.fixture(scope="module")
+def second(images: Images) -> Iterator[Installation]:
+    """A trial of its own, with a witness."""
+    made = Installation("backup", images)
+    made.install(*images.values())
+    made.witness.start()
+    yield made
+    made.remove()
 
 
 def test_all_that_was_lost_comes_back_from_a_backup(second: Installation) -> None:

@@ -1,7 +1,8 @@
 """A cluster's own faults, one after another, while events are told: nothing lost, nothing twice.
 
 The witness tells and verifies (tests/faults/verifier shares no code with the product); the stories and every
-random choice follow from the seed, CLUSTER_SEED. CLUSTER_FAULTS names a few of them, by commas.
+random choice follow from the seed, CLUSTER_SEED. CLUSTER_FAULTS names a few of them, by commas, or
+a share: 2/3 is the second of every three.
 """
 
 from __future__ import annotations
@@ -11,12 +12,12 @@ import os
 import pytest
 
 from tests.cluster.breaking import NO_CAPS, Run
-from tests.cluster.injuries import INJURIES, Injury
+from tests.cluster.injuries import Injury, choose_injuries
 from tests.cluster.installed import Installation
 from tests.cluster.kube import Failed
 from tests.cluster.table import Found
 
-CHOSEN = [name for name in os.environ.get("CLUSTER_FAULTS", "").split(",") if name]
+CHOSEN = choose_injuries(os.environ.get("CLUSTER_FAULTS", ""))
 TWO = ("--set", "sla.replicas=2", "--set", "billing.replicas=2")
 
 
@@ -29,9 +30,7 @@ def run(trial: Installation, found: Found) -> Run:
     return Run(trial, found)
 
 
-@pytest.mark.parametrize(
-    "injury", [one for one in INJURIES if not CHOSEN or one.name in CHOSEN], ids=lambda injury: injury.name
-)
+@pytest.mark.parametrize("injury", CHOSEN, ids=lambda injury: injury.name)
 def test_nothing_is_lost_and_nothing_doubled(run: Run, injury: Injury) -> None:
     line = run.survives(injury)
     assert line.times or injury.name == "nothing"
@@ -52,7 +51,7 @@ def test_a_clean_replay_agrees_with_topics_and_books(run: Run) -> None:
 
 
 def test_customers_could_write_emails_meanwhile(run: Run) -> None:
-    assert len(run.emails) >= sum(one.mail for one in INJURIES) // 2 or CHOSEN
+    assert len(run.emails) >= sum(one.mail for one in CHOSEN) // 2
 
 
 def test_the_page_says_in_the_end_that_the_demonstration_is_up(run: Run) -> None:

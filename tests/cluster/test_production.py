@@ -54,6 +54,7 @@ def test_two_of_every_service_get_ready(production: Installation, found: Found) 
     found.figures["production: helm install to ready, s"] = production.seconds
     counts = {name: len(production.kube.pods(name)) for name in SERVICES}
     assert counts == dict.fromkeys(SERVICES, 2) | {"probe": AGENTS}
+    assert production.kube.pods("console")
     assert not production.kube.waiting_for()
     assert "Succeeded" in production.helm("test", "garant")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-import httpx
+import httpx2 as httpx
 
 from services.sla.checkpoints.store import INTERVAL
 from shared.codec import encode

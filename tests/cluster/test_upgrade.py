@@ -1,28 +1,68 @@
-"""From the chart before to this one and back, while events are told: nothing lost, nothing twice."""
+"""From the last release to this work tree and back, while events are told: nothing lost, nothing twice."""
 
 from __future__ import annotations
 
-from tests.cluster.installed import CHART, Installation
-from tests.cluster.other_charts import Before
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.cluster.images import Images, released_images
+from tests.cluster.installed import CHART, COMPONENTS, Installation
+from tests.cluster.kube import Failed, run
+from tests.cluster.other_charts import RELEASE, RELEASE_COMMIT, check_out_release
 from tests.cluster.table import Found
 
 LOAD = {"results": 100, "events": 10, "targets": 40}
 
 
-def test_an_upgrade_from_the_chart_before_keeps_everything(
-    second: Installation, previous: Before, found: Found
+@pytest.fixture(scope="module")
+def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return check_out_release(tmp_path_factory.mktemp("release"))
+
+
+@pytest.fixture(scope="module")
+def released(sources: Path) -> Images:
+    return released_images(sources)
+
+
+@pytest.fixture(scope="module")
+def upgraded(images: Images, sources: Path, released: Images) -> Iterator[Installation]:
+    """A trial of the release's chart and images, with a witness of this work tree."""
+    made = Installation("upgrade", images)
+    made.install(*released.values(), chart=sources / "deploy" / "chart")
+    made.witness.start()
+    yield made
+    made.remove()
+
+
+def test_an_upgrade_from_the_last_release_keeps_everything(
+    upgraded: Installation, images: Images, released: Images, found: Found
 ) -> None:
-    found.figures["upgraded from"] = previous.what
-    _told_while(second, "up", lambda: second.helm.upgrade(CHART, *second.images.version("-next")))
-    second.chart = CHART
+    found.figures["upgraded from"] = f"{RELEASE} ({RELEASE_COMMIT[:8]})"
+    assert released != images
+    assert _running(upgraded) == {released}
+    _told_while(upgraded, "up", lambda: upgraded.helm.upgrade(CHART, *images.values()))
+    assert _running(upgraded) == {images}
 
 
-def test_a_rollback_keeps_everything(second: Installation) -> None:
-    _told_while(second, "back", second.helm.rollback)
+def test_a_rollback_keeps_everything(upgraded: Installation, released: Images) -> None:
+    _told_while(upgraded, "back", upgraded.helm.rollback)
+    assert _running(upgraded) == {released}
 
 
-def _told_while(trial: Installation, fault: str, change: object) -> None:
-    assert callable(change)
+def test_a_clone_without_the_release_is_told_how_to_get_it(tmp_path: Path) -> None:
+    run(["git", "init", str(tmp_path)])
+    with pytest.raises(Failed, match=f"has no commit {RELEASE_COMMIT}: run `git fetch --unshallow`"):
+        check_out_release(tmp_path / "release", tmp_path)
+
+
+def _running(trial: Installation) -> set[Images]:
+    names = {pod.image for pod in trial.kube.pods() if pod.component in COMPONENTS}
+    return {Images(name.rpartition("/")[0], name.rpartition(":")[2]) for name in names}
+
+
+def _told_while(trial: Installation, fault: str, change: Callable[[], object]) -> None:
     secrets = _secrets(trial)
     trial.witness.ask("prepare", fault=fault, stories=3, seed=1)
     trial.witness.ask("begin", fault=fault, **LOAD)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 import urllib.error
@@ -18,6 +17,7 @@ from pydantic import SecretStr
 from cli.local.ports import free_port
 from services.billing.connectors.tryton import TrytonConnector, TrytonSettings
 from tests.billing.conftest import billing, kind
+from tests.selection import find_program
 from tests.waiting import eventually
 
 __all__ = ["billing", "kind"]
@@ -25,6 +25,15 @@ __all__ = ["billing", "kind"]
 PASSWORD = "Kq7-wjXz9_plumb"  # noqa: S105
 TRYTON_SERIES = os.environ.get("GARANT_TEST_TRYTON", "8.2")
 TRYTON = [f"{name}=={TRYTON_SERIES}.*" for name in ("trytond", "trytond-account-invoice", "proteus")]
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    fixtures = getattr(item, "fixturenames", ())
+    if "stripe_url" in fixtures:
+        item.add_marker(pytest.mark.needs("stripe-mock"))
+    if "tryton_settings" in fixtures:  # whichever runs first installs Tryton and makes its database
+        item.add_marker(pytest.mark.slow)
+        item.add_marker(pytest.mark.deadline(600))
 
 
 @contextmanager
@@ -43,7 +52,8 @@ def running(url: str, *command: str | Path) -> Iterator[None]:
 def _answers(url: str) -> bool:
     try:
         urllib.request.urlopen(url, timeout=5).close()  # noqa: S310
-    except urllib.error.HTTPError:
+    except urllib.error.HTTPError as answer:
+        answer.close()
         return True
     except OSError:
         return False
@@ -53,8 +63,7 @@ def _answers(url: str) -> bool:
 @pytest.fixture(scope="session")
 def stripe_url() -> Iterator[str]:
     """Stripe's `stripe-mock`, which checks each call against the description of the API."""
-    program = shutil.which("stripe-mock")
-    assert program, "stripe-mock is missing: go install github.com/stripe/stripe-mock@v0.203.0"
+    program = find_program("stripe-mock")
     url = f"http://127.0.0.1:{free_port()}"
     unused = f"127.0.0.1:{free_port()}"  # or the mocks of two workers take the same port for HTTPS
     with running(url, program, "-http-addr", url.removeprefix("http://"), "-https-addr", unused):

@@ -1,7 +1,6 @@
 """A real PgBouncer before a database of the tests."""
 
 import os
-import shutil
 import socket
 import subprocess
 import tempfile
@@ -11,14 +10,14 @@ from pathlib import Path
 from sqlalchemy import URL, make_url
 
 from cli.local.ports import free_port
+from tests.selection import find_program
 from tests.waiting import eventually
 
 
 @contextmanager
 def behind_pgbouncer(url, mode, **settings):
     """Yields the URL under which PgBouncer, with this `pool_mode` and other settings, serves `url`."""
-    program = shutil.which("pgbouncer", path=f"{os.environ['PATH']}:/usr/sbin")
-    assert program, "pgbouncer is missing; Debian has it under that name"
+    program = find_program("pgbouncer")
     server, port = make_url(url), free_port()
     target = {"host": server.host, "port": server.port, "user": server.username, "password": server.password}
     target = {name: value for name, value in (target | dict(server.query)).items() if value}

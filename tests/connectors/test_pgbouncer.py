@@ -44,6 +44,8 @@ HOLDERS = text(
     " AND datname = current_database()"
 ).bindparams(purpose=TRANSFERRING_CREDITS)
 
+pytestmark = pytest.mark.needs("pgbouncer", "postgresql")
+
 
 class Database:
     """An empty database: `direct` is an engine on it without a pooler."""

@@ -13,6 +13,8 @@ from tests.connectors.pgbouncer import behind_pgbouncer
 from tests.databases import migrated_database
 from tests.waiting import WITHIN_S
 
+pytestmark = pytest.mark.needs("pgbouncer", "postgresql")
+
 
 @pytest.mark.parametrize("mode", ["transaction", "session"])
 def test_behind_pgbouncer_it_prepares_nothing_and_outlasts_the_end_of_its_connection(tmp_path, mode):

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from zlib import crc32
 
-import httpx
+import httpx2 as httpx
 import psutil
 import pytest
 from rich.console import Console
@@ -43,6 +43,8 @@ for file in importlib.metadata.files("garant"):
     if file.suffix == ".py" and "migrations" not in file.parts:
         print(importlib.import_module(".".join(file.with_suffix("").parts).removesuffix(".__init__")).__file__)
 """
+
+pytestmark = [pytest.mark.needs("git"), pytest.mark.slow, pytest.mark.deadline(900)]
 
 
 @pytest.fixture(scope="module")

@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 import yaml
 
+from tests.selection import find_program
+
 FOLDER = Path(__file__).resolve().parents[2] / "deploy" / "observability"
 RULES = FOLDER / "rules"
 DASHBOARDS = sorted((FOLDER / "dashboards").glob("*.json"))
 
+pytestmark = pytest.mark.needs("promtool")
+
 
 def promtool(*arguments: str, cwd: Path = RULES) -> None:
     """Runs promtool, which must be content."""
-    found = shutil.which("promtool")
-    assert found, "promtool is not installed: `apt-get install --no-install-recommends prometheus` has it"
-    done = subprocess.run([found, *arguments], cwd=cwd, capture_output=True, text=True, timeout=120)
+    done = subprocess.run([find_program("promtool"), *arguments], cwd=cwd, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

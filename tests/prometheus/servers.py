@@ -1,6 +1,5 @@
 """Debian's Prometheus and blackbox exporter, on the loopback interface."""
 
-import shutil
 import subprocess
 from contextlib import contextmanager, suppress
 
@@ -8,13 +7,8 @@ import yaml
 
 from cli.local.ports import free_port
 from shared.api_client import send_request
+from tests.selection import find_program
 from tests.waiting import eventually
-
-
-def find_program(name):
-    found = shutil.which(name)
-    assert found, f"{name} is not installed: `apt-get install prometheus prometheus-blackbox-exporter`"
-    return found
 
 
 @contextmanager

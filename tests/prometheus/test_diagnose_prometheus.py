@@ -1,8 +1,12 @@
 """What `garant platform check` says about a real Prometheus, with the usual mistakes."""
 
+import pytest
+
 from services.probe.diagnose import diagnose
 from tests.probe.test_prometheus import configuration
 from tests.prometheus.servers import running_prometheus
+
+pytestmark = pytest.mark.needs("prometheus")
 
 
 def test_each_mistake_is_named_with_what_to_change(tmp_path):

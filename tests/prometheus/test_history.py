@@ -29,6 +29,8 @@ SHOP = {100: 0, **dict.fromkeys(range(200, 230), 0), 215: 1, **dict.fromkeys(ran
 GAP = range(500, 600)
 EXPRESSION = 'min by (probe_site) (probe_success{instance=~"https.*test", probe_a!="probe_b"})  # probe_c'
 
+pytestmark = pytest.mark.needs("prometheus", "promtool")
+
 
 def scrapes(minutes, values=()):
     """A sample a second before each minute."""

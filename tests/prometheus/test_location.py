@@ -9,6 +9,8 @@ from contextlib import ExitStack, contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+import pytest
+
 from cli.local.ports import free_port
 from cli.publish import publish_events
 from shared.codec import decode_probe_event
@@ -30,6 +32,8 @@ targets:
     query: "probe_http_status_code == bool 200  # a comment"
     checks: [{{kind: https}}, {{kind: icmp, query: 'probe_success{{job="tcp"}}'}}]
 """
+
+pytestmark = pytest.mark.needs("prometheus", "prometheus-blackbox-exporter")
 
 
 @contextmanager
