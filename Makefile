@@ -7,23 +7,25 @@ PYTHON ?= python3
 # Many container images set this, and every process would compile Garant again.
 unexport PYTHONDONTWRITEBYTECODE
 UV := 0.13.9
-BIN := .venv/bin
-STAMP := .venv/.installed
-# Those on a platform need other programs, those on a cluster Kubernetes, and installing takes minutes: targets of
-# their own, below.
+VENV ?= .venv
+BIN := $(VENV)/bin
+# Stamps: what `make up` runs is installed; the tools for tests and checks are, too.
+RUNNABLE := $(VENV)/.runnable
+STAMP := $(VENV)/.installed
 PLATFORM := tests/chart tests/observability tests/prometheus tests/connectors
+# These install into the Kubernetes of KUBECONFIG, so they run only when they are asked for.
 CLUSTER := tests/images tests/cluster
 CLUSTER_TESTS ?= $(CLUSTER)
 INSTALLED := tests/installed
-TESTS ?= $(filter-out $(PLATFORM) $(CLUSTER) $(INSTALLED) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
-# Whoever names TESTS gets all that are there.
-WITHOUT_SCENARIOS := $(if $(filter file,$(origin TESTS)),-m 'not scenario')
+TESTS ?= $(filter-out $(CLUSTER) $(WITHOUT) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
+SUITE ?= all
+test test-scenarios test-postfix: WITHOUT += $(PLATFORM) $(INSTALLED)
 # What asks most of Kafka and PostgreSQL themselves.
 CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
   tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
 # Most tests wait for processes: it takes four workers to keep two cores busy.
 WORKERS ?= 4
-# Each worker starts servers of its own, which does not pay for these few tests.
+test: WORKERS = 3
 test-scenarios test-postfix test-containers test-platform: WORKERS = 2
 
 .PHONY: help
@@ -33,25 +35,40 @@ help: ## Say what can be made
 .PHONY: install
 install: $(STAMP) ## Set up .venv as the lock file says (nothing to do when it is up to date)
 
-$(STAMP): uv.lock pyproject.toml
+SYNC := VIRTUAL_ENV= UV_PROJECT_ENVIRONMENT=$(VENV) UV_PYTHON_DOWNLOADS=never $(BIN)/uv sync --frozen --compile-bytecode
+
+$(STAMP): $(RUNNABLE)
+	@echo "installing the tools for tests and checks"
+	@$(SYNC)
+	@touch $@
+
+# --inexact keeps uv itself, and the tools if they are there.
+$(RUNNABLE): uv.lock pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { \
 	  echo "Garant needs Python 3.11 or later; '$(PYTHON)' is $$($(PYTHON) --version 2>&1 || true)." >&2; \
 	  echo "Install one and name it: make PYTHON=python3.12 install" >&2; exit 1; }
-	@test -x $(BIN)/pip || $(PYTHON) -m venv .venv || { rm -rf .venv; \
+	@test -x $(BIN)/pip || $(PYTHON) -m venv $(VENV) || { rm -rf $(VENV); \
 	  echo "'$(PYTHON) -m venv' does not work here. On Debian and Ubuntu: sudo apt install python3-venv" >&2; exit 1; }
 	@$(BIN)/uv --version 2>/dev/null | grep -qF 'uv $(UV) ' || $(BIN)/pip install --disable-pip-version-check \
 	  --progress-bar on 'uv==$(UV)' || { echo "uv could not be had: is the package index reachable?" >&2; exit 1; }
 	@echo "installing what uv.lock pins"
-	@VIRTUAL_ENV= UV_PROJECT_ENVIRONMENT=.venv UV_PYTHON_DOWNLOADS=never $(BIN)/uv sync --frozen --compile-bytecode
+	@$(SYNC) --no-dev --inexact
 	@touch $@
 
 .PHONY: up
-up: $(STAMP) ## Run everything here, until Ctrl-C; EMPTY=1 without the demonstration
+up: $(RUNNABLE) ## Run everything here, until Ctrl-C; EMPTY=1 without the demonstration
 	@$(BIN)/garant up $(if $(filter-out 0 no off false,$(EMPTY)),--empty)
 
 .PHONY: test
-test: $(STAMP) ## Test the services and commands (needs Chromium), or TESTS=tests/sla; WORKERS=1 one after another
-	$(BIN)/pytest -n $(WORKERS) --dist loadfile $(WITHOUT_SCENARIOS) $(TESTS)
+test: $(STAMP) ## Run the quick tests, or all those in TESTS=tests/sla; WORKERS=1 one after another
+	@GARANT_TEST_MAIL=$${GARANT_TEST_MAIL:-greenmail} $(BIN)/pytest -n $(WORKERS) --dist loadfile \
+	  $(if $(filter file,$(origin TESTS)),--suite quick) $(TESTS)
+	@echo "Nor were chart, connectors and packaging tested (make test-all), or a cluster (make test-cluster)."
+
+.PHONY: test-all
+test-all: $(STAMP) ## Run every test that this machine can, and name the others; SUITE=rest without the quick ones
+	@$(BIN)/pytest -n $(WORKERS) --dist loadfile --suite $(SUITE) $(TESTS)
+	@echo "The images and the chart were not tested on a cluster: make test-cluster"
 
 .PHONY: test-scenarios
 test-scenarios: $(STAMP) ## Take whole installations through faults, upgrades, a move-in and the demonstration

@@ -31,7 +31,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 import facturx
-import httpx
+import httpx2 as httpx
 import psutil
 from aiosmtpd.controller import Controller
 from msgspec import structs

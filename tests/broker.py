@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import shutil
+import sys
+import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
@@ -16,9 +19,29 @@ from shared.kafka import wait_for_broker
 from shared.kafka_security import blocking_arguments
 from shared.settings import KafkaSettings
 from tests.containers import KAFKA_IMAGE, choose_image, kafka_container
+from tests.memory_folder import make_memory_folder
 
 WITHOUT_JMX = {"metric.reporters": "", "metrics.jmx.exclude": ".*"}
 """Broker properties. No test reads the metrics that Kafka registers for each partition and connection."""
+OUR_PREFIXES = f"t{uuid.uuid4().hex[:5]}"
+"""What each `new_prefix` of this process begins with."""
+
+
+def new_prefix() -> str:
+    """A prefix for the topics and groups of one installation on a shared broker."""
+    return f"{OUR_PREFIXES}{uuid.uuid4().hex[:6]}-"
+
+
+@contextmanager
+def broker_for_tests() -> Iterator[str]:
+    """A `running_broker` that may be in a container, or else has its data in memory."""
+    data = make_memory_folder("garant-kafka-")
+    try:
+        console = Console(file=sys.__stderr__)
+        with running_broker(data, console, use_docker=True, properties=WITHOUT_JMX) as address:
+            yield address
+    finally:
+        shutil.rmtree(data)
 
 
 @contextmanager

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import atexit
 import os
 import shutil
 import tempfile
 import uuid
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -19,6 +18,8 @@ from shared.database import DatabaseConfig, migrate, open_engine
 from shared.time import Instant, parse_instant
 from tests.containers import POSTGRES_IMAGE, choose_image, postgres_container
 from tests.postgres_server import PostgresServer
+from tests.selection import refuse_in_quick_suite
+from tests.shared_servers import shared_server, until_the_end
 
 KINDS = ("sqlite", "postgresql")
 
@@ -33,19 +34,21 @@ class SetClock:
         return Instant(self.now)
 
 
-@cache
 def postgres() -> str:
-    """A real PostgreSQL: the one that GARANT_TEST_POSTGRES names, else one that runs until the tests end: in
-    a container where Docker has the image, else on this machine."""
-    if named := os.environ.get("GARANT_TEST_POSTGRES"):
-        return named
-    running = ExitStack()
+    """A real PostgreSQL: the one that GARANT_TEST_POSTGRES names, else one that all workers share until the
+    run ends: in a container where Docker has the image, else on this machine."""
+    refuse_in_quick_suite("postgresql")
+    return os.environ.get("GARANT_TEST_POSTGRES") or shared_server(_running_postgres)
+
+
+@contextmanager
+def _running_postgres() -> Iterator[str]:
     if image := choose_image("GARANT_TEST_POSTGRES_IMAGE", POSTGRES_IMAGE):
-        url = running.enter_context(postgres_container(image))
+        with postgres_container(image) as url:
+            yield url
     else:
-        url = running.enter_context(closing(PostgresServer())).url
-    atexit.register(running.close)  # only now, so that it runs before the wheel's programs are deleted
-    return url
+        with closing(PostgresServer()) as server:
+            yield server.url
 
 
 @contextmanager
@@ -136,14 +139,16 @@ def _administer(statement: str) -> None:
 @cache
 def _administrator() -> Engine:
     server = make_url(postgres()).set(drivername="postgresql+psycopg")
-    return create_engine(server, isolation_level="AUTOCOMMIT")
+    engine = create_engine(server, isolation_level="AUTOCOMMIT")
+    until_the_end.callback(engine.dispose)
+    return engine
 
 
 @cache
 def _sqlite_template(config: DatabaseConfig) -> Path:
     """A file with the tables: to copy it is quicker than to migrate for each test."""
     home = Path(tempfile.mkdtemp(prefix="garant-sqlite-"))
-    atexit.register(shutil.rmtree, home, ignore_errors=True)
+    until_the_end.callback(shutil.rmtree, home, ignore_errors=True)
     _migrate(f"sqlite:///{home / 'template.db'}", config)
     return home / "template.db"
 
@@ -152,7 +157,7 @@ def _sqlite_template(config: DatabaseConfig) -> Path:
 def _postgres_template(config: DatabaseConfig) -> str:
     name = f"template_{uuid.uuid4().hex}"
     _administer(f"CREATE DATABASE {name}")
-    atexit.register(_administer, f"DROP DATABASE {name}")
+    until_the_end.callback(_administer, f"DROP DATABASE {name}")
     _migrate(_postgres_url(name), config)
     return name
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Any
 
-import httpx
+import httpx2 as httpx
 import pytest
 
 _OBJECTS_PER_COLLECTION = 50_000
@@ -43,5 +43,5 @@ def shared_certificates() -> Iterator[None]:
         return default_context(trust_env, os.environ.get("SSL_CERT_FILE"), os.environ.get("SSL_CERT_DIR"))
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("httpx._transports.default.create_ssl_context", create_context)
+        patch.setattr("httpx2._transports.default.create_ssl_context", create_context)
         yield

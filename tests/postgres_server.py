@@ -1,27 +1,20 @@
-"""A real PostgreSQL for a test, which can be killed and started again.
-
-Its programs are those of this machine; where it has none, or with GARANT_TEST_POSTGRES_WHEEL=1, those in a
-wheel.
-"""
+"""A real PostgreSQL for a test, which can be killed and started again."""
 
 from __future__ import annotations
 
-import atexit
 import os
 import shutil
 import signal
 import subprocess
-import tempfile
 import time
 from contextlib import suppress
-from functools import cache
-from importlib.resources import files
 from pathlib import Path
 
 import psutil
 
 from cli.local.trial import find_postgres
 from tests.memory_folder import make_memory_folder
+from tests.selection import refuse_in_quick_suite
 
 _SETTINGS = """
 listen_addresses = ''
@@ -33,19 +26,12 @@ max_wal_size = 128MB
 """
 
 
-@cache
 def find_programs() -> Path:
     """The folder with initdb, pg_ctl, pg_dump and the others."""
-    if os.environ.get("GARANT_TEST_POSTGRES_WHEEL") != "1" and (installed := find_postgres()):
-        return installed
-    wheel = Path(str(files("pgserver")))
-    if os.geteuid() == 0:  # the server runs as somebody else, who may not be able to read this folder
-        copy = Path(tempfile.mkdtemp(prefix="garant-postgres-"))
-        atexit.register(shutil.rmtree, copy)
-        copy.chmod(0o755)
-        shutil.copytree(wheel.with_name("pgserver.libs"), copy / "pgserver.libs")
-        wheel = shutil.copytree(wheel, copy / "pgserver")
-    return wheel / "pginstall" / "bin"
+    refuse_in_quick_suite("initdb")
+    installed = find_postgres()
+    assert installed, "PostgreSQL is not installed; on Debian: apt-get install postgresql"
+    return installed
 
 
 class PostgresServer:

@@ -20,8 +20,10 @@ from xdist.remote import Producer
 from xdist.scheduler import LoadFileScheduling
 from xdist.workermanage import WorkerController
 
+from tests.selection import SERVER_FIXTURES
+
 _SET_UP_ONCE = ("shared_installation", "secure_broker", "written")
-_SERVERS = {"kafka", "start_kafka", "browser", "mail", "start_mail"}
+_SERVERS = {"browser", *SERVER_FIXTURES}
 _GROUPS_FILE = pytest.StashKey[Path]()
 
 
@@ -32,10 +34,6 @@ class _ByGroupOrFile(LoadFileScheduling):
 
     def _split_scope(self, nodeid: str) -> str:
         return self._groups.get(_file(nodeid), _file(nodeid))
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "slow: its file takes long, and begins early")
 
 
 def pytest_configure_node(node: WorkerController) -> None:
@@ -62,9 +60,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         fixtures[_file(item.nodeid)].update(getattr(item, "fixturenames", ()))
     groups = {file: name for file, used in fixtures.items() for name in _SET_UP_ONCE if name in used}
-    slow = {_file(item.nodeid) for item in items if item.get_closest_marker("slow")}
+    scenarios, slow = (
+        {_file(item.nodeid) for item in items if item.get_closest_marker(mark)}
+        for mark in ("scenario", "slow")
+    )
     ranks = {
-        file: (file not in groups, file not in slow, not used & _SERVERS, file)
+        file: (file not in groups, file not in scenarios, file not in slow, not used & _SERVERS, file)
         for file, used in fixtures.items()
     }
     items.sort(key=lambda item: ranks[_file(item.nodeid)])

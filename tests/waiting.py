@@ -4,11 +4,14 @@ not happen at all."""
 from __future__ import annotations
 
 import asyncio
+import os
 import time
 from collections.abc import Callable
 from typing import Any
 
-WITHIN_S = 150.0
+PATIENCE = float(os.environ.get("GARANT_TEST_PATIENCE", "1"))
+"""Multiplies all waits and deadlines, for a machine that is very slow or does other work."""
+WITHIN_S = 150.0 * PATIENCE
 """Long enough for the slowest machine at its busiest."""
 
 

@@ -18,6 +18,7 @@ def storage(request: pytest.FixtureRequest, tmp_path: Path) -> Storage:
     return Storage(str(tmp_path / "archive"))
 
 
+@pytest.mark.slow
 def test_files_are_written_read_listed_and_deleted(storage: Storage) -> None:
     large = bytes(range(256)) * 50_000  # an upload in several parts
     assert storage.list_files() == []

@@ -82,6 +82,7 @@ def outcome(lines, account):
     return {name: value for name, value in last.items() if value}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("random_history", "seeds"),
     [

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import pytest
 from click.testing import CliRunner, Result
 
 from cli.archive.read_archive import read_since
@@ -36,6 +37,8 @@ from tests.audit.conftest import Publish
 from tests.audit.example_journal import OUTAGE, UPTIME, credits, journal, october_with_outages
 from tests.faults.two_outages import delete_records
 from tests.ordered_producer import ordered_producer
+
+pytestmark = pytest.mark.smoke
 
 FIRST = parse_instant("2026-10-10T00:00:00.000Z")
 

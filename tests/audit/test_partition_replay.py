@@ -52,6 +52,7 @@ def replay_output(journal: JournalInMemory, processes: int) -> tuple[bytes, dict
     return out.getvalue(), digests
 
 
+@pytest.mark.slow
 def test_several_processes_give_the_same_bytes_and_digests_as_one() -> None:
     journal = JournalInMemory([month_with_outage(day).entries * 300 for day in range(10, 16)] + [[]])
     output, digests = replay_output(journal, processes=1)

@@ -227,6 +227,7 @@ def troubled_history(chance):
     return sorted(timed, key=lambda one: one[0])
 
 
+@pytest.mark.slow
 def test_no_edge_of_a_troubled_history_is_a_false_alarm() -> None:
     compared = 0
     for seed in range(40):

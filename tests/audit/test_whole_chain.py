@@ -329,6 +329,8 @@ def test_a_journal_with_holes_is_replayed_alike_from_kafka_and_the_archive(topic
     assert len(replays[0].splitlines()) == len(EMITTED)
 
 
+@pytest.mark.needs("postgresql")
+@pytest.mark.slow
 def test_the_backup_of_release_0_1_0_agrees(tmp_path, monkeypatch) -> None:
     archive = "--archive", str(unpack("0.1.0", "archive", tmp_path))
     with empty_url("postgresql", tmp_path) as url:

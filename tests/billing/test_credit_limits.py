@@ -291,6 +291,7 @@ def test_bookings_releases_and_invoices_at_once_do_not_deadlock_and_lose_nothing
     assert all(one.total >= 0 for one in invoices)
 
 
+@pytest.mark.needs("postgresql")
 def test_a_booking_that_hangs_loses_its_lock(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(credit_ledger, "_LOCK_IDLE_MS", 3_000)
     results = []

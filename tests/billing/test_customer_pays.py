@@ -15,6 +15,7 @@ from datetime import date, timedelta
 from fractions import Fraction
 from pathlib import Path
 
+import pytest
 from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
@@ -39,6 +40,8 @@ from tests.billing.invoice_kinds import SELLER
 from tests.billing.restores import Restorable
 from tests.billing.seller import move_to, rules_with_seller
 from tests.databases import SetClock
+
+pytestmark = pytest.mark.slow
 
 START = date(2026, 1, 1)
 TERMS = 4

@@ -225,6 +225,7 @@ def test_a_batch_that_fails_in_billing_leaves_nothing(vendor, monkeypatch):
     assert (subscriptions(), BILLING.get("/customers"), contacts()) == ({}, [], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failure", [SystemExit(9), ServiceAway("away")], ids=["killed", "support away"])
 async def test_billing_completes_rows_whose_contacts_did_not_reach_support(vendor, failure):
     class FailingSupport(ServiceClient):

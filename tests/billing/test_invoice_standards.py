@@ -7,6 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from rich.console import Console
 
 from cli.local.jars import fetch_jars
@@ -16,6 +17,7 @@ from services.billing.parties import read_seller
 from tests.billing.invoice_kinds import SELLER, write_every_kind
 
 
+@pytest.mark.slow
 def test_every_kind_is_valid_pdf_a_3_and_factur_x(tmp_path: Path) -> None:
     """veraPDF checks the PDF, and the official schema and rules of EN 16931 the invoice inside it."""
     settings, folder = tmp_path / "seller.yaml", tmp_path / "invoices"

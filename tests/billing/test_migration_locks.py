@@ -12,6 +12,8 @@ from shared.database import migrate, open_engine
 from tests.databases import empty_url
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.needs("postgresql")
+
 WAITING = text(
     "SELECT count(*) FROM pg_locks WHERE NOT granted"
     " AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"

@@ -155,6 +155,7 @@ def compare_with_plain_reading(connection, through):
     return {one.reason for each in unsettled for one in each.credits}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_random_ledgers_give_what_a_plain_reading_gives(billing, kind, seed):
     reasons = set()

@@ -43,6 +43,7 @@ def kinds(tmp_path_factory):
     return write_every_kind(read_seller(file))
 
 
+@pytest.mark.slow
 def test_documents_that_were_written_do_not_stay_in_memory(kinds):
     """Typst's cache would keep about 4 MiB of each."""
     document = encode_document(kinds["thirty-credits"])

@@ -348,6 +348,7 @@ def test_an_entered_invoice_is_not_charged_again_and_its_term_is_settled(
     assert (CREDIT, "-20.00") in lines(lost.void(LOST["number"], replace=True))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrong", "message"),
     [
@@ -389,6 +390,7 @@ def test_an_entered_void_knows_whether_the_subscription_had_ended_then(
     assert [one.term_start for one in it.issue("2026-01-15")] == [invoice.term_start]
 
 
+@pytest.mark.slow
 def test_the_ledger_of_the_first_release_comes_back_from_its_own_events(
     billing: Billing, tmp_path: Path
 ) -> None:

@@ -59,6 +59,7 @@ class Bookkeeping:
         return parse_amount(self.it.open_amounts()[CREDIT])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dumped", [0, 1, 2], ids=lambda steps: f"dump after {steps}")
 @pytest.mark.parametrize(
     "steps", list(product(["raise", "lower", "pay", "deduct half"], repeat=2)), ids=", ".join

@@ -395,6 +395,7 @@ async def forward(port: int, address: str) -> AsyncIterator[None]:
         server.close()
 
 
+@pytest.mark.needs("postgresql")
 async def test_two_instances_on_postgresql_share_the_work(topics: KafkaSettings, tmp_path: Path) -> None:
     with empty_url("postgresql", tmp_path) as url:
         async with run_service(topics, url, tmp_path) as second:

@@ -207,6 +207,7 @@ def test_a_document_that_is_reported_after_the_write_off_is_booked_once(billing)
     assert write_off(billing) == ["30.00", "-30.00"]
 
 
+@pytest.mark.slow
 @ON_BOTH
 def test_in_any_history_the_books_agree_with_the_lists_and_the_events(billing):
     chance, today = random.Random(25), date(2026, 1, 15)

@@ -10,7 +10,7 @@ from html.parser import HTMLParser
 from itertools import cycle, product
 from urllib.parse import urldefrag, urlencode, urljoin, urlsplit
 
-import httpx
+import httpx2 as httpx
 
 from services.console.page_renderer import read_locale
 from services.console.people import LOCAL_PEOPLE

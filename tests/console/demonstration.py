@@ -8,7 +8,7 @@ from itertools import product
 from pathlib import Path
 from urllib.parse import quote
 
-import httpx
+import httpx2 as httpx
 
 from cli.local.ports import HOST
 from services.console.people import LOCAL_PEOPLE

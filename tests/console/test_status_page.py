@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-import httpx
+import httpx2 as httpx
 from playwright.sync_api import Page, expect
 
 from shared.api_client import STATUS, SUPPORT

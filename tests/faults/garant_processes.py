@@ -7,7 +7,6 @@ minutes. The wall clock of such a process can be changed while it runs, see `cha
 
 from __future__ import annotations
 
-import atexit
 import gc
 import importlib
 import json
@@ -27,6 +26,7 @@ from typing import Final
 from cli.local.child_process import ForkedProcess, ends_with_starter
 from cli.local.ports import HOST
 from shared.api_client import send_request
+from tests.shared_servers import until_the_end
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 IMPORTED: Final = (
@@ -87,7 +87,14 @@ class Starter:
         self._started: list[GarantProcess] = []
         self._has_started = threading.Event()
         self._running: dict[int, GarantProcess] = {}
-        threading.Thread(target=self._listen, daemon=True).start()
+        self._listener = threading.Thread(target=self._listen, daemon=True)
+        self._listener.start()
+
+    def close(self) -> None:
+        """Ends the starting process, and with it those that it started."""
+        with self._process:
+            self._process.kill()
+            self._listener.join(5)
 
     def start(self, arguments: Sequence[str], environment: Mapping[str, str], log: Path) -> GarantProcess:
         """Run `garant ARGUMENTS` with `environment` as its whole environment. Its output is appended to
@@ -133,8 +140,9 @@ def process_starter() -> Starter:
         text=True,
         preexec_fn=ends_with_starter(),
     )
-    atexit.register(process.kill)
-    return Starter(process)
+    starter = Starter(process)
+    until_the_end.callback(starter.close)
+    return starter
 
 
 def foreign_environment() -> dict[str, str]:

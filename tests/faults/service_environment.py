@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-import uuid
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
 from shared.settings import KafkaSettings
 from shared.topic_admin import ensure_topics
+from tests.broker import new_prefix
 from tests.faults.garant_processes import GarantProcess, foreign_environment
 from tests.faults.small_disk import SmallDisk
 from tests.waiting import WITHIN_S
@@ -35,9 +35,7 @@ class Storage(NamedTuple):
 
 def create_topics(bootstrap: str) -> KafkaSettings:
     """The settings of a new installation on a broker. Its topics exist, and have one partition each."""
-    kafka = KafkaSettings(
-        bootstrap=bootstrap, prefix=f"f{uuid.uuid4().hex[:10]}-", target_partitions=1, account_partitions=1
-    )
+    kafka = KafkaSettings(bootstrap=bootstrap, prefix=new_prefix(), target_partitions=1, account_partitions=1)
     ensure_topics(kafka)
     return kafka
 

@@ -16,7 +16,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import httpx
+import httpx2 as httpx
 from kafka import KafkaConsumer, TopicPartition
 from sqlalchemy import Engine, delete, func, select
 

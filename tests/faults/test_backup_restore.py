@@ -23,6 +23,8 @@ from tests.faults.backup_installation import DATABASES, Installation
 from tests.faults.two_outages import FIRST, OUTAGE, SLOT, events
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.needs("initdb")
+
 ALIGN = ("archive", "align")
 
 

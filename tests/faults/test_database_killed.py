@@ -20,6 +20,8 @@ from tests.mail.servers import MailServer
 from tests.postgres_server import PostgresServer
 from tests.waiting import WITHIN_S
 
+pytestmark = pytest.mark.needs("initdb")
+
 TIMES = 20 if LONG else 2
 
 

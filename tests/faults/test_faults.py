@@ -13,6 +13,7 @@ from tests.faults.faults import FAILPOINTS, FAULTS
 SEED = 5
 
 
+@pytest.mark.needs("initdb")
 @pytest.mark.scenario
 @pytest.mark.slow
 def test_whatever_breaks_nothing_is_lost_and_nothing_doubled(tmp_path: Path) -> None:

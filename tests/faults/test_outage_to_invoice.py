@@ -118,6 +118,7 @@ def start_subscription(it: Installation, today: date) -> None:
     it.billing("POST", "/subscriptions", subscription | price | {"starts_on": str(today.replace(day=1))})
 
 
+@pytest.mark.smoke
 def test_a_real_outage_is_deducted_from_the_next_invoice_whatever_is_killed(it: Installation) -> None:
     """The SLA service and billing are killed during the outage and after it. The credit is booked once, to
     the centime, and it is on the next invoice."""

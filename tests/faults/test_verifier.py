@@ -27,6 +27,8 @@ from tests.oracle.clock import HOUR, parse, show
 from tests.oracle.random_histories import probe_history
 from tests.oracle.target_states import uptime_events
 
+pytestmark = pytest.mark.slow
+
 SEEDS = (16, 29)
 POISON = [record for record in make_poison(Random(1)) if record.value is None or len(record.value) < 1_000]
 

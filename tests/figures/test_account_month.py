@@ -141,6 +141,7 @@ def story_of(lines):
     return story
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [*range(8), 78])
 def test_the_outages_of_a_closed_month_add_up_to_its_downtime(seed):
     story = story_of(plan_history(seed))

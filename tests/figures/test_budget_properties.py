@@ -144,6 +144,7 @@ def first_instant(story, budget, further_ms):
     return None if planned and planned.starts_at < until + 1 else until
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_shown(seed):
     rng, breaches = random.Random(seed), 0
@@ -170,6 +171,7 @@ def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_s
     assert breaches > 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(seed):
     rng = random.Random(seed)

@@ -82,6 +82,7 @@ def counts_of_events(story):
     return +found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make_history", [history, support_history, plan_history, plan_support_history])
 def test_months_customers_and_events_agree_in_random_histories(make_history):
     seen = Counter()

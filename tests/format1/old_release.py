@@ -14,7 +14,7 @@ from email.message import EmailMessage
 from pathlib import Path
 from typing import Any
 
-import httpx
+import httpx2 as httpx
 
 from cli.local.child_process import stop_process
 from cli.local.ports import free_port

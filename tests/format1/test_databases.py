@@ -58,6 +58,8 @@ from tests.format1.old_installation import old_databases, recorded_answers, unpa
 from tests.status.projected_page import ProjectedPage, page_config
 from tests.support.helper import Inbox, email, support_settings
 
+pytestmark = pytest.mark.slow
+
 ON_SQLITE = pytest.mark.parametrize("kind", ["sqlite"], indirect=True)
 COMPONENTS = {"app": ["demo-app"], "shop": ["demo-shop"]}
 BILLING = BillingSettings()

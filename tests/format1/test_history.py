@@ -74,6 +74,7 @@ def test_terms_with_a_number_that_is_not_written_plainly_stay_valid(written, rea
     assert str(decode_event(convert_event(json.dumps(event).encode())).terms.quota.chf_per_hour) == read
 
 
+@pytest.mark.slow
 def test_a_backup_is_verified_from_probe_results_to_credits(backup, tmp_path):
     arguments = ["verify", "--archive", str(backup), "--settle", "0", "--processes", "1"]
     result = CliRunner().invoke(app, arguments, env={"GARANT_HOME": str(tmp_path / "none")})
@@ -93,6 +94,7 @@ def test_every_record_keeps_its_offset_time_key_and_origin(backup):
     assert places(history) == places(old) != []
 
 
+@pytest.mark.slow
 def test_changes_that_the_old_service_had_not_published_are_added(backup, tmp_path):
     old = OldBackup(backup)
     whole = old.read

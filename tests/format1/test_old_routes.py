@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import httpx
+import httpx2 as httpx
 import pytest
 from fastapi.testclient import TestClient
 from sqlalchemy import update
@@ -71,6 +71,7 @@ def rename(field: str, names: dict[str, str]) -> str:
     return ".".join(names.get(".".join(parts[:end]), part) for end, part in enumerate(parts, 1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("old_service", OLD["apis"])
 def test_each_route_leads_to_all_its_fields_or_says_what_to_use(services: Services, old_service: str) -> None:
     service, lost = old_service.replace("notify", "support"), set()
@@ -95,6 +96,7 @@ def test_each_route_leads_to_all_its_fields_or_says_what_to_use(services: Servic
     assert lost == ({"subscription", "copy_seen_at"} if old_service == "notify" else set())
 
 
+@pytest.mark.slow
 def test_links_in_sent_emails_and_other_plain_routes_exist_and_no_route_of_today_is_hidden() -> None:
     today = {fill(name).removeprefix("route ") for name, _ in surface._routes() if len(name.split()) == 4}
     assert set(map(fill, OLD["plain_routes"])) <= today

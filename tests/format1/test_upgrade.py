@@ -105,6 +105,7 @@ def old_kafka(kafka_settings, tmp_path):
         admin.delete_topics([name for name in admin.list_topics() if name.startswith(kafka_settings.prefix)])
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.scenario
 def test_kafka_and_postgresql_are_converted_after_kills(old_kafka, kafka_settings, tmp_path):
     new_kafka = KafkaSettings(prefix=f"{kafka_settings.prefix}v2-", target_partitions=6, account_partitions=3)
@@ -156,6 +157,7 @@ def test_each_service_names_the_command_at_its_old_database(kind, tmp_path):
             engine.dispose()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "settings", "message"),
     [

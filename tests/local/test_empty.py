@@ -18,6 +18,7 @@ from cli.local.up import _choose_content
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import local_date
 from shared.settings import KafkaSettings
+from tests.broker import new_prefix
 from tests.console.conftest import console_address, find_accessibility_problems, signed_in
 from tests.garant_up import STAFF, empty_environment, running
 from tests.waiting import WITHIN_S, eventually
@@ -32,7 +33,7 @@ S-3,A-3,500.00,CHF,month,2025-01-01,2025-03-01,on-premises,de
 def environment(kafka: str, tmp_path: Path, clean_environment: pytest.MonkeyPatch) -> dict[str, str]:
     """That of an installation that is not told yet to be empty. This process has it, too."""
     found = empty_environment(tmp_path / "home") | {"GARANT_BILLING_ISSUE_EVERY_S": "0.5"}
-    found |= {"GARANT_KAFKA_BOOTSTRAP": kafka, "GARANT_KAFKA_PREFIX": f"empty{time.time_ns()}-"}
+    found |= {"GARANT_KAFKA_BOOTSTRAP": kafka, "GARANT_KAFKA_PREFIX": new_prefix()}
     del found["GARANT_EMPTY"]
     for name, value in found.items():
         clean_environment.setenv(name, value)

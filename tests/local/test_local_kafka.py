@@ -59,6 +59,7 @@ def test_records_survive_a_stop_and_a_kill_and_damaged_data_is_reported(
         start_kafka()
 
 
+@pytest.mark.slow
 def test_a_killed_kafka_is_started_again_and_another_terminal_can_stop_it(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:

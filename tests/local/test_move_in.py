@@ -17,6 +17,7 @@ from openpyxl import Workbook
 from cli.local.ports import HOST
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import add_months, local_date
+from tests.broker import new_prefix
 from tests.console.conftest import console_address
 from tests.console.crawler import signed_in_client
 from tests.garant_up import GARANT, STAFF, empty_environment, running
@@ -105,7 +106,7 @@ def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
     today = local_date(time.time_ns() // 1_000_000, "Europe/Zurich")
     year = today.year - (1 if today > date(today.year, 1, 2) else 2)  # its December must be closed
     environment = empty_environment(tmp_path / "home") | mailbox_settings(mail, relay)
-    environment |= {"GARANT_KAFKA_BOOTSTRAP": kafka, "GARANT_KAFKA_PREFIX": f"move{time.time_ns()}-"}
+    environment |= {"GARANT_KAFKA_BOOTSTRAP": kafka, "GARANT_KAFKA_PREFIX": new_prefix()}
     environment |= {"GARANT_BILLING_ISSUE_EVERY_S": "1"}
     del environment["GARANT_EMPTY"]
     for name, value in environment.items():

@@ -7,11 +7,10 @@ import os
 import re
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
-import httpx
+import httpx2 as httpx
 import pytest
 
 from cli.local.ports import HOST
@@ -23,6 +22,7 @@ from shared.kafka import read_topic
 from shared.settings import KafkaSettings
 from shared.tokens import PORTAL_TOKEN, read_token
 from shared.topics import DEADLINES, QUOTA
+from tests.broker import new_prefix
 from tests.cluster.portal_pod import ASK, CONFINED
 from tests.garant_up import GARANT, Garant, garant_in, new_environment, running
 from tests.waiting import eventually
@@ -32,7 +32,7 @@ from tests.waiting import eventually
 def garant(kafka: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Garant]:
     """`garant up` runs on the Kafka of the test run, and everything is ready."""
     environment = new_environment(tmp_path_factory.mktemp("up") / "home")
-    environment |= {"GARANT_KAFKA_BOOTSTRAP": kafka, "GARANT_KAFKA_PREFIX": f"up{time.time_ns()}-"}
+    environment |= {"GARANT_KAFKA_BOOTSTRAP": kafka, "GARANT_KAFKA_PREFIX": new_prefix()}
     with pytest.MonkeyPatch.context() as patch:
         for name, value in environment.items():
             patch.setenv(name, value)

@@ -85,6 +85,7 @@ def test_votes_of_two_locations(script: str, line: list[tuple[str, str]]) -> Non
     assert changes_of(script, locations=2) == line
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("history", "seeds", "kinds"),
     [

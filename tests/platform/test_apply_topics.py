@@ -114,6 +114,7 @@ def test_too_few_brokers_are_one_error_before_anything_is_created(empty: KafkaSe
     assert describe_layout(empty).topics == {}
 
 
+@pytest.mark.slow
 def test_an_admin_creates_topics_and_a_super_user_changes_their_settings(secure: SecureKafka) -> None:
     secure.create_user("admin", "own-", PASSWORD)
     secure.grant_permissions("own-")

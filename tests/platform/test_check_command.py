@@ -67,6 +67,7 @@ def prepared(secure: SecureKafka, tmp_path: Path, request: pytest.FixtureRequest
         yield Installation(secure, prefix, tmp_path / "secrets", urls)
 
 
+@pytest.mark.slow
 def test_before_the_first_install_only_the_topics_are_missing(prepared: Installation) -> None:
     found = prepared.check("--several", "--topics-follow")
     assert (found.errors, found.output.split()) == ([], [word for name in SERVICES for word in ("ok:", name)])
@@ -78,6 +79,7 @@ def test_before_the_first_install_only_the_topics_are_missing(prepared: Installa
     eventually(lambda: prepared.check("--several").errors == [])
 
 
+@pytest.mark.slow
 def test_each_mistake_of_each_service_is_a_line_and_the_others_are_fine(prepared: Installation) -> None:
     ensure_topics(prepared.super_user)
     prepared.put_secret("billing", "kafka-password", f"{PASSWORD}-of-yesterday")

@@ -80,6 +80,7 @@ def client(broker, endpoint, **more):
     return KafkaSettings(**broker, oauth_token_url=endpoint.url, **login | more)
 
 
+@pytest.mark.slow
 def test_no_event_is_lost_or_repeated_while_tokens_and_sessions_end_and_the_endpoint_is_away(
     broker, endpoint
 ):

@@ -105,6 +105,7 @@ CLIENTS = {"KafkaConsumer", "KafkaProducer", "KafkaAdminClient", "KafkaBroker", 
 }
 
 
+@pytest.mark.slow
 def test_every_client_gets_the_settings_security() -> None:
     clients = 0
     for path in [*(ROOT / "services").rglob("*.py"), *(ROOT / "shared").rglob("*.py")]:

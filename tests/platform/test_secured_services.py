@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import httpx
+import httpx2 as httpx
 import pytest
 from aiokafka.errors import TopicAuthorizationFailedError
 from kafka import KafkaAdminClient

@@ -117,6 +117,7 @@ def kept(value: str) -> float:
 LIMITS = st.integers(min_value=-1, max_value=10**12).map(str)
 
 
+@pytest.mark.slow
 @tried(deadline=None)
 @given(
     topic=st.sampled_from([JOURNAL, PROBE_RESULTS, SLA_STATE]),

@@ -81,6 +81,7 @@ def test_a_retention_that_the_broker_shortens_in_silence_is_an_error(few, monkey
     assert f"keeps retention.ms of {few.topic(JOURNAL)} at 7776000000, not -1" in run({}, *APPLY).errors[0]
 
 
+@pytest.mark.slow
 def test_an_upgrade_s_hook_passes_without_the_segment_size_and_a_super_user_adds_it(secure):
     secure.create_user("admin", "old-", "swordfish")
     secure.grant_permissions("old-")

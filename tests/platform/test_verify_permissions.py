@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from kafka import KafkaAdminClient
 from kafka.admin import ACL, ACLOperation, ACLPermissionType, ResourcePattern, ResourceType
 
@@ -20,6 +21,7 @@ from tests.waiting import eventually
 PREFIX = "verify-"
 
 
+@pytest.mark.slow
 def test_it_says_what_a_user_may_not_read_and_compares_the_rest(secure: SecureKafka, tmp_path: Path) -> None:
     settings = secure.super_user(PREFIX)
     ensure_topics(settings)

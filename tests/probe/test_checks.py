@@ -280,6 +280,7 @@ def certificate(home: Path, name: str, days: int) -> ssl.SSLContext:
 OK = answer(b"HTTP/1.1 200 OK\r\n\r\n")
 
 
+@pytest.mark.needs("openssl")
 async def test_a_trusted_certificate_is_up_and_its_end_is_reported(authority: Path) -> None:
     async with server(OK, certificate(authority, "localhost", 10)) as port:
         result = await check(Http(kind="https", ca_file=str(authority / "ca.pem")), port, "localhost")
@@ -288,6 +289,7 @@ async def test_a_trusted_certificate_is_up_and_its_end_is_reported(authority: Pa
     assert result.certificate_ends % 1_000 == 0
 
 
+@pytest.mark.needs("openssl")
 @pytest.mark.parametrize(
     ("name", "days", "trusted", "error"),
     [
@@ -305,6 +307,7 @@ async def test_a_certificate_that_is_not_good_is_down(
     assert (result.outcome, result.error) == ("down", error)
 
 
+@pytest.mark.needs("openssl")
 async def test_a_renewed_ca_file_is_used_at_once_and_a_missing_one_is_the_agents_fault(
     authority: Path, tmp_path: Path
 ) -> None:

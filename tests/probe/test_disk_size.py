@@ -9,6 +9,7 @@ from bench.disk import measure
 MAX_BYTES = 15
 
 
+@pytest.mark.slow
 def test_a_result_needs_fifteen_bytes_of_disk_at_most(clean_environment: pytest.MonkeyPatch) -> None:
     measured = measure(results=250, slots=4)
     assert measured["results"] >= 10_000

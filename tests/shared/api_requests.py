@@ -8,7 +8,7 @@ from datetime import date
 from typing import Any
 from urllib.parse import urlencode
 
-import httpx
+import httpx2 as httpx
 import jsonschema
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st

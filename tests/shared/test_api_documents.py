@@ -35,6 +35,7 @@ def http(service: str, kind: str, tmp_path: Path) -> Iterator[TestClient]:
         yield TestClient(APIS[service](engine), headers=headers, raise_server_exceptions=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("service", ["billing", "status"])
 def test_random_requests_get_responses_that_the_document_describes(http: TestClient) -> None:

@@ -68,6 +68,7 @@ def send_endless_body(app: Any, method: str, path: str, *headers: tuple[str, str
     return actions
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("service", APIS)
 def test_no_route_reads_a_body_without_the_token(service: str, engine: Engine) -> None:
     api = APIS[service](engine)

@@ -18,6 +18,8 @@ from shared.leader_election import leadership
 from tests.databases import KINDS, empty_url
 from tests.waiting import WITHIN_S, until
 
+pytestmark = pytest.mark.needs("postgresql")
+
 RETRY_S = 0.02
 
 

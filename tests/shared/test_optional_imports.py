@@ -22,6 +22,7 @@ except OperatorError:
 """
 
 
+@pytest.mark.slow
 def test_billing_starts_without_the_packages_that_it_may_never_need():
     wrong_port = {**os.environ, "GARANT_BILLING_PORT": "0"}  # ends it once everything is imported
     loaded = subprocess.check_output(

@@ -46,6 +46,7 @@ def find_mistake(kind: type[Settings]) -> str:
 SETTINGS = sorted(find_settings(), key=lambda kind: kind.__name__)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", SETTINGS, ids=lambda kind: kind.__name__)
 def test_a_wrong_setting_is_a_line_with_its_name_and_without_secrets(
     kind: type[Settings], clean_environment: pytest.MonkeyPatch

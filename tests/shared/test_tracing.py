@@ -108,6 +108,7 @@ print([name for name in sys.modules if name.startswith(("opentelemetry.sdk", "op
 """
 
 
+@pytest.mark.slow
 def test_without_a_collector_the_sdk_is_not_even_imported() -> None:
     done = run(SERVICES, OTEL_EXPORTER_OTLP_ENDPOINT="")
     assert (done.stdout, done.returncode) == ("[]\n", 0), done.stderr

@@ -8,6 +8,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+import pytest
+
 from services.sla.projections import sla_projection
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
@@ -164,6 +166,7 @@ def test_subscriptions_on_one_server_share_the_figures_of_a_month() -> None:
     assert month_close_of(200) < 0.5 * 200 * month_close_of(1)
 
 
+@pytest.mark.slow
 def test_a_month_costs_the_same_however_long_the_history_before_it() -> None:
     """Ten times the history: what little more there is are the closed months that are passed over twice."""
     short, long = promises_after(SHORT), promises_after(LONG)

@@ -32,11 +32,13 @@ def record(seed):
     return story
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "digest"), list(enumerate(RELEASED_DIGESTS)))
 def test_a_history_keeps_the_digest_of_the_release(seed, digest):
     assert record(seed).projection.history.digest.hex().startswith(digest)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 104))
 def test_the_same_events_follow_when_nothing_is_skipped_or_shared(seed, monkeypatch):
     story = record(seed)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import uuid
 import zlib
 from collections.abc import AsyncIterator, Callable, Iterator
 from hashlib import sha256
@@ -24,6 +23,7 @@ from shared.kafka import read_topic, service_broker
 from shared.kafka_security import blocking_arguments
 from shared.settings import KafkaSettings
 from shared.topics import UPTIME_STATE
+from tests.broker import new_prefix
 
 PARTITIONS = 20
 STATE, LATER = b"up " * 1_000, b"down"
@@ -33,7 +33,7 @@ _numbers = count()
 @pytest.fixture(scope="module")
 def states(kafka: str) -> Iterator[KafkaSettings]:
     """An installation with a topic of states only. Each test has a partition of its own."""
-    settings = KafkaSettings(bootstrap=kafka, prefix=f"t{uuid.uuid4().hex[:10]}-")
+    settings = KafkaSettings(bootstrap=kafka, prefix=new_prefix())
     name = settings.topic(UPTIME_STATE)
     admin = KafkaAdminClient(**blocking_arguments(settings))
     admin.create_topics([NewTopic(name, PARTITIONS, 1, topic_configs={"cleanup.policy": "compact"})])

@@ -99,6 +99,7 @@ def closed_months(history: Recorded, targets: tuple[str, ...]) -> dict[str, Mont
     return {one.month: one for one in story.emitted if isinstance(one, MonthClosed)}
 
 
+@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(histories(), st.integers(0, 100))
 def test_months_have_the_figures_of_month_closed_and_are_the_sum_of_their_days(
@@ -123,6 +124,7 @@ def test_months_have_the_figures_of_month_closed_and_are_the_sum_of_their_days(
             assert (month.figure.uptime_percent, month.met) == (expected.uptime_percent, expected.met)
 
 
+@pytest.mark.slow
 @settings(max_examples=80, deadline=None)
 @given(histories(), st.integers(0, 15), st.sampled_from([4, 13]))
 def test_a_page_refreshed_after_each_event_equals_one_made_of_all_events(
@@ -270,6 +272,7 @@ def test_thirteen_months_are_shown_and_older_states_are_forgotten() -> None:
     assert remembered == ["2026-05", *later, "2027-06", "2027-06"]
 
 
+@pytest.mark.slow
 def test_memory_is_bounded_by_fourteen_months_of_changes() -> None:
     """After years with a change every four hours a page that followed them equals one that reads them all at
     once."""

@@ -8,6 +8,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import msgspec
+import pytest
 
 from cli.local.java import java_command
 
@@ -15,6 +16,7 @@ _GUESSES = "This document appears to be written in"
 """The checker guesses languages by the words, and takes names for it."""
 
 
+@pytest.mark.slow
 def test_every_page_is_valid_html(written: Path, nu: list[Path]) -> None:
     folders = (written / name for name in ("one-down", "corrected", "hostile"))
     pages = [str(page) for folder in folders for page in folder.rglob("*.html")]

@@ -7,6 +7,7 @@ import threading
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from services.status.pages.page_folder import PageFolder
 from services.status.site import Component, Condition, Site
@@ -35,6 +36,7 @@ def test_nothing_is_written_where_nothing_has_changed(tmp_path: Path) -> None:
     assert pages.write(sites.one_down()) == []
 
 
+@pytest.mark.slow
 def test_a_change_of_one_component_writes_its_pages_and_those_that_show_it_only(tmp_path: Path) -> None:
     site = sites.many()
     pages = PageFolder(tmp_path)
@@ -53,6 +55,7 @@ def test_a_change_of_one_component_writes_its_pages_and_those_that_show_it_only(
     assert "api/v2/summary.json" in paths
 
 
+@pytest.mark.slow
 def test_the_most_urgent_files_are_written_first_and_the_rest_waits_where_there_is_something_newer(
     tmp_path: Path,
 ) -> None:

@@ -15,7 +15,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-import httpx
+import httpx2 as httpx
+import psutil
 import pytest
 import uvicorn
 
@@ -309,6 +310,7 @@ def status_web(folder: Path, home: Path, *command: str) -> Iterator[tuple[subpro
         process.wait()
 
 
+@pytest.mark.slow
 def test_several_processes_serve_the_folder_and_a_killed_one_is_replaced(
     folder: Path, tmp_path: Path
 ) -> None:
@@ -320,11 +322,9 @@ def test_several_processes_serve_the_folder_and_a_killed_one_is_replaced(
             )  # a connection each
             assert found.text == f"state {number}"
             assert "Server" not in found.headers
-        listed = subprocess.run(
-            ["ps", "-o", "pid=", "--ppid", str(process.pid)], capture_output=True, text=True
-        )
-        assert len(listed.stdout.split()) >= 2
-        os.kill(int(listed.stdout.split()[-1]), signal.SIGKILL)
+        children = sorted(child.pid for child in psutil.Process(process.pid).children())
+        assert len(children) >= 2
+        os.kill(children[-1], signal.SIGKILL)
         for _ in range(20):
             assert httpx.get(f"http://127.0.0.1:{port}/fr/", trust_env=False, timeout=60).status_code == 200
             time.sleep(0.05)

@@ -17,7 +17,7 @@ from email.policy import default
 from pathlib import Path
 from typing import Any
 
-import httpx
+import httpx2 as httpx
 import pytest
 
 from cli.local.ports import free_port, port_taken
@@ -221,6 +221,7 @@ def test_subscriber_and_webhook_are_notified_once_wherever_the_process_is_killed
     assert ANNA not in page.log.read_text()
 
 
+@pytest.mark.needs("initdb")
 def test_pages_stay_while_kafka_database_or_the_service_itself_is_away(
     topics: KafkaSettings, start: Start
 ) -> None:

@@ -91,6 +91,7 @@ def ask_until_served(*request, **options):
     return eventually(served)
 
 
+@pytest.mark.needs("initdb")
 def test_requests_that_are_sent_to_two_instances_at_once_and_again_publish_once(topics, start):
     report(topics, "up")
     now = wall_clock()

@@ -12,7 +12,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-import httpx
+import httpx2 as httpx
 import pytest
 from msgspec.structs import replace
 from sqlalchemy import Engine, select, update
@@ -244,6 +244,7 @@ async def test_each_announcement_is_posted_once(engine: Engine, receiver: Webhoo
     assert bodies[0]["data"]["condition"] == "down"
 
 
+@pytest.mark.slow
 async def test_a_refused_call_is_repeated_for_a_day_with_growing_pauses(
     engine: Engine, receiver: WebhookReceiver
 ) -> None:

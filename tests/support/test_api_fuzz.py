@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import httpx
+import httpx2 as httpx
 import pytest
 from pydantic import SecretStr
 from sqlalchemy import Engine
@@ -17,6 +17,7 @@ def api_settings() -> SupportSettings:
     return SupportSettings(zammad_secret=SecretStr("secret"))
 
 
+@pytest.mark.slow
 def test_no_request_makes_the_api_fail(engine: Engine, http: httpx.Client) -> None:
     http.put("/contacts/C-1", json={"account": "A-1", "addresses": ["a@example.ch"], "language": "fr"})
     http.post("/tickets", json={"account": "A-1", "severity": "down", "ticket": "T-1", "contact": "C-1"})

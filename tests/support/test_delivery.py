@@ -132,6 +132,7 @@ async def test_an_email_whose_connection_broke_is_sent_again(
     assert relay.copies(outgoing_email("one").message_id) == copies
 
 
+@pytest.mark.slow
 async def test_killed_before_the_relays_answer_is_stored_only_that_email_is_sent_twice(
     engine: Engine, relay: Relay
 ) -> None:

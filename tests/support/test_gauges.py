@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import httpx
+import httpx2 as httpx
 from sqlalchemy import Engine
 
 from services.support import metrics

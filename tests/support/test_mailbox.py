@@ -137,6 +137,7 @@ def test_without_the_name_of_our_mail_server_readiness_says_that_every_email_wai
     assert "GARANT_SUPPORT_AUTHSERV_ID" in problem
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_killed_at_any_step_each_email_is_ingested_exactly_once(kind: str, tmp_path: Path) -> None:
     with support_database(kind, tmp_path) as engine:
@@ -153,6 +154,7 @@ def test_killed_at_any_step_each_email_is_ingested_exactly_once(kind: str, tmp_p
         ]
 
 
+@pytest.mark.needs("postgresql")
 async def test_an_instance_that_waits_while_another_reads_the_mailbox_is_ready(tmp_path: Path) -> None:
     """Else a rolling update would never end: the new one would wait for the old one, and be waited for."""
     settings = support_settings(imap_host="127.0.0.1", imap_port=free_port(), imap_tls="none")

@@ -312,6 +312,7 @@ HOSTILE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", HOSTILE)
 def test_hostile_emails_take_little_time_and_memory(name: str) -> None:
     raw = HOSTILE[name]

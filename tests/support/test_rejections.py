@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-import httpx
+import httpx2 as httpx
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -151,6 +151,7 @@ def test_an_event_that_one_service_rejects_and_another_cannot_read_is_one(
 VALUES = st.text(max_size=300) | st.just("\0" * 300) | st.integers() | st.lists(st.none())
 
 
+@pytest.mark.slow
 @settings(max_examples=30, derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
 @given(
     st.binary() | st.dictionaries(st.sampled_from(["type", "account", "version"]), VALUES).map(json.encode)

@@ -125,6 +125,7 @@ def relay_with_login() -> Iterator[Relay]:
     relay.stop()
 
 
+@pytest.mark.filterwarnings("ignore:Requiring AUTH while not requiring TLS")
 async def test_a_wrong_login_makes_the_relay_unavailable_and_no_password_is_shown(
     relay_with_login: Relay,
 ) -> None:

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from email import message_from_bytes
 from typing import Any
 
-import httpx
+import httpx2 as httpx
 from sqlalchemy import Engine, select
 
 from services.support.email.parse_email import parse_email

@@ -43,6 +43,7 @@ def test_a_region_is_found_by_code_or_name(typed, code):
     assert read_region(typed).code == code
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_every_suggestion_names_another_region(language):
     names = suggest_regions(language)

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import json
 import lzma
-import re
 import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -21,7 +20,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from sqlalchemy import NullPool, create_engine, text
+from sqlalchemy import NullPool, create_engine
 
 from tests.databases import empty_url
 from tests.upgrade.surface import Surface, parse_surface
@@ -58,10 +57,6 @@ def load_dump(release: str, service: str, url: str) -> None:
     script = lzma.decompress((FIXTURES / release / f"{service}.sql.xz").read_bytes())
     # Without a pool, because the script changes the search path of its connection.
     with create_engine(url, poolclass=NullPool).begin() as connection:
-        if not connection.scalar(text("SELECT count(*) FROM pg_available_extensions WHERE name = 'pg_trgm'")):
-            # The wheel's PostgreSQL has no pg_trgm; there the release made no index of trigrams either.
-            statements = rb"^(CREATE EXTENSION|COMMENT ON EXTENSION|CREATE INDEX) .*_trgm.*;$"
-            script = re.sub(statements, b"", script, flags=re.MULTILINE)
         connection.connection.driver_connection.execute(script)
 
 

@@ -8,7 +8,7 @@ import os
 from datetime import date, timedelta
 from pathlib import Path
 
-import httpx
+import httpx2 as httpx
 
 from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import add_months, local_date, month_of

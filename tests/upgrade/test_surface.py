@@ -103,6 +103,7 @@ def read_surface_now() -> Surface:
     return parse_surface(print_surface(sys.executable, "--with-imports"))
 
 
+@pytest.mark.slow
 def test_everything_that_a_release_offered_is_still_there() -> None:
     """If this fails, put it back: what has moved stays importable where it was."""
     now = read_surface_now()

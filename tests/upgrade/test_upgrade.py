@@ -60,6 +60,7 @@ def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: 
                 check_the_rise_stays_waived(garant)
 
 
+@pytest.mark.needs("postgresql")
 @pytest.mark.scenario
 def test_the_backup_of_a_release_is_restored_and_goes_on(
     release: str, tmp_path: Path, topics: KafkaSettings
@@ -86,6 +87,7 @@ def test_the_backup_of_a_release_is_restored_and_goes_on(
     assert "Complete and undamaged" in garant("archive", "verify", "--records", archive)
 
 
+@pytest.mark.slow
 def test_the_archive_of_a_release_replays_to_the_same_bytes(release: str, tmp_path: Path) -> None:
     archive = unpack(release, "archive", tmp_path)
     assert "Complete and undamaged" in garant_in({})("archive", "verify", "--records", str(archive))

@@ -176,6 +176,7 @@ def test_a_file_beyond_a_limit_is_refused(limit):
     assert found.startswith(mistake)
 
 
+@pytest.mark.slow
 def test_the_limits_admit_thousands_of_targets_even_on_one_line():
     checks = [{"kind": "icmp"}, {"kind": "https", "path": "/health"}]
     targets = [

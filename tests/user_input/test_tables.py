@@ -276,6 +276,7 @@ def test_a_file_that_cannot_be_read_says_why(message):
         read(FILES[message]())
 
 
+@pytest.mark.slow
 def test_text_stays_text_in_a_spreadsheet_and_comes_back_as_it_was():
     changed = [
         "=1+1",

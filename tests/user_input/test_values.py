@@ -244,6 +244,7 @@ def test_words():
     refused(read_language, "es", "")
 
 
+@pytest.mark.slow
 @settings(seeded, max_examples=500)
 @given(st.text("0123456789.,:'-+/ hTZdm@<>[]€²½\"()", max_size=30) | st.text(max_size=30))
 def test_any_text_is_read_or_refused_with_a_message(text):

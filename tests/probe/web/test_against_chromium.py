@@ -4,12 +4,16 @@ import asyncio
 import contextlib
 import warnings
 
+import pytest
+
 from services.probe import http
 from services.probe.config import Http
 from tests.probe.web.certificates import issue
 from tests.probe.web.chromium import browse
 from tests.probe.web.loopback import Loopback, address, resolve, verdict
 from tests.probe.web.odd_servers import start_odd_servers
+
+pytestmark = pytest.mark.needs("browser")
 
 CHROMIUM_OF_THE_TABLE = 156
 MAX_CHANGED = 10

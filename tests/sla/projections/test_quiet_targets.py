@@ -99,6 +99,7 @@ def record(seed: int) -> Story:
     return story
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_the_same_events_follow_as_if_everything_was_computed_again(
     seed: int, monkeypatch: pytest.MonkeyPatch
