@@ -58,3 +58,13 @@ def is_loopback_host(host: str) -> bool:
         return ip_address(host).is_loopback
     except ValueError:
         return host == "localhost"
+
+
+def format_ipv6(text: str) -> str:
+    """An IPv6 address as browsers write it. From 3.13 on, Python writes a mapped IPv4 address with dots.
+    Raises ValueError."""
+    ip = IPv6Address(text)
+    if ip.ipv4_mapped is None:
+        return str(ip)
+    high, low = divmod(int(ip.ipv4_mapped), 1 << 16)
+    return f"::ffff:{high:x}:{low:x}" + (f"%{ip.scope_id}" if ip.scope_id else "")

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
-from ipaddress import IPv6Address
 
 import idna
+
+from shared.ip_addresses import format_ipv6
 
 _NAME = re.compile(r"(?=.{1,253}\.?$)[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*\.?")
 
@@ -20,7 +21,7 @@ def ascii_host(host: str) -> str:
     Host header, but not in SNI or in the comparison with a certificate.
     """
     if ":" in host:
-        return str(IPv6Address(host[1:-1] if host[0] + host[-1] == "[]" else host))
+        return format_ipv6(host[1:-1] if host[0] + host[-1] == "[]" else host)
     # Label by label, since IDNA 2008 forbids what browsers allow: underscores, "r3---sn", symbols.
     labels = idna.uts46_remap(host, std3_rules=False).split(".")
     name = ".".join(one if one.isascii() else f"xn--{one.encode('punycode').decode()}" for one in labels)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from ipaddress import IPv6Address
 from typing import Literal, NamedTuple
 from urllib.parse import quote
 
+from shared.ip_addresses import format_ipv6
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.words import clean_text
 
@@ -36,7 +36,7 @@ def read_url(text: str) -> WebAddress:
     if typed[:1] + typed[-1:] in ("<>", '""'):
         typed = typed[1:-1]
     with suppress(ValueError):
-        return WebAddress(None, str(IPv6Address(typed)), None, "")
+        return WebAddress(None, format_ipv6(typed), None, "")
     url = _URL.fullmatch(typed)
     if url is None or (url["scheme"] or "http").lower() not in ("http", "https"):
         raise UnreadableValue("url", text, "is not a web address; begin it with http:// or https://")
@@ -63,7 +63,7 @@ def encode_path(path: str) -> str:
 def _read_host(authority: re.Match[str]) -> str | None:
     try:
         if authority["address"]:
-            return str(IPv6Address(authority["address"]))
+            return format_ipv6(authority["address"])
         host = authority["host"].lower()
         if not host.isascii():
             import idna  # Python's own codec is of 2003, and takes straße.example for strasse.example
