@@ -51,6 +51,7 @@ def day_of_results(slots: int) -> Iterator[ArchivedRecord]:
             yield ArchivedRecord(slot * 3, time_ms, None, value, encoded)
 
 
+@pytest.mark.slow
 def test_a_result_takes_at_most_five_bytes() -> None:
     records = list(day_of_results(slots=240))
     data = write_file(records, results=True)
@@ -92,6 +93,7 @@ def test_unusual_records_among_results_keep_their_bytes(value: bytes | None) -> 
 some_bytes = st.none() | st.binary(max_size=5) | st.text(max_size=5).map(str.encode)
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(
     contents=st.lists(

@@ -260,6 +260,7 @@ def test_the_program_in_the_guide_deducts_what_the_command_has_claimed(billing, 
     assert program.lines == {"S-1/uptime/2025-Q4#1": ("INV-2026-02-01", "10.00")}
 
 
+@pytest.mark.slow
 @ON_BOTH
 def test_the_database_of_a_release_keeps_its_credits_and_takes_claims(kind, tmp_path):
     with upgraded_billing(kind, tmp_path) as billing:

@@ -117,6 +117,7 @@ def test_what_cannot_change_refuses_the_whole_row(vendor):
     assert (BILLING.get("/customers"), contacts()) == ([], [])
 
 
+@pytest.mark.slow
 def test_each_mistake_is_named_and_only_good_rows_are_applied(vendor):
     SUPPORT.put("/contacts/C-1", {"account": "B", "addresses": ["eva@b.example"], "language": "de"})
     sheet = {
@@ -162,6 +163,7 @@ def test_targets_are_found_by_name_and_unknown_ones_are_named(vendor):
     assert targets == [["shop"], ["shop", "api"], ["shop", "api"], ["shopp"], ["Web", "shop"]]
 
 
+@pytest.mark.slow
 def test_differences_are_applied_or_named(vendor):
     vendor.apply(*WITH_CONTACTS)
     vendor.apply(f"{SOLD},ends_on", "S-2,A-2,100,month,2025-12-01,2026-06-01")
@@ -209,6 +211,7 @@ def test_nothing_is_applied_when_the_preview_is_outdated(vendor):
     assert not subscriptions()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("away", ["billing", "support"])
 def test_nothing_is_applied_while_a_service_is_away(vendor, away):
     with pytest.MonkeyPatch.context() as environment:

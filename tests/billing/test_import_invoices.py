@@ -51,6 +51,7 @@ def recipients(vendor):
     return sorted(vendor.billing.read(lambda connection: connection.scalars(emails).all()))
 
 
+@pytest.mark.slow
 @ON_BOTH
 def test_the_preview_shows_exactly_what_the_invoice_run_issues(vendor):
     vendor.billing.start("OLD", account="A-1", price="100.00", term="month", starts_on="2025-12-01")

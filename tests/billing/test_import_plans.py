@@ -29,6 +29,7 @@ def plans(on=None):
     return [BILLING.get(f"/subscriptions/{id}", on=on).get("plan") for id in ids]
 
 
+@pytest.mark.slow
 def test_plans_are_read_as_people_write_them_and_change_when_the_file_does(vendor):
     store_terms(vendor.billing.engine, TERMS)
     rows = [

@@ -299,6 +299,7 @@ def test_a_credit_in_another_currency_or_of_another_account_is_never_deducted(
 # At once
 
 
+@pytest.mark.slow
 @ON_BOTH
 def test_credits_that_arrive_while_invoices_are_issued_are_deducted_exactly_once(billing: Billing) -> None:
     """Eight threads book 60 credits, each twice, while two others issue the same 24 invoices."""

@@ -20,6 +20,7 @@ WAITING = text(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "written", [("invoice_emails", "invoices"), ("credit_transfers", "ledger_entries")], ids=" then ".join
 )

@@ -108,6 +108,7 @@ def test_what_became_of_each_credit_adds_up_and_nothing_held_is_promised(service
     assert "Not claimed; the last day was 30 October 2026" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("behind", "named"), [("status", "The status service"), ("billing", "Billing")])
 def test_there_is_none_while_one_service_is_behind_the_other(services, behind, named):
     close_november(services, OUTAGE)

@@ -94,6 +94,7 @@ def test_a_seller_with_a_mistake_is_not_stored(
     assert http.get("/seller").json()["seller"] is None
 
 
+@pytest.mark.slow
 def test_the_file_wins_and_says_so(billing: Billing, tmp_path: Path) -> None:
     client(billing).put("/seller", json=SELLER | {"name": "Stored AG"})
     http = client(billing, rules_with_seller(tmp_path))

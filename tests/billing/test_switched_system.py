@@ -35,6 +35,7 @@ def test_a_rise_is_listed_beside_the_credit_that_is_left(switched):
     assert metrics.REGISTRY.get_sample_value("garant_billing_unsettled") == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "after_undoing"),
     [
@@ -67,6 +68,7 @@ def test_a_fall_is_listed_until_the_other_system_has_refunded_it(switched):
     assert unsettled() == [(PRICE, "51.78", "price-changed")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("price", "amount", "undone"), [("600.00", "351.78", "-351.78"), ("1800.00", "-351.78", "351.78")]
 )

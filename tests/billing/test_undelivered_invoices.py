@@ -90,6 +90,7 @@ def state(http):
     return invoice["emailed_at"] is not None, invoice["email_problem"], listed
 
 
+@pytest.mark.slow
 @ON_BOTH
 async def test_a_bounced_invoice_is_not_sent_until_it_goes_to_the_corrected_address(post, billing, http):
     await post.bounce()
@@ -145,6 +146,7 @@ async def test_a_bounce_that_support_has_lost_in_a_restore_stays_a_bounce(post, 
     assert state(http) == (False, "bounced", [NUMBER])
 
 
+@pytest.mark.slow
 async def test_of_a_void_invoice_only_the_credit_note_is_sent_again(post, billing, http, monkeypatch):
     monkeypatch.setattr(undelivered_invoices, "_PAGE", 1)
     billing.void(NUMBER, rules=post.rules)

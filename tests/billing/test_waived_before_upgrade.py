@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import date
 from pathlib import Path
 
+import pytest
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
 
@@ -29,6 +30,7 @@ def upgrade(billing: Billing) -> None:
         v20261225_price_rises.upgrade()
 
 
+@pytest.mark.slow
 @ON_BOTH
 def test_the_database_of_that_release_has_no_final_invoice_to_come(kind: str, tmp_path: Path) -> None:
     with upgraded_billing(kind, tmp_path) as billing:

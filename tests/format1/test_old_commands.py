@@ -97,6 +97,7 @@ def sample_lines(name: str) -> Iterator[list[str]]:
             yield [*name.split(), *typed(*required, one)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", OLD["commands"])
 def test_each_command_takes_its_old_arguments_and_options_or_says_what_to_use(name: str) -> None:
     for words in sample_lines(name):
@@ -188,6 +189,7 @@ def services(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Services]:
         yield built
 
 
+@pytest.mark.slow
 def test_billing_is_run_with_the_old_commands(services: Services) -> None:
     output_of("billing start S-1 --account A-1 --price 1200.00 --starts-on 2025-11-01 --target app-1")
     services.billing.book(credit("50.00"), CreditLimits(1000, None, RULES.zone))

@@ -152,6 +152,7 @@ def test_a_contact_is_answered_in_the_words_of_the_request(services: Services) -
     assert "letters" not in http.put("/contacts/eva", json=CONTACT | {"notifications": True}).json()
 
 
+@pytest.mark.slow
 def test_a_wrong_body_is_refused_by_the_service(services: Services) -> None:
     http, headers = connect(services, "support"), {"Content-Type": "application/json"}
     both = json.dumps(CONTACT | {"letters": False, "notifications": True})

@@ -35,6 +35,7 @@ MOST_RECORDS = 3_000
 """So many of each topic are compared with the AsyncAPI document."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("now", ["2026-04-01T05:00:00.000Z", "2026-12-23T20:00:00.000Z"])
 def test_one_server_misses_its_month_and_another_was_down_for_over_a_day(now: str) -> None:
     """At the beginning of a month, after a change of the clocks, and later in one."""

@@ -96,6 +96,7 @@ def test_only_missing_and_damaged_files_are_downloaded(repository: Path) -> None
     assert Repository.asked == ["alpha-1.0.jar"]
 
 
+@pytest.mark.slow
 def test_a_download_that_breaks_off_is_tried_again_and_the_others_are_kept(repository: Path) -> None:
     Repository.breaks["beta-1.0.jar"] = 5
     with pytest.raises(JarsUnavailable, match="Connect to the internet"):

@@ -114,6 +114,7 @@ def test_its_files_stay_as_somebody_edited_them(
     assert programs_of(tmp_path, own_mail=False, empty=True)["probe"].command[-2:] == ("--location", "bern")
 
 
+@pytest.mark.slow
 def test_a_home_with_the_demonstration_cannot_become_empty(
     tmp_path: Path, clean_environment: pytest.MonkeyPatch
 ) -> None:

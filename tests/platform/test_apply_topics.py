@@ -138,6 +138,7 @@ def test_an_admin_creates_topics_and_a_super_user_changes_their_settings(secure:
     eventually(lambda: config_of(super_user, JOURNAL)["retention.ms"] == "-1")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("service", ["billing", "auditor"])
 def test_a_user_who_may_not_create_topics_is_told_who_may(secure: SecureKafka, service: str) -> None:
     prefix = f"no-{service}-"

@@ -49,6 +49,7 @@ def test_the_environment_changes_nothing(generated: dict[str, Any], monkeypatch:
     assert as_yaml(document()) == as_yaml(generated)
 
 
+@pytest.mark.slow
 def test_it_is_valid_asyncapi_3_and_every_reference_leads_somewhere(generated: dict[str, Any]) -> None:
     ApplicationSchema.model_validate({**generated, "servers": None})  # it would insist on a server's path
     assert yaml.safe_load(as_yaml(generated)) == generated

@@ -258,6 +258,7 @@ def limited(tmp_path: Path) -> Iterator[tuple[str, Any]]:
         owner.dispose()
 
 
+@pytest.mark.needs("postgresql")
 def test_who_may_make_no_tables_is_told_the_grant_that_lacks(limited: tuple[str, Any]) -> None:
     url, owner = limited
     name = make_url(url).username

@@ -92,6 +92,7 @@ def test_each_mistake_of_each_service_is_a_line_and_the_others_are_fine(prepared
     assert found.output.splitlines() == ["ok: sla", "ok: status", "ok: console", "ok: portal", "ok: probe"]
 
 
+@pytest.mark.slow
 def test_what_is_wrong_with_kafka_itself_is_reported_once(prepared: Installation) -> None:
     (few,) = prepared.check("sla", "--topics-follow", REPLICATION="3").errors
     assert "GARANT_KAFKA_REPLICATION is 3, but the Kafka at" in few

@@ -31,6 +31,7 @@ def imported_topics(service: str) -> set[str]:
     return names
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("service", ["billing", "support", "status"])
 def test_a_service_may_use_exactly_the_topics_that_its_code_names(service: str) -> None:
     allowed = {topic.name for topic in ACCESS[service].topics + ACCESS[service].watches}

@@ -47,6 +47,7 @@ def test_random_requests_get_responses_that_the_document_describes(http: TestCli
     assert found >= {200, 401, 404, 422}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["sqlite"])
 @pytest.mark.parametrize("service", ["billing"])
 def test_a_conflict_and_an_unreadable_body_are_described(http: TestClient) -> None:

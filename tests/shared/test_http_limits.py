@@ -182,6 +182,7 @@ def test_a_client_that_still_sends_gets_the_response_that_refuses_it(port: int) 
     assert b"GARANT_BILLING_TOKEN" in response
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("data", [b"", b"GET / HT", REQUEST + b"\r\n", REQUEST + b"GET / HTTP/1.1\r\nHost"])
 def test_a_connection_that_sends_no_request_in_time_is_closed(
     port: int, data: bytes, monkeypatch: pytest.MonkeyPatch

@@ -127,6 +127,7 @@ print("recorded")
 """
 
 
+@pytest.mark.slow
 def test_a_collector_that_is_away_holds_up_nobody() -> None:
     done = run(AWAY, OTEL_EXPORTER_OTLP_ENDPOINT="http://127.0.0.1:1")
     assert (done.stdout, done.returncode) == ("recorded\n", 0), done.stderr
@@ -195,6 +196,7 @@ def test_each_log_line_is_json_with_its_service_and_trace() -> None:
     assert (library["service"], "trace_id" in library) == ("garant-sla", False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("level", "lines"), [("debug", 4), ("error", 0)])
 def test_the_log_level_comes_from_the_environment(level: str, lines: int) -> None:
     assert len(run(LOGGED, GARANT_LOG_LEVEL=level).stderr.splitlines()) == lines

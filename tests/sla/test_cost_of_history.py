@@ -181,6 +181,7 @@ def test_a_new_price_costs_the_same_however_many_tickets_there_were() -> None:
     assert long < 1.1 * short
 
 
+@pytest.mark.slow
 def test_a_target_s_results_cost_the_same_however_long_it_has_been_watched() -> None:
     short, long = uptime_after(SHORT), uptime_after(LONG)
     assert short > 1_000

@@ -304,6 +304,7 @@ moves = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(moves, st.lists(st.booleans(), min_size=9, max_size=9))
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_restarts_and_repeated_pages_change_nothing_of_what_is_sent(

@@ -135,6 +135,7 @@ def test_an_observation_of_many_targets_means_one_of_each() -> None:
     assert page.component("2026-11-20 11:10").as_of == instant("2026-11-20 11:00")
 
 
+@pytest.mark.slow
 def test_pages_are_not_written_for_an_hour_in_which_nothing_happened(tmp_path: Path) -> None:
     """Neither is the page told to hurry, nor does any page of a component show anything new."""
     names = [f"t{number}" for number in range(50)]

@@ -109,6 +109,7 @@ def test_a_late_update_does_not_change_when_an_incident_was_resolved(
     assert (found["status"], found["resolved_at"]) == ("resolved", "2026-11-24T11:00:00.000Z")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "says"),
     [

@@ -149,6 +149,7 @@ def test_old_stylesheets_stay_for_cached_pages(tmp_path: Path) -> None:
     assert len(list(tmp_path.glob("style.*.css"))) == 2
 
 
+@pytest.mark.slow
 def test_readers_never_see_half_a_page(tmp_path: Path) -> None:
     pages = PageFolder(tmp_path)
     site = sites.all_up()

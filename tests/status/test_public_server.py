@@ -332,6 +332,7 @@ def test_several_processes_serve_the_folder_and_a_killed_one_is_replaced(
         assert process.wait(150) == 0
 
 
+@pytest.mark.slow
 def test_half_sent_requests_do_not_keep_others_out(folder: Path, tmp_path: Path) -> None:
     command = f"ulimit -n 1024; exec {GARANT} run status-web"
     with status_web(folder, tmp_path, "/bin/sh", "-c", command) as (_, port), ExitStack() as held:
@@ -341,6 +342,7 @@ def test_half_sent_requests_do_not_keep_others_out(folder: Path, tmp_path: Path)
         assert httpx.get(f"http://127.0.0.1:{port}/fr/", trust_env=False, timeout=30).text == HOME + "fr"
 
 
+@pytest.mark.slow
 def test_without_a_folder_the_error_says_what_writes_it(tmp_path: Path) -> None:
     env = {**os.environ, "GARANT_STATUS_FOLDER": str(tmp_path / "none"), "GARANT_HOME": str(tmp_path)}
     said = subprocess.run([GARANT, "run", "status-web"], env=env, capture_output=True, text=True, timeout=60)

@@ -124,6 +124,7 @@ def test_an_answer_carries_files_that_every_mail_program_reads(
     assert http.post(address, json=answer({"report.pdf": b"another"})).status_code == 201
 
 
+@pytest.mark.slow
 def test_files_are_refused_that_no_mail_server_would_accept(http: httpx.Client, ticket: str) -> None:
     address = f"/tickets/{ticket}/response"
     most = http.get("/limits").json()["max_attachment_bytes"]

@@ -43,6 +43,7 @@ def file(name):
     return [{"name": name, "content": base64.b64encode(name.encode()).decode()}]
 
 
+@pytest.mark.slow
 @ON_SQLITE
 def test_a_thread_has_what_the_customer_wrote_or_got_once_and_nothing_internal(desk):
     desk.receive(ANNA, "It is slow", f"Cc: {UGO}", text="Question")

@@ -50,6 +50,7 @@ def test_a_text_is_found_by_each_way_to_type_it_and_by_nothing_else(engine):
             assert not finds(query, "Bäckerei"), query
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TYPED)
 def test_contacts_and_tickets_are_found_by_each_way_to_type_them(http, name):
     http.put("/contacts/C-1", json={**PERSON, "name": name})

@@ -7,6 +7,7 @@ from email import message_from_bytes
 from typing import Any
 
 import httpx2 as httpx
+import pytest
 from sqlalchemy import Engine, select
 
 from services.support.email.parse_email import parse_email
@@ -42,6 +43,7 @@ def post_with_key(http: httpx.Client, path: str, body: dict[str, Any], key: str)
     return http.post(path, json=body, headers={"Idempotency-Key": key})
 
 
+@pytest.mark.slow
 def test_every_route_but_health_and_the_webhook_wants_the_token(http: httpx.Client) -> None:
     http.headers["Authorization"] = "Bearer wrong"
     description = http.get("/openapi.json").json()

@@ -299,6 +299,7 @@ def test_what_is_not_a_ticket_is_refused_with_the_field_that_is_wrong(
     assert not [one for one in http.get("/tickets").json() if one["ticket"] == "zammad-10081"]
 
 
+@pytest.mark.slow
 def test_deliveries_have_the_same_effect_in_whatever_order_they_come(http: httpx.Client) -> None:
     deliveries = [payload(), ANSWER, RAISED, CLOSED, AGAIN]
     names = ("account", "severity", "kind", "status", "responded_at", "work", "received_at")

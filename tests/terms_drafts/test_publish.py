@@ -84,6 +84,7 @@ def test_terms_are_compared_with_those_that_would_apply_on_their_first_day(publi
     assert "They replace version 2099-01-01" in garant("terms publish --dry-run", again)
 
 
+@pytest.mark.slow
 def test_the_contacts_of_customers_with_an_active_subscription_are_named(published, write, tmp_path_factory):
     with (
         billing_database("sqlite", tmp_path_factory.mktemp("billing")) as billing,

@@ -2,14 +2,13 @@
 
 import asyncio
 import os
-import shutil
 import subprocess
 import sys
 
 import pytest
 from playwright.async_api import async_playwright
 
-from tests.conftest import _BROWSERS
+from tests.selection import find_browser
 
 # What `certutil -A -t C,,` does, with the libraries that Chromium itself needs.
 TRUST = """
@@ -47,7 +46,7 @@ async def browse(urls, endless_urls, downloads, authority, home, meanwhile):
     The `endless_urls` stay open in tabs of their own until the others are done and `meanwhile` has ended.
     The `downloads` among `urls` are not shown, which would take most of the time.
     """
-    found = next((path for name in _BROWSERS if (path := shutil.which(name))), None)
+    found = find_browser()
     if found is None:
         pytest.fail("no Chromium here; on Debian: apt-get install chromium", pytrace=False)
     database = home / ".pki" / "nssdb"

@@ -344,6 +344,7 @@ def test_an_accent_is_joined_to_its_letter_anywhere_in_a_body():
         assert "ü" in BodyText(("é" * before + "u\u0308").encode(), "text/plain")
 
 
+@pytest.mark.slow
 async def test_any_damage_to_an_answer_is_a_result_and_no_exception(net):
     chance = random.Random(23)
     zipped = gzip.compress(PAGE, mtime=0)
