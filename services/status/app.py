@@ -25,6 +25,7 @@ from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
+from services.status.cancellation import heed_cancellation
 from services.status.consumer import EventConsumer
 from services.status.event_publisher import EventPublisher
 from services.status.figures.account_api import account_routes
@@ -57,7 +58,6 @@ from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
 from services.status.terms_api import terms_routes
 from services.status.text_watcher import TextWatcher
-from shared.cancellation import heed_cancellation
 from shared.database import (
     Clock,
     DatabaseUnusable,

@@ -20,6 +20,7 @@ from aiokafka import AIOKafkaConsumer, TopicPartition
 from aiokafka.errors import KafkaError
 
 from services.status import metrics
+from services.status.cancellation import heed_cancellation
 from services.status.event_publisher import until_applied
 from services.status.history.projection import PageProjection, ProjectionState, UnusableRecord
 from services.status.history.verdicts import Verdict
@@ -27,7 +28,6 @@ from services.status.plans_in_use import note_subscription
 from services.status.snapshot import encode_snapshot
 from services.status.topic_follower import Records, TopicFollower, TopicReplaced
 from shared import topic_reader
-from shared.cancellation import heed_cancellation
 from shared.clock import Clock
 from shared.codec import decode_event
 from shared.errors import OperatorError, Unavailable

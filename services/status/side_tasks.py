@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 import structlog
 from sqlalchemy.exc import DBAPIError
 
-from shared.cancellation import heed_cancellation
+from services.status.cancellation import heed_cancellation
 
 log = structlog.get_logger()
 

@@ -14,7 +14,7 @@ import pytest
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 
-from shared.cancellation import heed_cancellation
+from services.status.cancellation import heed_cancellation
 from shared.kafka import service_broker
 from shared.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
