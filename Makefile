@@ -23,6 +23,7 @@ test test-scenarios test-postfix: WITHOUT += $(PLATFORM) $(INSTALLED)
 # What asks most of Kafka and PostgreSQL themselves.
 CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
   tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
+THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.effort tests) tests/local/test_demo_history.py
 # Most tests wait for processes: it takes four workers to keep two cores busy.
 WORKERS ?= 4
 test: WORKERS = 3
@@ -73,6 +74,10 @@ test-all: $(STAMP) ## Run every test that this machine can, and name the others;
 .PHONY: test-scenarios
 test-scenarios: $(STAMP) ## Take whole installations through faults, upgrades, a move-in and the demonstration
 	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m scenario $(TESTS)
+
+.PHONY: test-thorough
+test-thorough: $(STAMP) ## Run the tests that try random cases, with four times as many
+	GARANT_TEST_THOROUGH=1 $(BIN)/pytest -n $(WORKERS) --dist loadfile $(THOROUGH_TESTS)
 
 .PHONY: test-postfix
 test-postfix: $(STAMP) ## Run the tests that use a mail server with Postfix and Dovecot (needs both, and root)

@@ -17,6 +17,7 @@ from shared.cloudevents import event_headers
 from shared.codec import encode
 from shared.events import CheckOutcome, ProbeResult, ProbeResults
 from shared.time import MINUTE, Instant
+from tests.effort import tries
 
 FIRST = 1_798_000_000_000
 MAX_BYTES_PER_RESULT = 5
@@ -94,7 +95,7 @@ some_bytes = st.none() | st.binary(max_size=5) | st.text(max_size=5).map(str.enc
 
 
 @pytest.mark.slow
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=tries(60), deadline=None)
 @given(
     contents=st.lists(
         st.tuples(

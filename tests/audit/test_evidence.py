@@ -20,6 +20,7 @@ from shared.ordered_producer import partition_of
 from shared.terms import BUILT_IN, BUILT_IN_UPTIME, Plan
 from shared.time import HOUR, Instant
 from shared.topics import JOURNAL
+from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
@@ -86,10 +87,10 @@ def outcome(lines, account):
 @pytest.mark.parametrize(
     ("random_history", "seeds"),
     [
-        (history, range(12)),
-        (plan_history, [*range(12), 176]),
-        (support_history, range(12)),
-        (plan_support_history, [*range(12), 966]),
+        (history, range(tries(12))),
+        (plan_history, [*range(tries(12)), 176]),
+        (support_history, range(tries(12))),
+        (plan_support_history, [*range(tries(12)), 966]),
     ],
 )
 def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(random_history, seeds):

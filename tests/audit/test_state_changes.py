@@ -26,6 +26,7 @@ from shared.events import (
 from shared.kafka import Record
 from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 from shared.topics import PROBE_RESULTS
+from tests.effort import tries
 
 # ruff: noqa: ARG002 - `Partition` has the methods of a TopicSource
 BEGAN = parse_instant("2026-10-01T00:00:00.000Z")
@@ -230,7 +231,7 @@ def troubled_history(chance):
 @pytest.mark.slow
 def test_no_edge_of_a_troubled_history_is_a_false_alarm() -> None:
     compared = 0
-    for seed in range(40):
+    for seed in range(tries(40)):
         chance = random.Random(seed)
         partition = Partition(troubled_history(chance))
         for first in chance.sample(range(len(partition.results) // 2), 3):
@@ -238,4 +239,4 @@ def test_no_edge_of_a_troubled_history_is_a_false_alarm() -> None:
             findings = compare_states(partition, LATER)
             assert findings.differences == [], (seed, first)
             compared += int(findings.compared[0].split()[0])
-    assert compared > 500, "the edge must not swallow the history"
+    assert compared > tries(500), "the edge must not swallow the history"

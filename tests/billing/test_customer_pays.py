@@ -40,6 +40,7 @@ from tests.billing.invoice_kinds import SELLER
 from tests.billing.restores import Restorable
 from tests.billing.seller import move_to, rules_with_seller
 from tests.databases import SetClock
+from tests.effort import tries
 
 pytestmark = pytest.mark.slow
 
@@ -326,7 +327,7 @@ def copy_of(invoice: Invoice) -> LostInvoice:
 
 TestCustomerPays = CustomerPays.TestCase
 TestCustomerPays.settings = settings(
-    max_examples=int(os.environ.get("GARANT_BILLING_HISTORIES", "20")),
+    max_examples=int(os.environ.get("GARANT_BILLING_HISTORIES", tries(20))),
     stateful_step_count=15,
     derandomize=True,
     phases=[Phase.generate],

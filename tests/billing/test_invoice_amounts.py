@@ -13,6 +13,7 @@ from services.billing.invoice_draft import InvoiceDraft, PriceChange, draft_invo
 from services.billing.vat import NO_SWISS_VAT, SWISS_VAT, sum_vat, total_with_vat
 from shared.calendar import add_months
 from shared.money import Amount
+from tests.effort import tries
 
 INVOICES = 10_000
 
@@ -61,7 +62,7 @@ def random_draft(random: Random) -> tuple[InvoiceDraft, int]:
 @pytest.mark.slow
 def test_lines_vat_and_total_agree_on_random_invoices() -> None:
     random = Random(17)
-    for _ in range(INVOICES):
+    for _ in range(tries(INVOICES)):
         invoice, without_credits = random_draft(random)
         net, vat = sum(line.amount for line in invoice.lines), sum(one.vat for one in invoice.vat)
         assert invoice.total == net + vat

@@ -35,6 +35,7 @@ from tests.billing.helper import ON_BOTH, RULES, credit
 from tests.billing.seller import close_month, move_to, rules_with_seller
 from tests.billing.test_gauges import gauge
 from tests.databases import recorded_statements
+from tests.effort import tries
 
 pytestmark = ON_BOTH
 
@@ -156,7 +157,7 @@ def compare_with_plain_reading(connection, through):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", range(tries(2)))
 def test_random_ledgers_give_what_a_plain_reading_gives(billing, kind, seed):
     reasons = set()
     for day in random_steps(billing, f"{kind}{seed}", 150):

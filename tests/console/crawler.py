@@ -17,6 +17,7 @@ from services.console.people import LOCAL_PEOPLE
 from services.console.screen import find_screens
 from shared.locale import LANGUAGES
 from tests.console.console import OWN
+from tests.effort import THOROUGH
 from tests.waiting import WITHIN_S
 
 ROUTES = [route for screen in find_screens() for route in screen.routes.routes if "GET" in route.methods]
@@ -66,14 +67,16 @@ def find_route(link):
 
 
 def crawl(address, words):
-    """Opens each kind of page as each person in each language, and every other link once, as each of them in
-    turn. Every search form gets the `words`. Returns the links, and what is wrong."""
+    """Opens each kind of page as each person and in each language (`THOROUGH`: in every combination), and
+    every other link once, as each of them in turn. Every search form gets the `words`. Returns the links, and
+    what is wrong."""
     waiting, links, kinds, problems = deque(["/today"]), {"/today"}, set(), []
     with ExitStack() as stack:
         everybody = [
             (person.id, language, stack.enter_context(signed_in_client(address, person.id, language)))
             for person, language in product(LOCAL_PEOPLE, LANGUAGES)
         ]
+        for_new_kinds = everybody if THOROUGH else everybody[:: len(LANGUAGES) + 1]
         turns, threads = cycle(everybody), stack.enter_context(ThreadPoolExecutor(4))
         while waiting:
             link = waiting.popleft()
@@ -81,7 +84,7 @@ def crawl(address, words):
                 continue  # each takes a replay of the journal
             is_new_kind = find_route(link) not in kinds and not re.search("^/static/|/pdf$", link)
             kinds.add(find_route(link))
-            visitors = everybody if is_new_kind else [next(turns)]
+            visitors = for_new_kinds if is_new_kind else [next(turns)]
             visits = [threads.submit(_visit, client, link, words) for _, _, client in visitors]
             for (person, language, _), visit in zip(visitors, visits, strict=True):
                 found, problem = visit.result()

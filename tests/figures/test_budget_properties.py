@@ -25,6 +25,7 @@ from shared.terms import (
     Tiers,
 )
 from shared.time import DAY, HOUR, MINUTE, parse_instant
+from tests.effort import tries
 from tests.sla.other_terms import promise, publish, tiers, uptime
 from tests.sla.story import Story, announced, cancelled, changed, corrected, instant, observed, started, state
 
@@ -145,7 +146,7 @@ def first_instant(story, budget, further_ms):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(tries(6)))
 def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_shown(seed):
     rng, breaches = random.Random(seed), 0
     for _ in range(30):
@@ -172,7 +173,7 @@ def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(tries(6)))
 def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(seed):
     rng = random.Random(seed)
     story, replica = random_story(rng, subscriptions=12), JournalReplica()

@@ -1,6 +1,6 @@
 """The product and the slow model agree on random histories and calendars.
 
-A seed makes the same history on every machine. Every tenth seed is compared, with GARANT_ORACLE_ALL=1 all.
+A seed makes the same history on every machine. A sample is compared, with GARANT_ORACLE_ALL=1 all.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from multiprocessing import get_context
 
 import pytest
 
+from tests.effort import tries
 from tests.oracle.compare import (
     compare_history,
     compare_plan_history,
@@ -21,7 +22,7 @@ from tests.oracle.compare import (
 )
 from tests.oracle.random_calendars import compare_support_hours
 
-STEP = 1 if "GARANT_ORACLE_ALL" in os.environ else 10
+STEP = 1 if "GARANT_ORACLE_ALL" in os.environ else 1_000 // tries(100)
 
 
 @pytest.fixture(scope="module")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from services.sla.projections import sla_projection
+from tests.effort import tries
 from tests.sla.crowded_story import crowded_history
 from tests.sla.story import Story, changed, observed, started, state
 
@@ -39,7 +40,7 @@ def test_a_history_keeps_the_digest_of_the_release(seed, digest):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(100, 104))
+@pytest.mark.parametrize("seed", range(100, 100 + tries(4)))
 def test_the_same_events_follow_when_nothing_is_skipped_or_shared(seed, monkeypatch):
     story = record(seed)
     monkeypatch.setattr(sla_projection, "changes_nothing", lambda *_: False)

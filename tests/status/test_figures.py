@@ -18,6 +18,7 @@ from shared.codec import encode, encode_state, state_decoder
 from shared.events import MonthClosed
 from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from shared.topics import TOPIC_OF
+from tests.effort import tries
 from tests.sla.story import (
     Story,
     announced,
@@ -100,7 +101,7 @@ def closed_months(history: Recorded, targets: tuple[str, ...]) -> dict[str, Mont
 
 
 @pytest.mark.slow
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=tries(100), deadline=None)
 @given(histories(), st.integers(0, 100))
 def test_months_have_the_figures_of_month_closed_and_are_the_sum_of_their_days(
     history: Recorded, days: int
@@ -125,7 +126,7 @@ def test_months_have_the_figures_of_month_closed_and_are_the_sum_of_their_days(
 
 
 @pytest.mark.slow
-@settings(max_examples=80, deadline=None)
+@settings(max_examples=tries(80), deadline=None)
 @given(histories(), st.integers(0, 15), st.sampled_from([4, 13]))
 def test_a_page_refreshed_after_each_event_equals_one_made_of_all_events(
     history: Recorded, restart: int, months: int

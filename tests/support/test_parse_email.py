@@ -15,6 +15,7 @@ from services.support.email.bounces import parse_bounce
 from services.support.email.compose_email import compose_email
 from services.support.email.html_to_text import html_to_text
 from services.support.email.parse_email import ParsedEmail, parse_email
+from tests.effort import tries
 from tests.support.outgoing_emails import EMAIL
 
 HEAD = (
@@ -341,7 +342,7 @@ PIECES = (
 pieces = st.sampled_from(PIECES)
 
 
-@settings(max_examples=200)
+@settings(max_examples=tries(200))
 @given(st.binary(max_size=2_000) | st.lists(pieces | st.binary(max_size=8), max_size=80).map(b"".join))
 def test_any_bytes_can_be_parsed(raw: bytes) -> None:
     email = check(parse_email(raw, own_domain="garant.example", body_bytes=500))

@@ -27,6 +27,7 @@ from shared.settings import KafkaSettings
 from shared.time import format_instant
 from shared.topic_admin import ensure_topics
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED, SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES
+from tests.effort import tries
 from tests.ordered_producer import ordered_producer
 from tests.sla.service import sla_service, subscription, values
 from tests.waiting import until
@@ -152,7 +153,7 @@ VALUES = st.text(max_size=300) | st.just("\0" * 300) | st.integers() | st.lists(
 
 
 @pytest.mark.slow
-@settings(max_examples=30, derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
+@settings(max_examples=tries(30), derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
 @given(
     st.binary() | st.dictionaries(st.sampled_from(["type", "account", "version"]), VALUES).map(json.encode)
 )

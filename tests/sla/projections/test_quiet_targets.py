@@ -16,6 +16,7 @@ from shared import calendar, events
 from shared.events import Event
 from shared.terms import Exact
 from shared.time import DAY, HOUR, Instant
+from tests.effort import tries
 from tests.sla.story import (
     Story,
     announced,
@@ -100,7 +101,7 @@ def record(seed: int) -> Story:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(tries(12)))
 def test_the_same_events_follow_as_if_everything_was_computed_again(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -17,13 +17,14 @@ from shared import events
 from shared.codec import Undecodable, decode_event, encode_state, state_decoder
 from shared.events import POSITION_PENDING, CreditGranted, EmittedEvent, MonthClosed, Source
 from shared.time import DAY, format_instant, parse_instant
+from tests.effort import tries
 from tests.oracle.random_histories import history
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.oracle.random_support_histories import support_history
 from tests.sla.story import Story
 
 Line = tuple[int, events.Event | bytes]
-FEW = settings(max_examples=25, deadline=None)
+FEW = settings(max_examples=tries(25), deadline=None)
 
 
 def lines_of(history: list[dict[str, Any]]) -> list[Line]:

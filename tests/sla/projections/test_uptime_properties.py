@@ -21,13 +21,14 @@ from shared.events import (
     TargetStateChanged,
 )
 from shared.time import HOUR, MINUTE, SECOND, Instant
+from tests.effort import tries
 from tests.sla.probe_story import T0, Outcome, UptimeStory, declared, result
 
 CHECKS = ("icmp", "tcp:443")
 LOCATIONS = ("zrh", "gva", "fra")
 TARGETS = ("app", "db", "mail", "shop")
 Record = tuple[ProbeEvent, int]
-FEW = settings(max_examples=25, deadline=None)
+FEW = settings(max_examples=tries(25), deadline=None)
 
 outcomes: st.SearchStrategy[Outcome] = st.sampled_from(["up", "down", "down", "unknown"])
 
