@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import shutil
 import sys
 import uuid
@@ -9,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
+import psutil
 from kafka import KafkaAdminClient
 from kafka.errors import UnknownTopicOrPartitionError
 from rich.console import Console
@@ -20,9 +22,12 @@ from shared.kafka_security import blocking_arguments
 from shared.settings import KafkaSettings
 from tests.containers import KAFKA_IMAGE, choose_image, kafka_container
 from tests.memory_folder import make_memory_folder
+from tests.waiting import eventually
 
 WITHOUT_JMX = {"metric.reporters": "", "metrics.jmx.exclude": ".*"}
 """Broker properties. No test reads the metrics that Kafka registers for each partition and connection."""
+FEW_PARTITIONS = {"GARANT_KAFKA_TARGET_PARTITIONS": "4", "GARANT_KAFKA_ACCOUNT_PARTITIONS": "3"}
+"""Enough for keys to fall apart. Broker and clients spend most of a short test on the partitions."""
 OUR_PREFIXES = f"t{uuid.uuid4().hex[:5]}"
 """What each `new_prefix` of this process begins with."""
 
@@ -65,6 +70,27 @@ def running_broker(
         yield kafka.bootstrap
     finally:
         kafka.stop()
+
+
+@contextmanager
+def closing_all_clients(bootstrap: str) -> Iterator[None]:
+    """Fails if the block leaves this process with a new connection to the broker."""
+    port = int(bootstrap.rpartition(":")[2])
+
+    def list_connections() -> set[tuple[str, int]]:
+        connections = psutil.Process().net_connections("tcp")
+        return {one.laddr for one in connections if one.raddr and one.raddr.port == port}
+
+    def are_closed() -> bool:
+        if list_connections() - before:
+            gc.collect()  # a producer of librdkafka closes when it is collected
+        return not list_connections() - before
+
+    before = list_connections()
+    yield
+    with suppress(AssertionError):
+        eventually(are_closed, 10)
+    assert are_closed(), "a test of this file has not closed its Kafka client"
 
 
 def delete_topics(settings: KafkaSettings) -> None:

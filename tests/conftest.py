@@ -18,13 +18,20 @@ from cli.local.local_kafka import LocalKafka, fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
 from shared.settings import KafkaSettings
 from shared.topic_admin import ensure_topics
-from tests.broker import OUR_PREFIXES, broker_for_tests, delete_topics, new_prefix
+from tests.broker import (
+    FEW_PARTITIONS,
+    OUR_PREFIXES,
+    broker_for_tests,
+    closing_all_clients,
+    delete_topics,
+    new_prefix,
+)
 from tests.mail.relay import Relay
 from tests.mail.servers import MailServer, mail_server
-from tests.shared_servers import shared_server
+from tests.plugins.shared_servers import shared_server
 
 pytest_plugins = [
-    f"tests.{name}"
+    f"tests.plugins.{name}"
     for name in ("selection", "shared_servers", "browser", "deadlines", "leftovers", "overhead", "scheduling")
 ]
 
@@ -65,18 +72,29 @@ def kafka_broker() -> str:
 
 @pytest.fixture(scope="module")
 def kafka(kafka_broker: str) -> Iterator[str]:
-    """The address of that broker. After the module, the topics with a
+    """The address of that broker. After the module, its clients must be closed, and the topics with a
     `new_prefix` are deleted."""
-    yield kafka_broker
+    with closing_all_clients(kafka_broker):
+        yield kafka_broker
     delete_topics(KafkaSettings(bootstrap=kafka_broker, prefix=OUR_PREFIXES))
 
 
 @pytest.fixture
-def kafka_settings(kafka: str, monkeypatch: pytest.MonkeyPatch) -> KafkaSettings:
+def partitions() -> Mapping[str, str]:
+    """How many partitions the topics of `kafka_settings` have. Override it with {} for the defaults."""
+    return FEW_PARTITIONS
+
+
+@pytest.fixture
+def kafka_settings(
+    kafka: str, partitions: Mapping[str, str], monkeypatch: pytest.MonkeyPatch
+) -> KafkaSettings:
     """Settings of an installation of its own on the shared broker: every topic and group has a prefix that
     no other test has. The environment says the same, for processes that the test starts."""
     monkeypatch.setenv("GARANT_KAFKA_BOOTSTRAP", kafka)
     monkeypatch.setenv("GARANT_KAFKA_PREFIX", new_prefix())
+    for name, count in partitions.items():
+        monkeypatch.setenv(name, count)
     return KafkaSettings()
 
 

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 
 import pytest
 
@@ -15,6 +16,8 @@ from cli.local.child_process import stop_process
 from cli.local.empty.installation import own_file
 from cli.local.ports import free_port, port_taken
 from cli.local.run_state import read_run
+from tests.broker import FEW_PARTITIONS
+from tests.faults.garant_processes import process_starter
 from tests.waiting import WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
@@ -27,12 +30,13 @@ Garant = Callable[..., str]
 """Runs `garant ARGUMENTS` and returns what it prints. `status` is the exit status that it must have."""
 
 
-def new_environment(home: Path) -> dict[str, str]:
-    """The environment of an installation in `home`, on ports that are free now, without a made-up history."""
+def new_environment(home: Path, partitions: Mapping[str, str] = FEW_PARTITIONS) -> dict[str, str]:
+    """The environment of an installation in `home`, on ports that are free now, without a made-up history.
+    With `partitions={}` its topics are as those of a release."""
     ports = {name: free_port() for name in PORTS}
     while any(one in ports.values() or port_taken(one) for one in (ports["PROBE"] + 1, ports["PROBE"] + 2)):
         ports["PROBE"] = free_port()  # each of three agents has one
-    return {"GARANT_HOME": str(home), "GARANT_DEMO_HISTORY": "off"} | {
+    return {"GARANT_HOME": str(home), "GARANT_DEMO_HISTORY": "off", **partitions} | {
         f"GARANT_{name}_PORT": str(port) for name, port in ports.items()
     }
 
@@ -56,18 +60,25 @@ def garant_in(environment: Mapping[str, str], program: str = GARANT) -> Garant:
     installation."""
 
     def run(*arguments: str, status: int = 0) -> str:
-        done = subprocess.run(
-            [program, *arguments],
-            env={**os.environ, **environment},
-            capture_output=True,
-            text=True,
-            timeout=240,
-        )
-        assert done.returncode == status, done.stdout + done.stderr
-        assert "Traceback" not in done.stderr
-        return done.stdout + done.stderr
+        ended, output = _run(program, arguments, {**os.environ, **environment})
+        assert ended == status, output
+        assert "Traceback" not in output
+        return output
 
     return run
+
+
+def _run(program: str, arguments: Sequence[str], environment: Mapping[str, str]) -> tuple[int, str]:
+    """The exit status and the output. Our own `garant` is forked, which spares it the imports."""
+    if program != GARANT:
+        done = subprocess.run([program, *arguments], env=environment, capture_output=True, text=True)
+        return done.returncode, done.stdout + done.stderr
+    with NamedTemporaryFile("r") as log:
+        process = process_starter().start(arguments, environment, Path(log.name))
+        try:
+            return process.wait(2 * WITHIN_S), log.read()
+        finally:
+            process.kill()
 
 
 @contextmanager

@@ -14,7 +14,7 @@ import psutil
 
 from cli.local.trial import find_postgres
 from tests.memory_folder import make_memory_folder
-from tests.selection import refuse_in_quick_suite
+from tests.plugins.selection import refuse_in_quick_suite
 
 _SETTINGS = """
 listen_addresses = ''

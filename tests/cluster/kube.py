@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from cli.local.ports import HOST, accepts, free_port
 from tests.cluster.answers import Pod, memory_of, pods_of, unready
-from tests.selection import find_program
+from tests.plugins.selection import find_program
 from tests.waiting import PATIENCE
 
 RESTRICTED = "pod-security.kubernetes.io/enforce"

@@ -17,7 +17,7 @@ from pydantic import SecretStr
 from cli.local.ports import free_port
 from services.billing.connectors.tryton import TrytonConnector, TrytonSettings
 from tests.billing.conftest import billing, kind
-from tests.selection import find_program
+from tests.plugins.selection import find_program
 from tests.waiting import eventually
 
 __all__ = ["billing", "kind"]

@@ -10,7 +10,7 @@ from pathlib import Path
 from sqlalchemy import URL, make_url
 
 from cli.local.ports import free_port
-from tests.selection import find_program
+from tests.plugins.selection import find_program
 from tests.waiting import eventually
 
 

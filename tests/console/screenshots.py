@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -20,6 +19,7 @@ from shared.api_client import BILLING, SUPPORT, quote_path
 from tests.console.conftest import console_address
 from tests.console.demonstration import ask_for_link
 from tests.garant_up import running_with_history
+from tests.plugins.selection import find_browser
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
 WINDOW = {"viewport": {"width": 1280, "height": 800}, "locale": "en-GB"}
@@ -69,7 +69,7 @@ def take_portal_pictures(link: str, folder: Path, **options: Any) -> None:
 @contextmanager
 def _open_page(**options: Any) -> Iterator[Page]:
     with sync_playwright() as play:
-        browser = play.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox"])
+        browser = play.chromium.launch(executable_path=find_browser(), args=["--no-sandbox"])
         yield browser.new_context(**{**WINDOW, **options}).new_page()
         browser.close()
 

@@ -105,7 +105,7 @@ def fault_run(
     """A run on a new installation with its data in `folder`. In the long form, each fault is injected again
     and again until everything has been published."""
     report("starting a broker, PostgreSQL, the SLA service and billing")
-    installation = LocalInstallation(folder, disk)
+    installation = LocalInstallation(folder, disk, is_long=is_long)
     try:
         installation.start()
         run = FaultRun(installation, seed, report, is_long)

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from random import Random
 from typing import NamedTuple
 
+from tests.effort import tries
 from tests.failpoints import POINTS
 from tests.faults.installation import InstallationFailed
 from tests.faults.local_installation import BILLING, SESSION_S, SLA, Instance, LocalInstallation
@@ -218,7 +219,7 @@ def _die_at_failpoints(installation: LocalInstallation, rng: Random, stream: Eve
 
 def _die_at_pairs(installation: LocalInstallation, rng: Random, stream: EventStream) -> int:
     """After a death at one failpoint, the process that is started next dies at another one."""
-    pairs = 30 if stream.is_long else 3
+    pairs = 30 if stream.is_long else tries(3)
     with installation.only(SLA[0], BILLING[0]):
         for _ in range(pairs):
             for failpoint in rng.sample(FAILPOINTS, 2):

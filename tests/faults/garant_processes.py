@@ -26,7 +26,8 @@ from typing import Final
 from cli.local.child_process import ForkedProcess, ends_with_starter
 from cli.local.ports import HOST
 from shared.api_client import send_request
-from tests.shared_servers import until_the_end
+from tests.plugins.overhead import skip_version_pause
+from tests.plugins.shared_servers import until_the_end
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 IMPORTED: Final = (
@@ -100,7 +101,7 @@ class Starter:
         """Run `garant ARGUMENTS` with `environment` as its whole environment. Its output is appended to
         `log`."""
         log.touch()
-        request = json.dumps({"arguments": list(arguments), "env": dict(environment), "log": str(log)})
+        request = json.dumps([list(arguments), dict(environment), str(log), str(Path.cwd())])
         assert self._process.stdin is not None
         with self._lock:
             self._has_started.clear()
@@ -196,6 +197,7 @@ def main() -> None:
     for name in IMPORTED:
         importlib.import_module(name)
     importlib.import_module("services.console.screen").find_screens()
+    skip_version_pause()
     gc.freeze()
     os.environ.clear()  # a process has only the variables that it was started with
     running: list[ForkedProcess] = []
@@ -205,8 +207,9 @@ def main() -> None:
             if not (data := os.read(0, 65_536)):
                 return
             *lines, incomplete = (incomplete + data).split(b"\n")
-            for request in map(json.loads, lines):
-                running.append(ForkedProcess(request["arguments"], request["env"], Path(request["log"])))
+            for arguments, environment, log, folder in map(json.loads, lines):
+                os.chdir(folder)
+                running.append(ForkedProcess(arguments, environment, Path(log)))
                 print(running[-1].pid, flush=True)  # noqa: T201
         for process in list(running):
             if (status := process.poll()) is not None:

@@ -90,8 +90,9 @@ class LocalInstallation:
     """Three instances of the SLA service, the last of them behind `proxy`, and two of billing. The broker's
     data is on `disk`, if one is given."""
 
-    def __init__(self, home: Path, disk: SmallDisk | None = None) -> None:
+    def __init__(self, home: Path, disk: SmallDisk | None = None, *, is_long: bool = True) -> None:
         self.home, self.disk = home, disk
+        self._partitions = {} if is_long else {"target_partitions": len(SLA), "account_partitions": len(SLA)}
         self.instances: dict[str, Instance] = {}
         self._clock = home / "clock"
         self._clock_offset_s = 0.0
@@ -104,7 +105,7 @@ class LocalInstallation:
         self.proxy = BrokerProxy(self._ports["behind_proxy"])
         self.start_broker()
         self.database = PostgresServer()
-        ensure_topics(KafkaSettings(bootstrap=self.bootstrap, wait_s=60))
+        ensure_topics(KafkaSettings(bootstrap=self.bootstrap, wait_s=60, **self._partitions))
         for name in (*SLA, *BILLING):
             (self.home / name).mkdir()
             self.instances[name] = Instance(name, self.home, self._settings(name))
@@ -115,6 +116,7 @@ class LocalInstallation:
         port = self.proxy.port if name == SLA[-1] else self._ports["broker"]
         return {
             "GARANT_KAFKA_BOOTSTRAP": f"{HOST}:{port}",
+            **{f"GARANT_KAFKA_{name.upper()}": str(count) for name, count in self._partitions.items()},
             "GARANT_KAFKA_WAIT_S": "600",
             "GARANT_KAFKA_SESSION_S": f"{SESSION_S if name in SLA else SESSION_S / 2:g}",
             "GARANT_SLA_INSTANCE": name if name == SLA[0] else "",  # Kafka has to give up the others first

@@ -1,7 +1,7 @@
 """A folder on a small file system of its own (a tmpfs), to be filled to the last byte.
 
 It is mounted where this process may mount (as root). Where it may not, `mounted` runs the test once more in a
-user namespace, in which it may. Where that does not work either the test fails and says what is missing.
+user namespace, in which it may. Where that does not work either the test is skipped, and says why.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ def mounted(test: T) -> T:
             return
         unshare = "it may not mount there either" if _INSIDE in os.environ else _run(*_NAMESPACE, "true")
         if unshare is not None:
-            pytest.fail(_MISSING.format(mount=disk.why, unshare=unshare), pytrace=False)
+            pytest.skip(_MISSING.format(mount=disk.why, unshare=unshare))
         command = (*_NAMESPACE, sys.executable, "-m", "pytest", request.node.nodeid)
         env = {**os.environ, _INSIDE: "1", "GARANT_TEST_MAIL": "greenmail"}  # Postfix needs a real root
         result = subprocess.run(command, cwd=request.config.rootpath, env=env, capture_output=True, text=True)

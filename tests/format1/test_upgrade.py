@@ -6,6 +6,7 @@ The fixture gets older every day, so these tests state only what is true at any 
 from __future__ import annotations
 
 import json
+import re
 import sqlite3
 from contextlib import closing
 from email import message_from_bytes
@@ -36,6 +37,11 @@ COMMAND = "garant platform upgrade"
 UPGRADE = ("platform", "upgrade")
 
 
+@pytest.fixture
+def partitions():
+    return {}
+
+
 def contents(folder: Path) -> dict[Path, bytes]:
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
@@ -51,7 +57,7 @@ def outbox(home: Path) -> dict[str, tuple]:
 @pytest.mark.scenario
 def test_garant_up_goes_on_from_a_converted_folder(tmp_path):
     home, new_home, before = unpack_home(tmp_path), tmp_path / "home-2", recorded_answers("sqlite")
-    stored, old = contents(home), garant_in(new_environment(home))
+    stored, old = contents(home), garant_in(new_environment(home, partitions={}))
     assert COMMAND in old("up", status=1)
     printed = old(*UPGRADE)
     for text in ("with the same totals", "Digests begin anew", f"export GARANT_HOME={new_home}\n"):
@@ -61,7 +67,7 @@ def test_garant_up_goes_on_from_a_converted_folder(tmp_path):
     emails = outbox(new_home)
     waiting = [id for id, (_, _, state, _) in emails.items() if state == "waiting"]
     assert len(waiting) == 2
-    environment = new_environment(new_home) | {"GARANT_BILLING_ISSUE_INVOICES": "false"}
+    environment = new_environment(new_home, partitions={}) | {"GARANT_BILLING_ISSUE_INVOICES": "false"}
     with in_environment(environment), running(environment) as garant:
         eventually(lambda: all(outbox(new_home)[id][2] == "accepted" for id in waiting))
         garant("demo", "write", "The import fails", "--text", "It stops at line 7.")
@@ -119,7 +125,8 @@ def test_kafka_and_postgresql_are_converted_after_kills(old_kafka, kafka_setting
             with pytest.raises(TopicMismatch, match=f"only partly converted.*{COMMAND}"):
                 ensure_topics(new_kafka)
         garant = garant_in(environment)
-        outcome, _ = json.JSONDecoder().raw_decode(garant(*UPGRADE, "--json"))
+        printed = garant(*UPGRADE, "--json")
+        outcome, _ = json.JSONDecoder().raw_decode(printed, re.search("(?m)^{", printed).start())
         totals, before = (
             {one["what"]: one["after"] for one in outcome["totals"]},
             recorded_answers("postgresql"),

@@ -95,7 +95,7 @@ def test_an_outage_becomes_a_deduction_and_a_subscription_from_librdkafka_earns_
 ) -> None:
     programs, folder = request.getfixturevalue(installation), request.getfixturevalue("elsewhere")
     home = folder / ".garant"
-    environment = new_environment(home) | {"GARANT_DEMO_HISTORY": "on", "PATH": str(programs)}
+    environment = new_environment(home, partitions={}) | {"GARANT_DEMO_HISTORY": "on", "PATH": str(programs)}
     for name, value in environment.items():
         monkeypatch.setenv(name, value)
     assert shutil.which("java") is None

@@ -20,7 +20,7 @@ from tests.support.test_mailbox import append, email, rows, watching
 from tests.token_server import CLIENT_ID, CLIENT_SECRET, service_account_key, token_server
 from tests.waiting import until
 
-pytestmark = pytest.mark.mail
+pytestmark = [pytest.mark.mail, pytest.mark.needs("postfix", "dovecot", "root")]  # GreenMail has no OAuth
 
 APPLICATION = {"oauth_client_id": CLIENT_ID, "oauth_client_secret": CLIENT_SECRET}
 REFRESH = APPLICATION | {"oauth_refresh_token": "first-refresh-token"}

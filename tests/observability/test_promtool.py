@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.selection import find_program
+from tests.plugins.selection import find_program
 
 FOLDER = Path(__file__).resolve().parents[2] / "deploy" / "observability"
 RULES = FOLDER / "rules"

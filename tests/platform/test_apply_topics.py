@@ -94,7 +94,7 @@ def test_where_a_person_has_to_decide_every_reason_is_a_line_and_nothing_changes
     refused = run({}, "platform", "topics", "apply")
     assert refused.output == ""
     partitions, retention, nothing = refused.errors
-    assert f"Topic {empty.topic(CREDITS)} has 7 partitions, the settings ask for 6. Set GARANT" in partitions
+    assert f"Topic {empty.topic(CREDITS)} has 7 partitions, the settings ask for 3. Set GARANT" in partitions
     assert (
         f"Topic {empty.topic(PROBE_RESULTS)} has retention.ms -1, but the registry has 3024000000"
         in retention

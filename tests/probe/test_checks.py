@@ -8,13 +8,14 @@ import resource
 import socket
 import ssl
 import struct
-import subprocess
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
+import trustme
 
 from services.probe import addresses
 from services.probe.addresses import Resolver
@@ -62,7 +63,6 @@ async def check(
 
 TCP = Tcp(kind="tcp", port=1)
 HTTP = Http(kind="http")
-KEY = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
 
 
 def unused_port() -> int:
@@ -251,45 +251,33 @@ async def test_the_request_names_the_host_and_no_more_than_needed() -> None:
     assert received[0].startswith(f"GET /health?deep=1 HTTP/1.1\r\nHost: localhost:{port}\r\n".encode())
 
 
-@pytest.fixture(scope="module")
-def authority(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with a certificate authority of the test's own: `ca.pem`."""
-    home = tmp_path_factory.mktemp("ca")
-    openssl(home, f"req -x509 {KEY} -keyout ca.key -out ca.pem -days 30 -subj /CN=ca")
-    return home
+AUTHORITY = trustme.CA()
 
 
-def openssl(home: Path, arguments: str) -> None:
-    done = subprocess.run(
-        ["openssl", *arguments.split()], cwd=home, capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 0, done.stderr
+@pytest.fixture
+def ca_file(tmp_path: Path) -> str:
+    AUTHORITY.cert_pem.write_to_path(path := str(tmp_path / "ca.pem"))
+    return path
 
 
-def certificate(home: Path, name: str, days: int) -> ssl.SSLContext:
+def certificate(name: str, days: int) -> ssl.SSLContext:
     """A server's side with a certificate for `name` that ends in `days` days."""
-    names = f"-subj /CN=x -addext subjectAltName=DNS:{name}"
-    openssl(home, f"req {KEY} -keyout {name}.key -out {name}.csr {names}")
-    signer = "-CA ca.pem -CAkey ca.key -CAcreateserial -copy_extensions copy"
-    openssl(home, f"x509 -req -in {name}.csr {signer} -days {days} -out {name}.pem")
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    context.load_cert_chain(home / f"{name}.pem", home / f"{name}.key")
+    AUTHORITY.issue_cert(name, not_after=datetime.now(UTC) + timedelta(days)).configure_cert(context)
     return context
 
 
 OK = answer(b"HTTP/1.1 200 OK\r\n\r\n")
 
 
-@pytest.mark.needs("openssl")
-async def test_a_trusted_certificate_is_up_and_its_end_is_reported(authority: Path) -> None:
-    async with server(OK, certificate(authority, "localhost", 10)) as port:
-        result = await check(Http(kind="https", ca_file=str(authority / "ca.pem")), port, "localhost")
+async def test_a_trusted_certificate_is_up_and_its_end_is_reported(ca_file: str) -> None:
+    async with server(OK, certificate("localhost", 10)) as port:
+        result = await check(Http(kind="https", ca_file=ca_file), port, "localhost")
     assert (result.outcome, result.error) == ("up", None)
     assert result.certificate_ends is not None
     assert result.certificate_ends % 1_000 == 0
 
 
-@pytest.mark.needs("openssl")
 @pytest.mark.parametrize(
     ("name", "days", "trusted", "error"),
     [
@@ -299,24 +287,23 @@ async def test_a_trusted_certificate_is_up_and_its_end_is_reported(authority: Pa
     ],
 )
 async def test_a_certificate_that_is_not_good_is_down(
-    authority: Path, name: str, days: int, trusted: bool, error: str
+    ca_file: str, name: str, days: int, trusted: bool, error: str
 ) -> None:
-    config = Http(kind="https", ca_file=str(authority / "ca.pem") if trusted else None)
-    async with server(OK, certificate(authority, name, days)) as port:
+    config = Http(kind="https", ca_file=ca_file if trusted else None)
+    async with server(OK, certificate(name, days)) as port:
         result = await check(config, port, "localhost")
     assert (result.outcome, result.error) == ("down", error)
 
 
-@pytest.mark.needs("openssl")
 async def test_a_renewed_ca_file_is_used_at_once_and_a_missing_one_is_the_agents_fault(
-    authority: Path, tmp_path: Path
+    tmp_path: Path,
 ) -> None:
     trusted = tmp_path / "trusted.pem"
     config = Http(kind="https", ca_file=str(trusted))
-    openssl(tmp_path, f"req -x509 {KEY} -keyout old.key -out {trusted.name} -days 30 -subj /CN=old")
-    async with server(OK, certificate(authority, "localhost", 10)) as port:
+    trusted.write_bytes(trustme.CA().cert_pem.bytes())
+    async with server(OK, certificate("localhost", 10)) as port:
         assert (await check(config, port, "localhost")).outcome == "down"
-        trusted.write_bytes((authority / "ca.pem").read_bytes())
+        trusted.write_bytes(AUTHORITY.cert_pem.bytes())
         assert (await check(config, port, "localhost")).outcome == "up"
         for spoil in (lambda: trusted.write_text("no certificate"), trusted.unlink):
             spoil()

@@ -7,7 +7,7 @@ import yaml
 
 from cli.local.ports import free_port
 from shared.api_client import send_request
-from tests.selection import find_program
+from tests.plugins.selection import find_program
 from tests.waiting import eventually
 
 

@@ -39,7 +39,7 @@ from tests.sla.service import (
 from tests.sla.test_crash_points import expected_changes
 from tests.waiting import WITHIN_S, until
 
-ALL_PARTITIONS = {"uptime": list(range(12)), "sla": list(range(6))}
+ALL_PARTITIONS = {"uptime": list(range(4)), "sla": list(range(3))}
 PATIENCE = {"GARANT_KAFKA_SESSION_S": "60"}
 """Nobody is taken for dead because the machine stands still."""
 

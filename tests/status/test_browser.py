@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
-import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from services.status.pages.page_folder import PageFolder
@@ -33,25 +32,24 @@ TAGS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]
 
 
 def violations(page: Page, rules: dict[str, Any]) -> list[tuple[str, Any]]:
-    """What axe finds. The single bars are left out: they are parts of an image that has a text."""
-    return find_violations(page, rules, {"exclude": [["svg.bars g"]]})
+    """What axe finds. The single bars are removed: they are parts of an image that has a text."""
+    page.locator("svg.bars g").evaluate_all("bars => bars.forEach(bar => bar.remove())")
+    return find_violations(page, rules)
 
 
 def every_detail_open(page: Page) -> None:
-    for summary in page.locator("summary").all():
-        summary.click()
+    page.locator("summary").evaluate_all("summaries => summaries.forEach(one => one.click())")
 
 
-@pytest.mark.parametrize(
-    ("scheme", "rules"),
-    [("light", {"type": "tag", "values": TAGS}), ("dark", {"type": "rule", "values": ["color-contrast"]})],
-)
-def test_every_page_is_accessible(browser: Browser, served: str, scheme: Any, rules: dict[str, Any]) -> None:
-    page = browser.new_page(color_scheme=scheme, reduced_motion="reduce")  # or each click waits for scrolling
+def test_every_page_is_accessible(browser: Browser, served: str) -> None:
+    page = browser.new_page(reduced_motion="reduce")
     for path in (*(kind.format("fr") for kind in KINDS.values()), *OTHERS):
+        page.emulate_media(color_scheme="light")
         page.goto(f"{served}/{path}")
         every_detail_open(page)
-        assert violations(page, rules) == [], path
+        assert violations(page, {"type": "tag", "values": TAGS}) == [], path
+        page.emulate_media(color_scheme="dark")
+        assert violations(page, {"type": "rule", "values": ["color-contrast"]}) == [], f"{path}, dark"
     page.close()
 
 

@@ -62,7 +62,7 @@ def print_surface(python: str, *options: str) -> str:
 
 @contextmanager
 def _after_story(home: Path, program: str, settings: Mapping[str, str]) -> Iterator[tuple[Garant, Answers]]:
-    environment = new_environment(home) | {"GARANT_DEMO_HISTORY": "on", **settings}
+    environment = new_environment(home, partitions={}) | {"GARANT_DEMO_HISTORY": "on", **settings}
     log = home / "logs" / "history.log"
     with in_environment(environment), running(environment, program) as garant:
         eventually(lambda: log.exists() and "days of" in log.read_text())

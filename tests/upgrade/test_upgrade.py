@@ -43,10 +43,15 @@ _SETTINGS = {
 _ISSUING = {"GARANT_BILLING_ISSUE_INVOICES": "true", "GARANT_BILLING_ISSUE_EVERY_S": "0.5"}
 
 
+@pytest.fixture
+def partitions():
+    return {}
+
+
 @pytest.mark.scenario
 def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: Path) -> None:
     before = recorded_answers(release)["home"]
-    environment = new_environment(unpack(release, "home", tmp_path)) | _SETTINGS
+    environment = new_environment(unpack(release, "home", tmp_path), partitions={}) | _SETTINGS
     with in_environment(environment):
         with running(environment) as garant:
             assert list(find_losses(before, read_answers(before))) == []
@@ -55,7 +60,7 @@ def test_garant_up_goes_on_from_the_folder_of_a_release(release: str, tmp_path: 
             left = read_answers(one for one in before if one.endswith(("/ledger", "/credit-notes")))
         with running(environment | _ISSUING) as garant:  # and from what this version has made of it
             assert list(find_losses(left, read_answers(left))) == []
-            garant("verify")
+            garant("verify")  # the release's history, and all that followed
             if release == "0.1.0":
                 check_the_rise_stays_waived(garant)
 
@@ -71,7 +76,7 @@ def test_the_backup_of_a_release_is_restored_and_goes_on(
     own = describe_topic_settings(topics, [results], only_own=True)[results]
     change_topic_settings(topics, {results: own | {"retention.ms": "-1"}})
     with empty_databases(tmp_path) as urls:
-        environment = new_environment(tmp_path / "home") | _SETTINGS | database_settings(urls)
+        environment = new_environment(tmp_path / "home", partitions={}) | _SETTINGS | database_settings(urls)
         garant = garant_in(environment)
         assert "read again and compared" in garant("archive", "restore", archive)
         for service, url in urls.items():
@@ -83,6 +88,7 @@ def test_the_backup_of_a_release_is_restored_and_goes_on(
             check_that_it_goes_on(garant, before)
             if release == "0.1.0":
                 check_the_rise_stays_waived(garant)
+            garant("verify")
             garant("archive", "write", archive)
     assert "Complete and undamaged" in garant("archive", "verify", "--records", archive)
 
@@ -96,7 +102,6 @@ def test_the_archive_of_a_release_replays_to_the_same_bytes(release: str, tmp_pa
 
 def check_that_it_goes_on(garant: Garant, before: Answers) -> None:
     """Old and new credits are deducted once each, and numbers continue."""
-    garant("verify")
     (old,) = before["billing /subscriptions/demo-app/credits"]
     garant("demo", "break")
     garant("demo", "mend")
@@ -125,7 +130,6 @@ def check_that_it_goes_on(garant: Garant, before: Answers) -> None:
     (incident,) = STATUS.get("/incidents", open=True)
     garant("incident", "resolve", incident["incident"], "--text", "Exports are quick again.")
     assert STATUS.get("/incidents", open=True) == []
-    garant("verify")
 
 
 def check_the_rise_stays_waived(garant: Garant) -> None:

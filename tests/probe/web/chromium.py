@@ -8,7 +8,7 @@ import sys
 import pytest
 from playwright.async_api import async_playwright
 
-from tests.selection import find_browser
+from tests.plugins.selection import find_browser
 
 # What `certutil -A -t C,,` does, with the libraries that Chromium itself needs.
 TRUST = """

@@ -29,7 +29,8 @@ SERVER_FIXTURES = {
     "shared_installation",
 }
 _MARKERS = (
-    "needs(*names): needs these programs, or browser, postgresql or root; is skipped without them",
+    "needs(*names): is skipped without these programs, or a browser, root, postgresql (any server) or initdb "
+    "(PostgreSQL installed here, to kill it)",
     "slow: takes seconds of processor time, so it is left to make test-all",
     "scenario: takes a whole installation through a long story: make test-scenarios",
     "smoke: runs in make test, although it uses Kafka or a mail server",
@@ -37,6 +38,7 @@ _MARKERS = (
 )
 _BROWSERS = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
 _MISSING = "this machine lacks "
+_NAMES = {"browser": "Chromium", "postgresql": "PostgreSQL", "initdb": "an installed PostgreSQL"}
 _run = {"suite": "all"}
 _left_out: Counter[str] = Counter()
 _not_run: Counter[str] = Counter()
@@ -134,7 +136,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         getattr(config, "workeroutput", {})["left_out"] = dict(_left_out)
     for item in items:
         if missing := [need for need in _needs(item) if not _is_here(need)]:
-            item.add_marker(pytest.mark.skip(reason=_MISSING + ", ".join(missing)))
+            item.add_marker(
+                pytest.mark.skip(reason=_MISSING + ", ".join(_NAMES.get(one, one) for one in missing))
+            )
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from playwright.sync_api import Browser, expect, sync_playwright
 
-from tests.selection import find_browser
+from tests.plugins.selection import find_browser
 from tests.waiting import WITHIN_S
 
 _DISABLED_FEATURES = (

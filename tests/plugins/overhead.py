@@ -6,12 +6,17 @@ import gc
 import os
 import ssl
 import sys
+import threading
+import time
 from collections.abc import Iterator
 from functools import cache
+from types import SimpleNamespace
 from typing import Any
 
 import httpx2 as httpx
+import kafka.conn
 import pytest
+from fastapi._compat import ModelField
 
 _OBJECTS_PER_COLLECTION = 50_000
 """With Python's 700, the garbage collector takes a tenth of the time."""
@@ -22,6 +27,34 @@ def pytest_configure() -> None:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
     gc.set_threshold(_OBJECTS_PER_COLLECTION)
+    skip_version_pause()
+    _share_validators()
+
+
+def skip_version_pause() -> None:
+    """Has kafka-python-ng ask for the broker's version without its pause of 0.1 s, which is for Kafka 0.9.
+    Each client asks up to three times."""
+    kafka.conn.time = SimpleNamespace(time=time.time, sleep=lambda _: None)
+
+
+def _share_validators() -> None:
+    """Has FastAPI build the validator of a parameter or body once, and not for each application of a test.
+
+    The lock keeps threads from undoing each other's `catch_warnings`, with which FastAPI silences a warning
+    of pydantic's about aliases.
+    """
+    build, built, lock = ModelField.__post_init__, {}, threading.RLock()
+
+    def build_once(field: ModelField) -> None:
+        info = field.field_info
+        key = (info.annotation, repr((info.asdict(), field.config)))
+        with lock:
+            if key not in built:
+                build(field)
+                built[key] = field._type_adapter
+        field._type_adapter = built[key]
+
+    ModelField.__post_init__ = build_once
 
 
 def pytest_collection_finish() -> None:

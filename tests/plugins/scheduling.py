@@ -20,7 +20,7 @@ from xdist.remote import Producer
 from xdist.scheduler import LoadFileScheduling
 from xdist.workermanage import WorkerController
 
-from tests.selection import SERVER_FIXTURES
+from tests.plugins.selection import SERVER_FIXTURES
 
 _SET_UP_ONCE = ("shared_installation", "secure_broker", "written")
 _SERVERS = {"browser", *SERVER_FIXTURES}
@@ -60,12 +60,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         fixtures[_file(item.nodeid)].update(getattr(item, "fixturenames", ()))
     groups = {file: name for file, used in fixtures.items() for name in _SET_UP_ONCE if name in used}
-    scenarios, slow = (
-        {_file(item.nodeid) for item in items if item.get_closest_marker(mark)}
-        for mark in ("scenario", "slow")
-    )
+    scenarios = {_file(item.nodeid) for item in items if item.get_closest_marker("scenario")}
     ranks = {
-        file: (file not in groups, file not in scenarios, file not in slow, not used & _SERVERS, file)
+        file: (file not in groups, file not in scenarios, not used & _SERVERS, file)
         for file, used in fixtures.items()
     }
     items.sort(key=lambda item: ranks[_file(item.nodeid)])

@@ -9,7 +9,7 @@ from contextlib import suppress
 import psutil
 import pytest
 
-from tests.shared_servers import until_the_end
+from tests.plugins.shared_servers import until_the_end
 
 _RUN = "PYTEST_GARANT_RUN"
 """Processes inherit this variable, so it finds also those whose parent has ended."""

@@ -7,13 +7,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def run_pytest(folder, plugin, source, *options, **environment):
     (folder / "test_sample.py").write_text(f"import asyncio, subprocess, sys, pytest\n{source}")
     return subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", f"tests.{plugin}", *options],
+        [sys.executable, "-m", "pytest", "-p", f"tests.plugins.{plugin}", *options],
         cwd=folder,
         env={"PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
         | environment,
