@@ -23,7 +23,8 @@ test test-scenarios test-postfix: WITHOUT += $(PLATFORM) $(INSTALLED)
 # What asks most of Kafka and PostgreSQL themselves.
 CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
   tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
-THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.effort tests) tests/local/test_demo_history.py
+THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.effort tests) \
+  tests/local/test_demo_history.py tests/faults/test_faults.py
 # Most tests wait for processes: it takes four workers to keep two cores busy.
 WORKERS ?= 4
 test: WORKERS = 3
@@ -64,7 +65,7 @@ up: $(RUNNABLE) ## Run everything here, until Ctrl-C; EMPTY=1 without the demons
 test: $(STAMP) ## Run the quick tests, or all those in TESTS=tests/sla; WORKERS=1 one after another
 	@GARANT_TEST_MAIL=$${GARANT_TEST_MAIL:-greenmail} $(BIN)/pytest -n $(WORKERS) --dist loadfile \
 	  $(if $(filter file,$(origin TESTS)),--suite quick) $(TESTS)
-	@echo "Nor were chart, connectors and packaging tested (make test-all), or a cluster (make test-cluster)."
+	@$(if $(filter file,$(origin TESTS)),echo "That also tests the chart and the connectors. On a cluster: make test-cluster")
 
 .PHONY: test-all
 test-all: $(STAMP) ## Run every test that this machine can, and name the others; SUITE=rest without the quick ones
@@ -76,7 +77,7 @@ test-scenarios: $(STAMP) ## Take whole installations through faults, upgrades, a
 	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m scenario $(TESTS)
 
 .PHONY: test-thorough
-test-thorough: $(STAMP) ## Run the tests that try random cases, with four times as many
+test-thorough: $(STAMP) ## Run the tests that take their number of random cases from tests/effort.py, with four times as many
 	GARANT_TEST_THOROUGH=1 $(BIN)/pytest -n $(WORKERS) --dist loadfile $(THOROUGH_TESTS)
 
 .PHONY: test-postfix

@@ -26,7 +26,6 @@ from shared.money import Amount, format_amount
 from shared.time import DAY, Instant
 from tests.billing.helper import RULES, Billing, billing_database, credit
 from tests.databases import SetClock
-from tests.effort import tries
 
 LIMITS = CreditLimits(Amount(1_000), Amount(1_500), RULES.zone)
 TOTALS = st.sampled_from([0, 1, 400, 600, 999, 1_000, 1_001, 2_500])
@@ -154,7 +153,7 @@ class Example(Billing):
             record_event(self.engine, SubscriptionCancelled(account, name, date(2025, 1, 1)), self.clock)
 
 
-@settings(deadline=None, max_examples=tries(15), suppress_health_check=[HealthCheck.too_slow])
+@settings(deadline=None, max_examples=15, suppress_health_check=[HealthCheck.too_slow])
 @given(steps=STEPS)
 def test_what_was_granted_is_deducted_open_or_held(engine: Engine, steps: list[tuple[Any, ...]]) -> None:
     example = Example(engine)

@@ -209,5 +209,5 @@ def test_removing_a_target_first_names_its_subscriptions(olga: Page, installatio
     expect(olga.get_by_role("listitem").filter(has_text="bank-1")).to_be_visible()
     assert find_accessibility_problems(olga) == []
     removed = garant("target", "remove", "ledger")
-    assert "removed: ledger" in removed.splitlines()
+    assert removed.startswith("removed: ledger\n")
     assert "bank-1" in removed  # on standard error

@@ -41,6 +41,8 @@ IMPORTED: Final = (
 """What the services that are started most often import, at the start or later."""
 CLOCK: Final = "GARANT_TEST_CLOCK"
 """Names the file that says by how many seconds the wall clock of a process is off; see `change_clock`."""
+ERRORS: Final = "GARANT_TEST_ERRORS"
+"""Names a file that gets the standard error of a process, instead of its log."""
 _READ_CLOCK_EVERY_S: Final = 0.05
 
 
@@ -191,12 +193,26 @@ def _make_clock_changeable() -> None:
     time.time_ns = lambda: nanoseconds() + round(offset() * 1_000_000_000)
 
 
+def _let_errors_go_elsewhere() -> None:
+    """Let a command write its standard error to the file that GARANT_TEST_ERRORS names."""
+    commands = importlib.import_module("cli.main")
+    run = commands.run
+
+    def run_with_own_errors() -> None:
+        if file := os.environ.pop(ERRORS, None):
+            os.dup2(os.open(file, os.O_WRONLY), 2)
+        run()
+
+    commands.run = run_with_own_errors
+
+
 def main() -> None:
     """Be the starting process: each line of standard input asks for a process."""
     _make_clock_changeable()
     for name in IMPORTED:
         importlib.import_module(name)
     importlib.import_module("services.console.screen").find_screens()
+    _let_errors_go_elsewhere()
     skip_version_pause()
     gc.freeze()
     os.environ.clear()  # a process has only the variables that it was started with

@@ -86,8 +86,8 @@ def mounted(test: T) -> T:
         if not isinstance(disk, NotMounted):
             test(*args, disk=disk, request=request, **arguments)
             return
-        unshare = "it may not mount there either" if _INSIDE in os.environ else _run(*_NAMESPACE, "true")
-        if unshare is not None:
+        assert _INSIDE not in os.environ, disk.why  # the outer test would take a skip for a pass
+        if (unshare := _run(*_NAMESPACE, "mount", "-t", "tmpfs", "tmpfs", str(disk.folder))) is not None:
             pytest.skip(_MISSING.format(mount=disk.why, unshare=unshare))
         command = (*_NAMESPACE, sys.executable, "-m", "pytest", request.node.nodeid)
         env = {**os.environ, _INSIDE: "1", "GARANT_TEST_MAIL": "greenmail"}  # Postfix needs a real root

@@ -62,6 +62,7 @@ def give_work_until_it_ends(process: GarantProcess, give_work: Callable[[], None
         time.sleep(0.3)
 
 
+@pytest.mark.needs("mount")
 @mounted
 def test_on_a_full_disk_a_token_is_made_whole_or_not_at_all(
     disk: SmallDisk, request: pytest.FixtureRequest, clean_environment: pytest.MonkeyPatch

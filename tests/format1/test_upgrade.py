@@ -6,7 +6,6 @@ The fixture gets older every day, so these tests state only what is true at any 
 from __future__ import annotations
 
 import json
-import re
 import sqlite3
 from contextlib import closing
 from email import message_from_bytes
@@ -125,8 +124,7 @@ def test_kafka_and_postgresql_are_converted_after_kills(old_kafka, kafka_setting
             with pytest.raises(TopicMismatch, match=f"only partly converted.*{COMMAND}"):
                 ensure_topics(new_kafka)
         garant = garant_in(environment)
-        printed = garant(*UPGRADE, "--json")
-        outcome, _ = json.JSONDecoder().raw_decode(printed, re.search("(?m)^{", printed).start())
+        outcome, _ = json.JSONDecoder().raw_decode(garant(*UPGRADE, "--json"))
         totals, before = (
             {one["what"]: one["after"] for one in outcome["totals"]},
             recorded_answers("postgresql"),

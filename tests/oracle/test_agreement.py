@@ -22,7 +22,7 @@ from tests.oracle.compare import (
 )
 from tests.oracle.random_calendars import compare_support_hours
 
-STEP = 1 if "GARANT_ORACLE_ALL" in os.environ else 1_000 // tries(100)
+STEP = 1 if "GARANT_ORACLE_ALL" in os.environ else 10
 
 
 @pytest.fixture(scope="module")
@@ -48,5 +48,7 @@ def test_product_and_model_agree(
 ) -> None:
     """On every emitted event, with its amounts and its journal position, and on open time to the minute."""
     compared = range(0, seeds, STEP)
+    if STEP > 1:
+        compared = compared[: max(10, tries(len(compared)))]
     differences = zip(compared, pool.map(compare, compared, chunksize=10), strict=True)
     assert {seed: difference for seed, difference in differences if difference} == {}

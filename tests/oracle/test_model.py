@@ -101,7 +101,7 @@ def test_random_histories_are_valid_and_the_same_every_time(
     found = set()
     for seed in seeds:
         lines = history(seed)
-        assert seed % 8 or lines == history(seed)
+        assert lines == history(seed)
         times = [line["recorded_at"] for line in lines]
         assert times == sorted(times)
         found |= {event["type"] for event in emitted_events(lines)}

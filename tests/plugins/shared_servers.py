@@ -56,13 +56,14 @@ def pytest_configure_node(node: Any) -> None:
 
 def _answer_requests(listener: Listener) -> None:
     while True:
-        with listener.accept() as worker:
+        # A worker hangs up when it overruns its deadline.
+        with suppress(ConnectionError, EOFError), listener.accept() as worker:
+            run = worker.recv()
             try:
-                answer = shared_server(worker.recv())
+                answer = shared_server(run)
             except Exception as error:
                 answer = RuntimeError(f"{type(error).__name__}: {error}")
-            with suppress(OSError):  # the worker has overrun its deadline
-                worker.send(answer)
+            worker.send(answer)
 
 
 def _ask_host(run: RunServer) -> str:

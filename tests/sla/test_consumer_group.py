@@ -74,7 +74,7 @@ async def test_an_instance_that_restarts_under_its_name_gets_its_partitions_back
     """Long before the session of the old one is over: without the name nobody would get them now."""
     dead, other = consumer(topics, "a"), consumer(topics, "b")
     await asyncio.gather(dead.start(), other.start())
-    while not len(dead.assignment()) == len(other.assignment()) == 6:
+    while not len(dead.assignment()) == len(other.assignment()) == topics.target_partitions // 2:
         await asyncio.gather(*[each.getmany(timeout_ms=50) for each in (dead, other)])
     owned, others = dead.assignment(), other.assignment()
     await dead.stop()  # a member with a name does not say that it leaves

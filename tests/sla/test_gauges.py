@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from hashlib import sha256
 
+import pytest
 from prometheus_client import REGISTRY
 
 from cli.publish import publish_events
@@ -15,6 +16,11 @@ from shared.time import DAY, MINUTE, Instant
 from shared.topics import JOURNAL
 from tests.sla.probe_story import T0, UptimeStory, declared
 from tests.sla.service import sla_service
+
+
+@pytest.fixture
+def partitions():
+    return {}
 
 
 def gauge(name: str, **labels: object) -> float | None:

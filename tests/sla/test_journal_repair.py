@@ -6,6 +6,7 @@ import asyncio
 import json
 from functools import partial
 
+import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
 
@@ -43,6 +44,11 @@ from tests.sla.test_other_producers import (
 )
 
 OWN = own_partition("A-1")
+
+
+@pytest.fixture
+def partitions():
+    return {}
 
 
 def compare(settings, settled_ms=None):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from datetime import date
 
+import pytest
 from msgspec.structs import replace
 
 from cli.publish import publish_events
@@ -37,6 +38,11 @@ from tests.sla.service import (
     subscription,
     values,
 )
+
+
+@pytest.fixture
+def partitions():
+    return {}
 
 
 def started(account):

@@ -85,9 +85,8 @@ async def test_an_unreadable_record_is_reported_once_also_after_a_restart(topics
     unknown = b'{"type":"Unknown"}'
     async with sla_service(topics) as service:
         produce(topics, (TERMS_EVENTS, unknown, None), (TICKET_EVENTS, unknown, None))
-        await service.until(
-            lambda: len(set(values(topics, REJECTED))) == 7
-        )  # terms: in each of six partitions
+        expected = topics.account_partitions + 1  # terms are rejected in each partition
+        await service.until(lambda: len(set(values(topics, REJECTED))) == expected)
     assert len(values(topics, DEAD_LETTERS)) == 2
     assert published(topics) == replayed(topics)
 
