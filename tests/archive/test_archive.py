@@ -142,6 +142,7 @@ def files_of(archive: str, topic: Topic) -> list[str]:
     return sorted(path.rpartition("/")[2] for path in paths)
 
 
+@pytest.mark.smoke
 def test_restored_records_are_the_same_to_the_last_byte_and_millisecond(
     topics: KafkaSettings, other: Callable[[], KafkaSettings], garant: Garant, archive: str
 ) -> None:

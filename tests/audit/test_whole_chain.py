@@ -102,6 +102,7 @@ def damage(billing, *statements):
             connection.execute(text(statement))
 
 
+@pytest.mark.smoke
 @pytest.mark.usefixtures("credited")
 def test_it_says_what_it_compared_and_unpublished_events_are_no_difference(billing, publish) -> None:
     assert "0 events on billing.credits, and 3 on their way, with 3 ledger entries" in verify().stderr

@@ -5,7 +5,6 @@ from __future__ import annotations
 from datetime import date, timedelta
 from random import Random
 
-import pytest
 from msgspec.structs import replace
 
 from services.billing.credit_balances import CreditBalance
@@ -59,7 +58,6 @@ def random_draft(random: Random) -> tuple[InvoiceDraft, int]:
     return draft(credits), draft([]).total
 
 
-@pytest.mark.slow
 def test_lines_vat_and_total_agree_on_random_invoices() -> None:
     random = Random(17)
     for _ in range(tries(INVOICES)):

@@ -22,6 +22,8 @@ from tests.status.test_service import TOKEN, StatusPage
 from tests.status.test_targets import ask, publish
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.smoke
+
 
 @pytest.fixture
 def page(topics: KafkaSettings, tmp_path: Path) -> Iterator[StatusPage]:

@@ -38,6 +38,8 @@ from tests.status.projected_page import ProjectedPage
 from tests.status.test_service import TOKEN, StatusPage
 from tests.waiting import eventually, until
 
+pytestmark = pytest.mark.smoke
+
 SHOP = {
     "name": "Webshop Müller",
     "host": "shop.example.ch",

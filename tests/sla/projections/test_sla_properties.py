@@ -7,7 +7,6 @@ from random import Random
 from typing import Any
 
 import msgspec
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
@@ -59,7 +58,6 @@ def last_months(emitted: list[EmittedEvent]) -> dict[tuple[str, str], MonthClose
     }
 
 
-@pytest.mark.slow
 @given(any_history, st.data())
 @FEW
 def test_a_prefix_saved_and_read_then_the_rest_is_the_whole(lines: list[Line], data: st.DataObject) -> None:
@@ -76,7 +74,6 @@ def test_a_prefix_saved_and_read_then_the_rest_is_the_whole(lines: list[Line], d
     assert rest.projection.next_due == whole.projection.next_due
 
 
-@pytest.mark.slow
 @given(any_history, st.randoms(use_true_random=False))
 @FEW
 def test_repeated_events_change_nothing(lines: list[Line], random: Random) -> None:
@@ -96,7 +93,6 @@ def without_position(event: EmittedEvent) -> EmittedEvent:
     return replace(event, source=None) if isinstance(event, events.EventRejected) else event
 
 
-@pytest.mark.slow
 @given(SEEDS.map(history).map(lines_of), st.randoms(use_true_random=False))
 @FEW
 def test_events_in_any_order_give_the_same_totals(lines: list[Line], random: Random) -> None:
@@ -125,7 +121,6 @@ def test_events_in_any_order_give_the_same_totals(lines: list[Line], random: Ran
     assert last_months(at_once.emitted) == last_months(as_it_came.emitted)
 
 
-@pytest.mark.slow
 @given(SEEDS.map(plan_history).map(lines_of), st.randoms(use_true_random=False))
 @FEW
 def test_events_in_any_order_give_the_same_totals_on_any_plan_in_any_zone(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import structs
@@ -238,7 +237,6 @@ def test_any_interleaving_of_the_locations_gives_the_same_events(
     assert emitted[0] == emitted[1]
 
 
-@pytest.mark.slow
 @FEW
 @given(spools(), st.data())
 def test_repeated_records_change_nothing(
