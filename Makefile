@@ -27,8 +27,8 @@ THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.effort tests) \
   tests/local/test_demo_history.py tests/faults/test_faults.py
 # Most tests wait for processes: it takes four workers to keep two cores busy.
 WORKERS ?= 4
-test: WORKERS = 3
-test-scenarios test-postfix test-containers test-platform: WORKERS = 2
+test test-scenarios: WORKERS = 3
+test-postfix test-containers test-platform: WORKERS = 2
 
 .PHONY: help
 help: ## Say what can be made
