@@ -12,6 +12,10 @@ from importlib.metadata import distributions
 from itertools import product
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.slow  # `make check` runs these, too
+
 ROOT = Path(__file__).resolve().parents[1]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 RUNTIME = PROJECT["project"]["dependencies"]

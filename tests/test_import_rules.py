@@ -16,6 +16,8 @@ from shared.kafka_permissions import ACCESS
 from shared.topics import TOPICS
 from tests.source_files import Source, module, read_product, read_source, sources
 
+pytestmark = pytest.mark.slow  # `make check` runs these, too
+
 PROJECTIONS = "services/sla/projections"
 PURE_SHARED = (
     *("shared/events", "shared/calendar.py", "shared/codec.py", "shared/money.py", "shared/target_lists.py"),

@@ -19,6 +19,8 @@ import pytest
 
 from tests.source_files import PACKAGES, ROOT, Source, read_product
 
+pytestmark = pytest.mark.slow  # `make check` runs these, too
+
 
 class Use(NamedTuple):
     """The `names` that a file uses, the library's `code` behind them, and the `tests` that run them."""
