@@ -23,8 +23,6 @@ unix_socket_directories = '{folder}'
 fsync = off
 full_page_writes = off
 max_wal_size = 128MB
-# Without statistics, the planner takes a new database for a large one, and would compile its queries.
-jit = off
 """
 
 

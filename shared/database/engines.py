@@ -107,7 +107,11 @@ def _postgres_engine(parsed: URL, **options: Any) -> Engine:
 def _postgres_connected(connection: Any, _record: object) -> None:
     if connection.execute("SELECT pg_backend_pid()").fetchone()[0] != connection.info.backend_pid:
         connection.prepare_threshold = None  # see `is_pooled`
-    connection.rollback()
+    else:
+        # The planner takes tables without statistics for large ones, and compiles queries of milliseconds for
+        # seconds. Behind a pooler, the setting would pass to other programs.
+        connection.execute("SET jit = off")
+    connection.commit()
 
 
 def _make_private(path: Path, config: DatabaseConfig) -> None:

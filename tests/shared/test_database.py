@@ -37,7 +37,7 @@ from shared.database import (
     upsert,
     write_transaction,
 )
-from tests.databases import KINDS, empty_url, migrated_database
+from tests.databases import KINDS, empty_url, migrated_database, postgres
 
 stock = Table(
     "stock",
@@ -131,6 +131,14 @@ def test_instances_that_start_together_migrate_once(kind: str, tmp_path: Path) -
 
 
 @pytest.mark.slow
+@pytest.mark.needs("postgresql")
+def test_postgresql_compiles_no_query() -> None:
+    engine = open_engine(postgres(), BILLING_DATABASE)
+    with engine.connect() as connection:
+        assert connection.exec_driver_sql("SHOW jit").scalar() == "off"
+    engine.dispose()
+
+
 def test_a_server_whose_machine_is_gone_is_given_up() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:  # accepts the connection and never answers
         port = silent.getsockname()[1]
