@@ -22,6 +22,7 @@ _DISABLED_FEATURES = (
 )
 _BROWSER_OPTIONS = (
     *("--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"),
+    "--js-flags=--max-opt=1",  # no page lives long enough for optimizing its scripts to pay
     f"--disable-features={','.join(_DISABLED_FEATURES)}",
 )
 

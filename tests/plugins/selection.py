@@ -36,7 +36,7 @@ _MARKERS = (
     "smoke: runs in make test, although it uses Kafka or a mail server",
     "mail: uses a mail server; set from its fixtures",
 )
-_BROWSERS = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
+_BROWSERS = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
 _MISSING = "this machine lacks "
 _NAMES = {"browser": "Chromium", "postgresql": "PostgreSQL", "initdb": "an installed PostgreSQL"}
 _run = {"suite": "all"}

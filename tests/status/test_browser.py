@@ -53,6 +53,17 @@ def test_every_page_is_accessible(browser: Browser, served: str) -> None:
     page.close()
 
 
+def test_every_detail_opens_by_mouse(browser: Browser, served: str) -> None:
+    page = browser.new_page(reduced_motion="reduce")
+    for kind in ("front", "component"):
+        page.goto(f"{served}/{KINDS[kind].format('en')}")
+        for summary in page.locator("details:not([open]) > summary").element_handles():
+            summary.click()
+        expect(page.locator("details[open]").first).to_be_visible()
+        expect(page.locator("details:not([open])")).to_have_count(0)
+    page.close()
+
+
 def test_the_accessibility_check_finds_what_was_added_since_its_last_run(
     browser: Browser, served: str
 ) -> None:
