@@ -44,10 +44,10 @@ settings.register_profile(
 )
 settings.load_profile("busy machine")
 
-if worker := os.environ.get("PYTEST_XDIST_WORKER"):  # no two of them choose the same port
-    _share = (ports.HIGHEST - ports.LOWEST) // int(os.environ["PYTEST_XDIST_WORKER_COUNT"])
-    ports.LOWEST += int(worker.removeprefix("gw")) * _share
-    ports.HIGHEST = ports.LOWEST + _share
+# A port is chosen long before it is opened. Meanwhile neither another worker may take it, nor a `garant up`.
+_worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw-1").removeprefix("gw"))
+ports.LOWEST = ports.HIGHEST + (_worker + 1) % 9 * 1_500
+ports.HIGHEST = ports.LOWEST + 1_500
 
 _console = Console(file=sys.__stderr__)
 
@@ -80,21 +80,16 @@ def kafka(kafka_broker: str, request: pytest.FixtureRequest) -> Iterator[str]:
 
 
 @pytest.fixture
-def partitions() -> Mapping[str, str]:
-    """How many partitions the topics of `kafka_settings` have. Override it with {} for the defaults."""
-    return FEW_PARTITIONS
-
-
-@pytest.fixture
 def kafka_settings(
-    kafka: str, partitions: Mapping[str, str], monkeypatch: pytest.MonkeyPatch
+    kafka: str, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> KafkaSettings:
     """Settings of an installation of its own on the shared broker: every topic and group has a prefix that
     no other test has. The environment says the same, for processes that the test starts."""
     monkeypatch.setenv("GARANT_KAFKA_BOOTSTRAP", kafka)
     monkeypatch.setenv("GARANT_KAFKA_PREFIX", new_prefix())
-    for name, count in partitions.items():
-        monkeypatch.setenv(name, count)
+    if not request.node.get_closest_marker("default_partitions"):
+        for name, count in FEW_PARTITIONS.items():
+            monkeypatch.setenv(name, count)
     return KafkaSettings()
 
 

@@ -17,7 +17,7 @@ from cli.local.empty.installation import own_file
 from cli.local.ports import free_port, port_taken
 from cli.local.run_state import read_run
 from tests.broker import FEW_PARTITIONS
-from tests.faults.garant_processes import ERRORS, process_starter
+from tests.faults.garant_processes import process_starter
 from tests.waiting import WITHIN_S, eventually
 
 GARANT = str(Path(sys.executable).with_name("garant"))
@@ -75,7 +75,7 @@ def _run(program: str, arguments: Sequence[str], environment: Mapping[str, str])
         done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=2 * WITHIN_S)
         return done.returncode, done.stdout + done.stderr
     with NamedTemporaryFile("r") as output, NamedTemporaryFile("r") as errors:
-        process = process_starter().start(arguments, {**environment, ERRORS: errors.name}, Path(output.name))
+        process = process_starter().start(arguments, environment, Path(output.name), Path(errors.name))
         try:
             return process.wait(2 * WITHIN_S), output.read() + errors.read()
         finally:

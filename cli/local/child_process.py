@@ -21,8 +21,11 @@ class ForkedProcess:
     """A `garant` command in a process that is forked from this one. It starts at once, and shares the memory
     of imported modules. This process must have no other threads."""
 
-    def __init__(self, arguments: Sequence[str], env: Mapping[str, str], log: Path) -> None:
-        """`env` is added to the environment; output is appended to `log`."""
+    def __init__(
+        self, arguments: Sequence[str], env: Mapping[str, str], log: Path, errors: Path | None = None
+    ) -> None:
+        """`env` is added to the environment. Output is appended to `log`, and so is standard error unless
+        `errors` names another file."""
         tie = ends_with_starter()
         self._status: int | None = None
         self.pid = os.fork()
@@ -30,7 +33,7 @@ class ForkedProcess:
             status = 1
             try:
                 tie()
-                status = _run_garant(arguments, env, log)
+                status = _run_garant(arguments, env, log, errors or log)
             finally:
                 os._exit(status)
 
@@ -63,15 +66,14 @@ class ForkedProcess:
                 os.kill(self.pid, number)
 
 
-def _run_garant(arguments: Sequence[str], env: Mapping[str, str], log: Path) -> int:
+def _run_garant(arguments: Sequence[str], env: Mapping[str, str], log: Path, errors: Path) -> int:
     """Runs the command in this process, and returns its exit status."""
     os.setsid()  # Ctrl-C only reaches the starter, which stops its children in order
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    os.dup2(output, 1)
-    os.dup2(output, 2)
+    for number, file in ((1, log), (2, errors)):
+        os.dup2(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), number)
     os.closerange(3, 1024)  # files of the starter, above all its lock
     if _libc is not None:
         _libc.prctl(_PR_SET_NAME, f"garant {arguments[-1]}".encode())

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Final
 
 HOST = "127.0.0.1"
-LOWEST, HIGHEST = 10_000, 28_000
-"""The default ports of `garant up` are above these."""
+LOWEST, HIGHEST = 10_000, 14_000
+"""The ports of tests, and the default ports of `garant up`, are above these."""
 _CLIENT_PORTS: Final = Path("/proc/sys/net/ipv4/ip_local_port_range")
 _used: set[int] = set()
 _lock = threading.Lock()

@@ -41,8 +41,6 @@ IMPORTED: Final = (
 """What the services that are started most often import, at the start or later."""
 CLOCK: Final = "GARANT_TEST_CLOCK"
 """Names the file that says by how many seconds the wall clock of a process is off; see `change_clock`."""
-ERRORS: Final = "GARANT_TEST_ERRORS"
-"""Names a file that gets the standard error of a process, instead of its log."""
 _READ_CLOCK_EVERY_S: Final = 0.05
 
 
@@ -99,11 +97,14 @@ class Starter:
             self._process.kill()
             self._listener.join(5)
 
-    def start(self, arguments: Sequence[str], environment: Mapping[str, str], log: Path) -> GarantProcess:
+    def start(
+        self, arguments: Sequence[str], environment: Mapping[str, str], log: Path, errors: Path | None = None
+    ) -> GarantProcess:
         """Run `garant ARGUMENTS` with `environment` as its whole environment. Its output is appended to
-        `log`."""
+        `log`, and so is standard error unless `errors` names another file."""
         log.touch()
-        request = json.dumps([list(arguments), dict(environment), str(log), str(Path.cwd())])
+        files = [str(log), str(errors or log)]
+        request = json.dumps([list(arguments), dict(environment), str(Path.cwd()), *files])
         assert self._process.stdin is not None
         with self._lock:
             self._has_started.clear()
@@ -193,26 +194,12 @@ def _make_clock_changeable() -> None:
     time.time_ns = lambda: nanoseconds() + round(offset() * 1_000_000_000)
 
 
-def _let_errors_go_elsewhere() -> None:
-    """Let a command write its standard error to the file that GARANT_TEST_ERRORS names."""
-    commands = importlib.import_module("cli.main")
-    run = commands.run
-
-    def run_with_own_errors() -> None:
-        if file := os.environ.pop(ERRORS, None):
-            os.dup2(os.open(file, os.O_WRONLY), 2)
-        run()
-
-    commands.run = run_with_own_errors
-
-
 def main() -> None:
     """Be the starting process: each line of standard input asks for a process."""
     _make_clock_changeable()
     for name in IMPORTED:
         importlib.import_module(name)
     importlib.import_module("services.console.screen").find_screens()
-    _let_errors_go_elsewhere()
     skip_version_pause()
     gc.freeze()
     os.environ.clear()  # a process has only the variables that it was started with
@@ -223,9 +210,9 @@ def main() -> None:
             if not (data := os.read(0, 65_536)):
                 return
             *lines, incomplete = (incomplete + data).split(b"\n")
-            for arguments, environment, log, folder in map(json.loads, lines):
+            for arguments, environment, folder, *files in map(json.loads, lines):
                 os.chdir(folder)
-                running.append(ForkedProcess(arguments, environment, Path(log)))
+                running.append(ForkedProcess(arguments, environment, *map(Path, files)))
                 print(running[-1].pid, flush=True)  # noqa: T201
         for process in list(running):
             if (status := process.poll()) is not None:

@@ -12,8 +12,7 @@ from rich.console import Console
 
 from cli.local.local_kafka import LocalKafka, fetch_kafka, start_local_kafka
 from cli.local.ports import HOST, free_port
-from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
+from tests.broker import FEW_PARTITIONS
 from tests.faults.broker_proxy import BrokerProxy
 from tests.faults.garant_processes import (
     CLOCK,
@@ -92,7 +91,7 @@ class LocalInstallation:
 
     def __init__(self, home: Path, disk: SmallDisk | None = None, *, is_long: bool = True) -> None:
         self.home, self.disk = home, disk
-        self._partitions = {} if is_long else {"target_partitions": len(SLA), "account_partitions": len(SLA)}
+        self._partitions = {} if is_long else FEW_PARTITIONS
         self.instances: dict[str, Instance] = {}
         self._clock = home / "clock"
         self._clock_offset_s = 0.0
@@ -105,7 +104,7 @@ class LocalInstallation:
         self.proxy = BrokerProxy(self._ports["behind_proxy"])
         self.start_broker()
         self.database = PostgresServer()
-        ensure_topics(KafkaSettings(bootstrap=self.bootstrap, wait_s=60, **self._partitions))
+        self.run_garant("platform", "topics", "apply")
         for name in (*SLA, *BILLING):
             (self.home / name).mkdir()
             self.instances[name] = Instance(name, self.home, self._settings(name))
@@ -116,7 +115,7 @@ class LocalInstallation:
         port = self.proxy.port if name == SLA[-1] else self._ports["broker"]
         return {
             "GARANT_KAFKA_BOOTSTRAP": f"{HOST}:{port}",
-            **{f"GARANT_KAFKA_{name.upper()}": str(count) for name, count in self._partitions.items()},
+            **self._partitions,
             "GARANT_KAFKA_WAIT_S": "600",
             "GARANT_KAFKA_SESSION_S": f"{SESSION_S if name in SLA else SESSION_S / 2:g}",
             "GARANT_SLA_INSTANCE": name if name == SLA[0] else "",  # Kafka has to give up the others first

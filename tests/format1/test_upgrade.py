@@ -31,14 +31,9 @@ from tests.upgrade.installation import in_environment
 from tests.upgrade.releases import database_settings, empty_databases
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.usefixtures("clean_environment")
+pytestmark = [pytest.mark.usefixtures("clean_environment"), pytest.mark.default_partitions]
 COMMAND = "garant platform upgrade"
 UPGRADE = ("platform", "upgrade")
-
-
-@pytest.fixture
-def partitions():
-    return {}
 
 
 def contents(folder: Path) -> dict[Path, bytes]:

@@ -22,7 +22,11 @@ from tests.oracle.compare import (
 )
 from tests.oracle.random_calendars import compare_support_hours
 
-STEP = 1 if "GARANT_ORACLE_ALL" in os.environ else 10
+
+def choose_seeds(count: int) -> range:
+    if "GARANT_ORACLE_ALL" in os.environ:
+        return range(count)
+    return range(0, count, 10)[: max(10, tries(count // 10))]
 
 
 @pytest.fixture(scope="module")
@@ -47,8 +51,6 @@ def test_product_and_model_agree(
     pool: ProcessPoolExecutor, compare: Callable[[int], str | None], seeds: int
 ) -> None:
     """On every emitted event, with its amounts and its journal position, and on open time to the minute."""
-    compared = range(0, seeds, STEP)
-    if STEP > 1:
-        compared = compared[: max(10, tries(len(compared)))]
+    compared = choose_seeds(seeds)
     differences = zip(compared, pool.map(compare, compared, chunksize=10), strict=True)
     assert {seed: difference for seed, difference in differences if difference} == {}

@@ -34,9 +34,16 @@ _MARKERS = (
     "slow: takes seconds of processor time, so it is left to make test-all",
     "scenario: takes a whole installation through a long story: make test-scenarios",
     "smoke: runs in make test, although it uses Kafka or a mail server",
+    "default_partitions: its topics have as many partitions as a real installation's, not just a few",
     "mail: uses a mail server; set from its fixtures",
 )
-_BROWSERS = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
+_BROWSERS = (
+    "chromium-headless-shell",
+    "chromium",
+    "chromium-browser",
+    "google-chrome",
+    "google-chrome-stable",
+)
 _MISSING = "this machine lacks "
 _NAMES = {"browser": "Chromium", "postgresql": "PostgreSQL", "initdb": "an installed PostgreSQL"}
 _run = {"suite": "all"}

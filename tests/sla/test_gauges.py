@@ -17,10 +17,7 @@ from shared.topics import JOURNAL
 from tests.sla.probe_story import T0, UptimeStory, declared
 from tests.sla.service import sla_service
 
-
-@pytest.fixture
-def partitions():
-    return {}
+pytestmark = pytest.mark.default_partitions
 
 
 def gauge(name: str, **labels: object) -> float | None:

@@ -43,12 +43,9 @@ from tests.sla.test_other_producers import (
     write_as_0_1_0,
 )
 
+pytestmark = pytest.mark.default_partitions
+
 OWN = own_partition("A-1")
-
-
-@pytest.fixture
-def partitions():
-    return {}
 
 
 def compare(settings, settled_ms=None):

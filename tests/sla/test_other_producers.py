@@ -39,10 +39,7 @@ from tests.sla.service import (
     values,
 )
 
-
-@pytest.fixture
-def partitions():
-    return {}
+pytestmark = pytest.mark.default_partitions
 
 
 def started(account):

@@ -34,18 +34,17 @@ from tests.upgrade.story import WAIVED_RISE
 from tests.upgrade.surface import api_routes, find_breaks, gather
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.usefixtures("clean_environment"), pytest.mark.parametrize("release", RELEASES)]
+pytestmark = [
+    pytest.mark.usefixtures("clean_environment"),
+    pytest.mark.parametrize("release", RELEASES),
+    pytest.mark.default_partitions,
+]
 
 _SETTINGS = {
     "GARANT_DEMO_HISTORY": "on",  # for the seller of the story's invoices
     "GARANT_BILLING_ISSUE_INVOICES": "false",  # so that the test sees first what the release has left
 }
 _ISSUING = {"GARANT_BILLING_ISSUE_INVOICES": "true", "GARANT_BILLING_ISSUE_EVERY_S": "0.5"}
-
-
-@pytest.fixture
-def partitions():
-    return {}
 
 
 @pytest.mark.scenario
