@@ -130,7 +130,6 @@ def test_instances_that_start_together_migrate_once(kind: str, tmp_path: Path) -
             engine.dispose()
 
 
-@pytest.mark.slow
 @pytest.mark.needs("postgresql")
 def test_postgresql_compiles_no_query() -> None:
     engine = open_engine(postgres(), BILLING_DATABASE)
@@ -139,6 +138,7 @@ def test_postgresql_compiles_no_query() -> None:
     engine.dispose()
 
 
+@pytest.mark.slow
 def test_a_server_whose_machine_is_gone_is_given_up() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:  # accepts the connection and never answers
         port = silent.getsockname()[1]
