@@ -6,7 +6,6 @@ import gc
 import shutil
 import sys
 import uuid
-import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
@@ -74,8 +73,8 @@ def running_broker(
 
 
 @contextmanager
-def report_open_clients(bootstrap: str, file: str) -> Iterator[None]:
-    """Names `file` if the block leaves this process with a new connection to the broker."""
+def refuse_open_clients(bootstrap: str) -> Iterator[None]:
+    """Fails if the block leaves this process with a new connection to the broker."""
     port = int(bootstrap.rpartition(":")[2])
 
     def list_connections() -> set[tuple[str, int]]:
@@ -92,7 +91,7 @@ def report_open_clients(bootstrap: str, file: str) -> Iterator[None]:
     try:
         eventually(are_closed, 10)
     except AssertionError:
-        warnings.warn(f"a test of {file} has not closed its Kafka client", stacklevel=1)
+        raise AssertionError("a test of this file has not closed its Kafka client") from None
 
 
 def delete_topics(settings: KafkaSettings) -> None:

@@ -24,7 +24,7 @@ from tests.broker import (
     broker_for_tests,
     delete_topics,
     new_prefix,
-    report_open_clients,
+    refuse_open_clients,
 )
 from tests.mail.relay import Relay
 from tests.mail.servers import MailServer, mail_server
@@ -71,10 +71,10 @@ def kafka_broker() -> str:
 
 
 @pytest.fixture(scope="module")
-def kafka(kafka_broker: str, request: pytest.FixtureRequest) -> Iterator[str]:
-    """The address of that broker. After the module, open clients are reported, and the topics with a
+def kafka(kafka_broker: str) -> Iterator[str]:
+    """The address of that broker. After the module no client may be open, and the topics with a
     `new_prefix` are deleted."""
-    with report_open_clients(kafka_broker, request.node.nodeid):
+    with refuse_open_clients(kafka_broker):
         yield kafka_broker
     delete_topics(KafkaSettings(bootstrap=kafka_broker, prefix=OUR_PREFIXES))
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import json
 
+import pytest
+
 from cli.publish import publish_events
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
@@ -25,6 +27,7 @@ def report(kafka, state):
     asyncio.run(publish_events(kafka, [TargetStateChanged("private-db", now, state, now, because)], "/test"))
 
 
+@pytest.mark.smoke
 def test_staff_are_alerted_of_what_happened_while_the_service_was_stopped(
     topics, start, receiver, tmp_path, monkeypatch
 ):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -18,7 +19,9 @@ from cli.local.ports import HOST, accepts, free_port
 from cli.local.run_state import AlreadyRuns, Run, lock_home, read_run, write_run
 from cli.local.supervisor import Program, Supervisor, last_line
 from shared.health import PortTaken
-from tests.waiting import eventually
+from tests.commands.helper import garant
+from tests.commands.helper import run as run_command
+from tests.waiting import WITHIN_S, eventually
 
 SERVICE = """
 import http.server, pathlib, signal, sys
@@ -153,6 +156,31 @@ def test_a_folder_has_one_run_and_others_can_read_it(tmp_path: Path) -> None:
             raise AssertionError("two runs on one folder")
         assert read_run(tmp_path) == run
     assert read_run(tmp_path) is None
+
+
+def test_ps_asks_each_program_and_down_ends_the_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path))
+    code = (
+        "import os, sys, time\n"
+        "from pathlib import Path\n"
+        "from cli.local.run_state import Component, Run, lock_home, write_run\n"
+        "home, gone = Path(sys.argv[1]), Component('sla', 1, 'ready', 0, sys.argv[2], (), 'sla.log')\n"
+        "with lock_home(home):\n"
+        "    write_run(home, Run(os.getpid(), '127.0.0.1:9', (gone,)))\n"
+        "    time.sleep(600)\n"
+    )
+    with subprocess.Popen([sys.executable, "-c", code, tmp_path, f"http://{HOST}:{free_port()}/ready"]) as up:
+        try:
+            eventually(lambda: read_run(tmp_path))
+            shown = run_command("ps")
+            assert shown.exit_code == 1
+            assert re.search(r"sla +1 +no answer", shown.stdout)
+            assert garant("down") == "stopped\n"
+            assert up.wait(WITHIN_S) == -signal.SIGTERM
+        finally:
+            up.kill()
+    assert "not running" in run_command("ps").stdout
+    assert "not running" in garant("down")
 
 
 def test_the_last_line_of_a_log_is_the_last_that_is_not_empty(tmp_path: Path) -> None:

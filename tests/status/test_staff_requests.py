@@ -137,10 +137,10 @@ async def test_terms_are_shown_as_the_journal_judges_them(topics, start, tmp_pat
         return [(one["version"], one["state"], one["verdict"]) for one in versions if one["effective_on"]]
 
     # An earlier attempt would be invisible behind an open transaction.
-    producer = open_producer(topics, transactional=True)
-    written = send(producer, topics.topic(TERMS_EVENTS), [Raw(b"{}")])
-    assert "a transaction open" in ask(page, "POST", "/terms", terms()).json()["detail"]
-    producer.abort_transaction(WITHIN_S)
+    with open_producer(topics, transactional=True) as producer:
+        written = send(producer, topics.topic(TERMS_EVENTS), [Raw(b"{}")])
+        assert "a transaction open" in ask(page, "POST", "/terms", terms()).json()["detail"]
+        producer.abort_transaction(WITHIN_S)
     wait_for_markers(topics, TERMS_EVENTS, written)
 
     for body in (terms("first", "2020-01-01"), terms("late", tomorrow)):
