@@ -32,6 +32,10 @@ POLICY = (
 class _Handler(SimpleHTTPRequestHandler):
     """The files of a folder under the policy that the service sends."""
 
+    def do_GET(self) -> None:
+        del self.headers["If-Modified-Since"]  # it counts whole seconds, and a test writes twice in one
+        super().do_GET()
+
     def end_headers(self) -> None:
         self.send_header("Content-Security-Policy", POLICY)
         super().end_headers()
