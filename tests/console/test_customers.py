@@ -17,6 +17,9 @@ from services.console.staff_request import NOTICE_COOKIE
 from services.support.api import build_api
 from services.support.settings import SupportSettings
 from shared.api_client import BILLING, SUPPORT
+from shared.calendar import local_date
+from shared.clock import wall_clock
+from shared.terms import BUILT_IN
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems, signed_in
@@ -25,7 +28,10 @@ from tests.databases import SetClock
 from tests.support.helper import ANNA, FRIDAY, add_customers, store_email, support_database
 from tests.waiting import eventually
 
-TODAY = date.today()  # noqa: DTZ011 the forms suggest local dates, too
+
+def today() -> date:
+    """The vendor's date, which the forms suggest; this machine's may be another."""
+    return local_date(wall_clock(), BUILT_IN.zone)
 
 
 @pytest.fixture
@@ -54,7 +60,7 @@ def start_subscription(in_days: int = 0) -> str:
     """A customer of its own, whose id is that of its subscription, too."""
     id = f"customer-{secrets.token_hex(4)}"
     body = {"account": id, "subscription": id, "deployment": "cloud", "targets": [], "price": "1200.00"}
-    starts_on = str(TODAY + timedelta(days=in_days))
+    starts_on = str(today() + timedelta(days=in_days))
     BILLING.post("/subscriptions", {**body, "term": "year", "starts_on": starts_on, "language": "de"})
     return id
 
@@ -159,13 +165,13 @@ def test_an_abandoned_change_leaves_nothing_behind(page: Page) -> None:
 
 def test_what_is_so_today_may_be_so_from_an_earlier_day_on(page: Page) -> None:
     id = start_subscription(in_days=-60)
-    BILLING.post(f"/subscriptions/{id}/changes", {"price": "1500.00", "effective_on": str(TODAY)})
+    BILLING.post(f"/subscriptions/{id}/changes", {"price": "1500.00", "effective_on": str(today())})
     page.goto(f"/customers/subscriptions/{id}/change")
-    page.get_by_label("Effective date").fill(str(TODAY - timedelta(days=30)))
+    page.get_by_label("Effective date").fill(str(today() - timedelta(days=30)))
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_text("Subscription updated.")).to_be_visible()
     prices = [
-        BILLING.get(f"/subscriptions/{id}", on=str(TODAY - timedelta(days=n)))["price"] for n in (31, 30)
+        BILLING.get(f"/subscriptions/{id}", on=str(today() - timedelta(days=n)))["price"] for n in (31, 30)
     ]
     assert prices == ["1200.00", "1500.00"]
 
@@ -173,15 +179,15 @@ def test_what_is_so_today_may_be_so_from_an_earlier_day_on(page: Page) -> None:
 def test_a_change_from_another_day_on_leaves_the_price_of_that_day(page: Page) -> None:
     id = start_subscription(in_days=-60)
     for price, days in (("1500.00", -10), ("2000.00", 10)):
-        change = {"price": price, "effective_on": str(TODAY + timedelta(days=days))}
+        change = {"price": price, "effective_on": str(today() + timedelta(days=days))}
         BILLING.post(f"/subscriptions/{id}/changes", change)
     for deployment, days in (("on-premises", -30), ("cloud", 30)):
         page.goto(f"/customers/subscriptions/{id}/change")
         page.get_by_label("Deployment").select_option(deployment)
-        page.get_by_label("Effective date").fill(str(TODAY + timedelta(days=days)))
+        page.get_by_label("Effective date").fill(str(today() + timedelta(days=days)))
         page.get_by_role("button", name="Save").click()
         expect(page.get_by_text("Subscription updated.")).to_be_visible()
-    shown = [BILLING.get(f"/subscriptions/{id}", on=str(TODAY + timedelta(days=n))) for n in (-30, 0, 30)]
+    shown = [BILLING.get(f"/subscriptions/{id}", on=str(today() + timedelta(days=n))) for n in (-30, 0, 30)]
     assert [(one["price"], one["deployment"]) for one in shown] == [
         *(("1200.00", "on-premises"), ("1500.00", "on-premises"), ("2000.00", "cloud"))
     ]
@@ -192,7 +198,7 @@ def test_who_changes_what_somebody_else_has_changed_is_told(page: Page) -> None:
     page.goto(f"/customers/{id}")
     page.get_by_role("link", name="Edit", exact=True).click()
     colleague = BILLING._replace(author="anna")
-    colleague.post(f"/subscriptions/{id}/cancellation", {"ends_on": str(TODAY + timedelta(days=90))})
+    colleague.post(f"/subscriptions/{id}/cancellation", {"ends_on": str(today() + timedelta(days=90))})
     page.get_by_label("Price").fill("1500")
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_text("Anna updated this subscription")).to_be_visible()
@@ -322,10 +328,10 @@ def test_an_unclear_price_and_an_unknown_target_are_questioned(page: Page) -> No
     page.locator("#field-price").fill("10000")
     send(page)
     expect(page.locator("#field-price-error")).to_contain_text("from CHF 1,000.00 to CHF 10,000.00")
-    page.locator("#field-effective_on").fill(str(TODAY))
+    page.locator("#field-effective_on").fill(str(today()))
     page.get_by_label("10,000.00 is correct").check()
     send(page)
-    changed = BILLING.get(f"/subscriptions/{id}", on=str(TODAY + timedelta(days=1)))
+    changed = BILLING.get(f"/subscriptions/{id}", on=str(today() + timedelta(days=1)))
     assert (changed["price"], changed["targets"]) == ("10000.00", ["last-year"])
 
 
@@ -380,7 +386,7 @@ def test_a_contact_is_pasted_from_a_mail_program(page: Page) -> None:
 
 
 def test_a_date_is_pasted_and_half_a_date_is_not_sent(page: Page) -> None:
-    id, year = start_subscription(), TODAY.year + 2
+    id, year = start_subscription(), today().year + 2
     page.context.grant_permissions(["clipboard-read", "clipboard-write"])
     page.goto(f"/customers/subscriptions/{id}/cancel")
     field = page.locator("#field-ends_on")
