@@ -19,7 +19,7 @@ from aiokafka.admin import AIOKafkaAdminClient
 from aiokafka.consumer.fetcher import Fetcher
 
 _GRACE_S = 0.5
-"""How long a caller that is cancelled still waits for its client to stop."""
+"""How long a caller still waits for its client to stop, once it is cancelled during that wait."""
 _CANCEL_AGAIN_S = 0.05
 
 _Stop: TypeAlias = Callable[..., Coroutine[Any, Any, None]]
@@ -32,6 +32,7 @@ def mend_consumer_stop() -> None:
     """From now on, this process's consumers, producers and admin clients stop cleanly."""
     Fetcher.close = _close_fetcher
     AIOKafkaConsumer.stop = _stop_consumer  # type: ignore[method-assign]
+    AIOKafkaProducer.start = _start_producer
     AIOKafkaProducer.stop = _stop_producer
     AIOKafkaAdminClient.close = _close_admin
 
@@ -64,6 +65,14 @@ def _forget(stopping: asyncio.Task[None]) -> None:
         stopping.exception()  # or asyncio would log it where the caller has gone
 
 
+async def _start_producer(producer: AIOKafkaProducer) -> None:
+    try:
+        await _start(producer)
+    except asyncio.CancelledError:  # FastStream would not stop it: it keeps a producer only once that runs
+        await producer.stop()
+        raise
+
+
 async def _close_fetcher(fetcher: Any) -> None:
     fetching = fetcher.error_future
     while fetching.cancel():  # it swallows a cancellation while it drops the requests of an old assignment
@@ -79,6 +88,7 @@ async def _close_fetcher(fetcher: Any) -> None:
         raise
 
 
+_start = AIOKafkaProducer.start
 _close = Fetcher.close
 _stop_consumer = shield_stop(AIOKafkaConsumer.stop)
 _stop_producer = shield_stop(AIOKafkaProducer.stop)

@@ -56,7 +56,7 @@ USES = {
         "tests/sla/test_consumer_group.py",
     ),
     "shared/consumer_stop.py": Use(
-        "Fetcher _client _pending_tasks close stop",
+        "Fetcher _client _pending_tasks close start stop",
         (
             "aiokafka.consumer.fetcher",
             "aiokafka.consumer.consumer",

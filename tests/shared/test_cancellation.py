@@ -13,6 +13,7 @@ from itertools import count
 import pytest
 from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
+from aiokafka.producer.sender import Sender
 
 from services.status.cancellation import heed_cancellation
 from shared.kafka import service_broker
@@ -74,6 +75,26 @@ async def test_no_cancellation_is_lost_while_a_client_stops(topics: KafkaSetting
 
     async with leaving_no_task():
         assert [await find_lost_cancellations(one) for one in (read, publish)] == [[], []]
+
+
+@pytest.mark.smoke
+async def test_a_producer_that_is_cancelled_while_it_starts_is_stopped(
+    topics: KafkaSettings, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    connected = asyncio.Event()
+
+    async def wait_for_id(_sender: Sender) -> None:
+        connected.set()
+        await asyncio.Future()
+
+    monkeypatch.setattr(Sender, "_maybe_wait_for_pid", wait_for_id)
+    async with leaving_no_task():
+        broker = service_broker(topics, "test")
+        starting = asyncio.create_task(broker.start())
+        await asyncio.wait_for(connected.wait(), ENDS_WITHIN_S)
+        assert starting.cancel()
+        await asyncio.wait({starting})
+        await broker.stop()
 
 
 @pytest.mark.smoke
