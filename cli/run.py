@@ -16,9 +16,16 @@ import click
 from shared import logs
 from shared.optional_imports import hide_package
 from shared.settings import HomeSettings, KafkaSettings
+from shared.stop_signal import stop_deadline
 from shared.tracing import spans
 
-app = click.Group(help="Run a service until it is stopped.")
+
+@click.group("run")
+@click.pass_context
+def app(context: click.Context) -> None:
+    """Run a service until it is stopped."""
+    context.with_resource(stop_deadline())
+
 
 _PORT = click.IntRange(1, 65_535)
 _port_option = click.option("--port", type=_PORT, help="The HTTP port, instead of the one in the settings.")

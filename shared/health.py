@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
-import signal
 import socket
 import time
 from collections.abc import Iterator, Mapping
@@ -15,6 +14,7 @@ from starlette.types import ASGIApp
 
 from shared.errors import OperatorError
 from shared.http_limits import HttpConnection, limit_bodies
+from shared.stop_signal import on_stop_signal
 
 
 class PortTaken(OperatorError):
@@ -65,9 +65,7 @@ async def serve(app: ASGIApp, host: str, port: int, max_bytes: Mapping[str, int]
             timeout_graceful_shutdown=5,
         )
     )
-    loop = asyncio.get_running_loop()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(number, server.handle_exit, number, None)
+    on_stop_signal(lambda number: server.handle_exit(number, None))
     await server.serve()
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import signal
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from typing import Any
 
@@ -20,6 +19,7 @@ from shared.kafka import BrokerUnreachable, reach_broker, service_broker
 from shared.kafka_permissions import ACCESS, PERMISSION_ERRORS, explain_error
 from shared.kafka_security import watch_connection
 from shared.settings import KafkaSettings
+from shared.stop_signal import on_stop_signal
 from shared.topic_admin import ensure_topics
 
 log = structlog.get_logger()
@@ -90,9 +90,8 @@ async def run_service(
     `startup_tasks` may end without stopping the service. `connection` is None where the service has no
     KafkaConnection. Raises DatabaseUnusable, and the exception with which a task ended.
     """
-    loop, stop_requested = asyncio.get_running_loop(), asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop_requested.set)
+    stop_requested = asyncio.Event()
+    on_stop_signal(lambda _: stop_requested.set())
     running = {"http": asyncio.create_task(serve_http(wrap_api(config.name, api), address))}
     running |= {name: asyncio.create_task(task) for name, task in tasks.items()}
     running |= {

@@ -6,7 +6,6 @@ import asyncio
 import fcntl
 import logging
 import os
-import signal
 import socket
 import time
 from collections.abc import Sequence
@@ -30,6 +29,7 @@ from shared.errors import OperatorError
 from shared.events import TargetConfigured
 from shared.private_files import make_private_folder
 from shared.settings import HomeSettings, KafkaSettings
+from shared.stop_signal import on_stop_signal
 from shared.yaml_files import ConfigurationInvalid
 
 log = structlog.get_logger()
@@ -51,8 +51,7 @@ async def serve(path: Path, locations: Sequence[str], host: str, port: int) -> N
     `GARANT_HOME/probe/LOCATION`.
     """
     stop = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    on_stop_signal(lambda _: stop.set())
     agents = [_serve_agent(path, location, host, port + n, stop) for n, location in enumerate(locations)]
     for error in await asyncio.gather(*agents, return_exceptions=True):
         if error is not None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import signal
 import socket
 import threading
 from collections.abc import Callable, Coroutine
@@ -20,6 +19,7 @@ from services.status.public.page_cache import PageCache
 from services.status.public.protocol import FORM_PREFIXES
 from services.status.public.server import serve_pages
 from shared.http_limits import limit_bodies
+from shared.stop_signal import on_stop_signal
 
 log = structlog.get_logger()
 
@@ -36,8 +36,7 @@ def build_app(folder: Path, origin: Origin, *, secure: bool) -> ASGIApp:
 async def serve(listener: socket.socket, app: ASGIApp, *beside: Coroutine[object, object, object]) -> None:
     """Serves `app` until SIGTERM or SIGINT, or until a task `beside` it ends. Raises what that raised."""
     stop = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    on_stop_signal(lambda _: stop.set())
     log.info("status.public.started", port=listener.getsockname()[1])
     tasks = [asyncio.create_task(one) for one in (serve_on(listener, app), stop.wait(), *beside)]
     ended, others = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

@@ -1,0 +1,55 @@
+"""SIGTERM and SIGINT tell a service to stop, and start the time that it has for that."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+import structlog
+
+log = structlog.get_logger()
+
+STOP_WITHIN_S = 25.0
+"""Less than the 30 s after which Kubernetes and `garant up` kill a process."""
+
+_deadlines: list[threading.Timer] = []
+
+
+def on_stop_signal(stop: Callable[[int], object]) -> None:
+    """Has the running event loop call `stop` with the number of each SIGTERM and SIGINT."""
+
+    def handle(number: int) -> None:
+        for deadline in _deadlines:
+            if not deadline.is_alive():
+                deadline.start()
+        stop(number)
+
+    for number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(number, handle, number)
+
+
+@contextmanager
+def stop_deadline() -> Iterator[None]:
+    """Ends the process with status 1 if the block still runs `STOP_WITHIN_S` after such a signal.
+
+    A clean stop waits for Kafka and the database, which may not answer. Giving up is safe, because a
+    service may be killed at any moment.
+    """
+    deadline = threading.Timer(STOP_WITHIN_S, _give_up)
+    _deadlines.append(deadline)
+    try:
+        yield
+    finally:
+        _deadlines.remove(deadline)
+        deadline.cancel()
+
+
+def _give_up() -> None:
+    try:
+        log.error("service.stop_timed_out", after_s=STOP_WITHIN_S, what="ending now, as if killed")
+    finally:
+        os._exit(1)
