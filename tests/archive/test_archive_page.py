@@ -75,6 +75,7 @@ def test_the_results_behind_a_credit_are_found(archive: Path) -> None:
     assert {row[1:] for row in rows} == {("zurich", "shop", "icmp", "down", "refused")}
 
 
+@pytest.mark.needs("sha256sum")
 def test_checksums_are_checked_without_garant(archive: Path) -> None:
     duckdb.execute(CHECKSUMS)
     (file,) = archive.glob("sla.credits/*/*.parquet")
