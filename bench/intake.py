@@ -64,7 +64,7 @@ def measure(wanted: int, kind: str) -> dict[str, Any]:
 
             async def ingest_all() -> None:
                 receiving = asyncio.create_task(receive_emails(mailbox, position, ingest, MailboxState()))
-                await until(lambda: len(ingested) >= wanted or receiving.done())
+                await until(lambda: len(ingested) >= wanted or receiving.done(), within_s=300)
                 receiving.cancel()
                 await asyncio.wait({receiving})
 

@@ -72,12 +72,12 @@ def _run(program: str, arguments: Sequence[str], environment: Mapping[str, str])
     """The exit status and the output. Our own `garant` is forked, which spares it the imports."""
     if program != GARANT:
         command = [program, *arguments]
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=2 * WITHIN_S)
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=4 * WITHIN_S)
         return done.returncode, done.stdout + done.stderr
     with NamedTemporaryFile("r") as output, NamedTemporaryFile("r") as errors:
         process = process_starter().start(arguments, environment, Path(output.name), Path(errors.name))
         try:
-            return process.wait(2 * WITHIN_S), output.read() + errors.read()
+            return process.wait(4 * WITHIN_S), output.read() + errors.read()
         finally:
             process.kill()
 
@@ -97,7 +97,7 @@ def running(
             stderr=subprocess.STDOUT,
         )
     try:
-        eventually(lambda: "stops everything" in output.read_text() or up.poll() is not None, 2 * WITHIN_S)
+        eventually(lambda: "stops everything" in output.read_text() or up.poll() is not None, 4 * WITHIN_S)
         assert up.poll() is None, output.read_text()
         assert "not declared" not in output.read_text()
         yield run

@@ -11,8 +11,8 @@ from typing import Any
 
 PATIENCE = float(os.environ.get("GARANT_TEST_PATIENCE", "1"))
 """Multiplies all waits and deadlines, for a machine that is very slow or does other work."""
-WITHIN_S = 150.0 * PATIENCE
-"""Long enough for the slowest machine at its busiest."""
+WITHIN_S = 75.0 * PATIENCE
+"""Long enough for a slow machine at its busiest."""
 
 
 def eventually(check: Callable[[], Any], within_s: float = WITHIN_S) -> Any:
