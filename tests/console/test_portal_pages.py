@@ -36,7 +36,7 @@ from tests.sla.other_terms import publish
 from tests.sla.story import Story, instant, started, state, terms_with
 from tests.sla.support_story import answered, opened
 
-pytestmark = pytest.mark.usefixtures("kafka")  # it cannot start once the browser runs
+pytestmark = [pytest.mark.usefixtures("kafka"), pytest.mark.smoke]  # Kafka cannot start after the browser
 
 LISTS = ("/tickets", "/credits", "/invoices", "/statements")
 PAGES = ("/", "/months/2026-11", *LISTS, "/tickets/T-000001")

@@ -1,7 +1,7 @@
 """A pytest plugin that chooses the tests of a suite, and ends a run by saying what it left out.
 
 The quick suite is `make test`. A test is in it unless it needs something that `make up` does not, is marked
-`slow` or `scenario`, or uses a server without being marked `smoke`.
+`slow`, or is a scenario or uses a server without being marked `smoke`.
 
 PYTEST_DONT_REWRITE, because other modules import it before pytest loads it.
 """
@@ -33,7 +33,7 @@ _MARKERS = (
     "(PostgreSQL installed here, to kill it)",
     "slow: takes seconds of processor time, so it is left to make test-all",
     "scenario: takes a whole installation through a long story: make test-scenarios",
-    "smoke: runs in make test, although it uses Kafka or a mail server",
+    "smoke: runs in make test, although it is a scenario or uses Kafka or a mail server",
     "default_partitions: its topics have as many partitions as a real installation's, not just a few",
     "mail: uses a mail server; set from its fixtures",
 )
@@ -102,13 +102,14 @@ def _fixtures(item: pytest.Item) -> set[str]:
 
 
 def _why_not_quick(item: pytest.Item) -> str | None:
-    if item.get_closest_marker("scenario"):
+    is_smoke = item.get_closest_marker("smoke")
+    if item.get_closest_marker("scenario") and not is_smoke:
         return "scenarios"
     if needs := set(_needs(item)):
         if "browser" in needs:
             return "in a browser"
         return "on PostgreSQL" if needs & {"postgresql", "initdb"} else "with other programs"
-    if _fixtures(item) & SERVER_FIXTURES and not item.get_closest_marker("smoke"):
+    if _fixtures(item) & SERVER_FIXTURES and not is_smoke:
         return "more on Kafka or a mail server"
     return "slow ones" if item.get_closest_marker("slow") else None
 
