@@ -17,6 +17,7 @@ PLATFORM := tests/chart tests/observability tests/prometheus tests/connectors
 CLUSTER := tests/images tests/cluster
 CLUSTER_TESTS ?= $(CLUSTER)
 INSTALLED := tests/installed
+ALSO_LEFT_OUT := That target also tests the chart, the connectors and the installed wheel. On a cluster: make test-cluster
 TESTS ?= $(filter-out $(CLUSTER) $(WITHOUT) tests/__pycache__,$(patsubst %/,%,$(wildcard tests/*/ tests/test_*.py)))
 SUITE ?= all
 test test-scenarios test-postfix: WITHOUT += $(PLATFORM) $(INSTALLED)
@@ -25,7 +26,7 @@ CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py test
   tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
 THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.effort tests) \
   tests/local/test_demo_history.py tests/faults/test_faults.py
-# Most tests wait for processes: it takes four workers to keep two cores busy.
+# Tests wait for processes, so it takes more workers than cores.
 WORKERS ?= 4
 test test-scenarios: WORKERS = 3
 test-postfix test-containers test-platform: WORKERS = 2
@@ -65,7 +66,7 @@ up: $(RUNNABLE) ## Run everything here, until Ctrl-C; EMPTY=1 without the demons
 test: $(STAMP) ## Run the quick tests, or all those in TESTS=tests/sla; WORKERS=1 one after another
 	@GARANT_TEST_MAIL=$${GARANT_TEST_MAIL:-greenmail} $(BIN)/pytest -n $(WORKERS) --dist loadfile \
 	  $(if $(filter file,$(origin TESTS)),--suite quick) $(TESTS)
-	@$(if $(filter file,$(origin TESTS)),echo "That also tests the chart and the connectors. On a cluster: make test-cluster")
+	@$(if $(filter file,$(origin TESTS)),echo "$(ALSO_LEFT_OUT)")
 
 .PHONY: test-all
 test-all: $(STAMP) ## Run every test that this machine can, and name the others; SUITE=rest without the quick ones
