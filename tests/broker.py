@@ -43,7 +43,7 @@ def broker_for_tests() -> Iterator[str]:
     data = make_memory_folder("garant-kafka-")
     try:
         console = Console(file=sys.__stderr__)
-        with running_broker(data, console, use_docker=True, properties=WITHOUT_JMX) as address:
+        with running_broker(data, console, use_docker=True, properties=WITHOUT_JMX, nice=-10) as address:
             yield address
     finally:
         shutil.rmtree(data)
@@ -51,11 +51,16 @@ def broker_for_tests() -> Iterator[str]:
 
 @contextmanager
 def running_broker(
-    data: Path, console: Console, *, use_docker: bool = False, properties: Mapping[str, str] | None = None
+    data: Path,
+    console: Console,
+    *,
+    use_docker: bool = False,
+    properties: Mapping[str, str] | None = None,
+    nice: int = 0,
 ) -> Iterator[str]:
     """Yields the address of the Kafka in GARANT_KAFKA_BOOTSTRAP. If there is none, starts a broker and stops
     it at the end: with `use_docker` in a container where Docker has the image, else with its data in `data`
-    and with `properties`. Raises BrokerFailed, BrokerUnreachable and ImageMissing."""
+    and with `properties` and `nice`. Raises BrokerFailed, BrokerUnreachable and ImageMissing."""
     settings = KafkaSettings()
     if "bootstrap" in settings.model_fields_set:
         wait_for_broker(settings, report=console.print)
@@ -67,6 +72,10 @@ def running_broker(
         return
     kafka = start_local_kafka(data, free_port(), fetch_kafka(console), properties)
     try:
+        # Linux shares the processors equally among sessions, and each service has one: twenty that start at
+        # once would starve their broker for seconds. Only root may go below 0.
+        with suppress(OSError):
+            Path(f"/proc/{kafka.process.pid}/autogroup").write_text(str(nice))
         yield kafka.bootstrap
     finally:
         kafka.stop()
