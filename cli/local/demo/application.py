@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import signal
 from contextlib import suppress
 from pathlib import Path
+
+from shared.stop_signal import on_stop_signal
 
 _LOOK_S = 0.2
 _PAGE = b"<!doctype html><title>Demo</title><h1>The demo application is up</h1>\n"
@@ -18,8 +19,7 @@ _RESPONSE = (
 async def serve_demo(host: str, http_port: int, tcp_port: int, broken: Path) -> None:
     """Serves both ports until SIGINT or SIGTERM. While the file `broken` exists, connections are refused."""
     stop = asyncio.Event()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    on_stop_signal(lambda _: stop.set())
     while not stop.is_set():
         if not _exists(broken):
             async with (
