@@ -23,6 +23,8 @@ MAX_POINTS = 11_000
 _POINTS_AT_ONCE = 1_440
 """Far fewer, because in Prometheus 2.42 the cost of `timestamp()` grows faster than the number of steps."""
 _MAX_RESPONSE_MB = 64
+_ANNOTATIONS = ("PromQL info:", "PromQL warning:")
+"""These warnings are remarks on the expression. Any other may mean that a store did not answer."""
 _ADVICE = {
     401: "check the credentials",
     403: "check the credentials",
@@ -69,6 +71,8 @@ class _Response(Struct):
     status: str
     data: _Data | None = None
     error: str = ""
+    warnings: list[str] | None = None
+    is_partial: bool = msgspec.field(default=False, name="isPartial")  # VictoriaMetrics
 
 
 def quote_string(text: str) -> str:
@@ -89,9 +93,10 @@ async def run_query(
     """Evaluates `query`, an instant vector, at each of `times` (ms; at most `MAX_POINTS`).
 
     `lookback_ms` is how old a sample may be; servers that do not know the parameter look back five minutes.
-    Raises QueryFailed.
+    Raises QueryFailed, also for a partial response: the series that it lacks may be those that are down.
     """
-    form = {"query": query, "timeout": _seconds(timeout_s * 1_000)}
+    # Thanos is asked to fail rather than warn, because its query frontend has been known to drop warnings.
+    form = {"query": query, "timeout": _seconds(timeout_s * 1_000), "partial_response": "false"}
     if lookback_ms is not None:
         form["lookback_delta"] = f"{lookback_ms}ms"
     if len(times) == 1:
@@ -151,14 +156,25 @@ def _read_response(server: PrometheusServer, status: int, body: bytearray) -> li
     try:
         response = msgspec.json.decode(body, type=_Response)
         if status == 200 and response.status == "success" and response.data is not None:
+            _check_complete(server, response)
             return [_read_series(one) for one in response.data.result or ()]
     except (msgspec.DecodeError, ValueError, OverflowError):
         raise QueryFailed(f"HTTP {status}, but not a response of the query API") from None
-    reason = response.error
+    raise QueryFailed(f"query failed: {_redact(server, response.error) or f'HTTP {status}'}")
+
+
+def _check_complete(server: PrometheusServer, response: _Response) -> None:
+    warnings = [one for one in response.warnings or () if not one.startswith(_ANNOTATIONS)]
+    if warnings or response.is_partial:
+        reason = _redact(server, warnings[0]) if warnings else "isPartial"
+        raise QueryFailed(f"partial response; check that all of the server's stores are up ({reason})")
+
+
+def _redact(server: PrometheusServer, text: str) -> str:
+    """The server's own words as one short line without secrets."""
     for secret in server.secrets:
-        reason = reason.replace(secret, "***")
-    reason = "".join(one if one.isprintable() else " " for one in reason[:300])
-    raise QueryFailed(f"query failed: {reason or f'HTTP {status}'}")
+        text = text.replace(secret, "***")
+    return "".join(one if one.isprintable() else " " for one in text[:300])
 
 
 def _read_series(result: _RawSeries) -> Series:

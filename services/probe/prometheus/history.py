@@ -14,7 +14,7 @@ from services.probe.prometheus.readings import group_series, read_series, select
 from services.probe.prometheus.scrape_votes import ScrapeVotes
 from shared.events import State
 from shared.prometheus_query import run_query, split_range
-from shared.time import SECOND
+from shared.time import HOUR, SECOND
 
 _TIMEOUT_S = 120.0
 """Prometheus's own limit for a query, by default."""
@@ -58,8 +58,10 @@ class TargetHistory:
         return [one.outcome for one in results]
 
     def explain_gaps(self) -> Iterator[str]:
-        """Yields why checks had no result in a notable part of the slots that were read."""
+        """Yields why checks had no result for 1 % of the slots that were read, or for an hour."""
         for name, reasons in self._reasons.items():
             for reason, count in reasons.most_common():
-                if reason is not None and (percent := 100 * count // reasons.total()):
-                    yield f"{name}: unknown for {percent} % of the period: {reason}"
+                percent, hours = 100 * count // reasons.total(), count * self.step_ms // HOUR
+                if reason is not None and (percent or hours):
+                    part = f"{percent} %" if percent else f"{hours} h"
+                    yield f"{name}: unknown for {part} of the period: {reason}"
