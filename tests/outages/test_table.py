@@ -84,6 +84,71 @@ def test_a_paused_monitor_has_measured_nothing():
     assert (spans(log, "unmeasured"), spans(log)) == ([OUTAGE], [])
 
 
+def log_of(rows):
+    """A log of 4 March from rows like "09:00 down"."""
+    return "monitor,time,state\n" + "".join(f"shop,2026-03-04 {row.replace(' ', ',')}\n" for row in rows)
+
+
+def test_overlapping_outages_are_one_and_overrule_unmeasured_time():
+    rows = ["09:30,10:30,down,", "09:00,10:00,down,disk", "09:40,09:50,down,ping", "08:00,11:00,paused,"]
+    text = "target,date,from,to,state,reason\n" + "".join(f"shop,2026-03-04,{row}\n" for row in rows)
+    assert spans(text) == [OUTAGE]
+    assert [one.reason or one.state for one in read(text).spans][1:4] == ["unmeasured", "disk", "unmeasured"]
+
+
+def test_an_up_of_one_monitor_does_not_end_the_outage_that_another_sees():
+    log = log_of(["09:00 down", "10:30 up"]) + "Ping,2026-03-04 09:20,down\nPing,2026-03-04 09:25,up"
+    assert spans(log, named=["Ping=shop"]) == [OUTAGE]
+
+
+def test_a_new_monitor_takes_over_from_one_that_was_paused():
+    log = log_of(["10:30 up"]) + "Old,2026-03-04 09:00,paused"
+    assert spans(log, "unmeasured", named=["Old=shop"]) == [OUTAGE]
+
+
+def heartbeats(minutes):
+    return [f"{one // 60:02}:{one % 60:02} {'down' if 540 <= one < 630 else 'up'}" for one in minutes]
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        heartbeats(range(500, 700)),
+        heartbeats(range(0, 900, 30)),
+        heartbeats([*range(500, 545), *range(620, 700)]),
+        ["09:00 down", "09:00 down", "09:01 down", "10:30 up"],
+    ],
+    ids=["every minute", "every half hour", "monitor restarted", "confirmed"],
+)
+def test_a_log_may_repeat_a_down_while_the_outage_lasts(rows):
+    assert spans(log_of(rows)) == spans(log_of(rows[::-1])) == [OUTAGE]
+
+
+@pytest.mark.parametrize(
+    ("log", "line", "words"),
+    [
+        (log_of(["00:00 up", "09:00 down", "09:40 down", "09:45 up"]), 3, "this 'down' and line 4"),
+        (log_of([*heartbeats(range(530, 541)), "20:00 down", "20:01 up"]), 12, "this 'down' and line 13"),
+        (
+            "name,event,time,duration\nshop,down,2026-03-04 09:00,5 min\nshop,up,2026-06-10 14:05,",
+            2,
+            "this 'down' and line 3",
+        ),
+        (log_of(["00:00 up", "09:00 down"]), 3, "no 'up' follows"),
+        (log_of(["09:00 down", "09:00 up"]), 3, "line 2 has another state"),
+    ],
+)
+def test_a_log_that_does_not_say_when_an_outage_ended_is_refused(log, line, words):
+    (message,) = problems(log)
+    assert message.startswith(f"line {line}: ")
+    assert words in message
+
+
+def test_an_outage_may_go_on_at_the_end_of_the_period():
+    for rows in ("shop,2026-11-30 22:00,down", "shop,2026-11-01 22:00,down\nshop,2026-12-01 00:00,up"):
+        assert [end for _, _, end in spans(log_of(["00:00 up"]) + rows)] == ["2026-12-01T00:00:00.000Z"]
+
+
 def test_the_order_of_day_and_month_follows_from_any_cell_and_is_never_guessed():
     rows = "target,start,duration\nshop,03/04/2026 09:00,90 min\n"
     assert spans(f"{rows}shop,03/25/2026 09:00,5 min")[0] == OUTAGE
@@ -101,7 +166,6 @@ def test_everything_that_is_wrong_is_named_at_once():
     rows = [
         ROW,
         "shopp,2026-03-05 09:00,2026-03-05 10:00",
-        "shop,2026-03-04 10:00,2026-03-04 11:00",
         "shop,2026-04-02 10:00,2026-04-01 10:00",
         "shop,2025-12-31 23:00,2026-01-01 01:00",
         "shop,2026-05-01 10:00,",
@@ -111,7 +175,7 @@ def test_everything_that_is_wrong_is_named_at_once():
         "shop,2026-08-01 10:00,2026-08-01 11:00,disk,full",
     ]
     found = problems("\n".join(["target,start,end", *rows]), zone="Europe/Zurich")
-    expected = ["if it is shop", "overlaps line 2", "ends before", "observed period", "neither end"]
+    expected = ["if it is shop", "ends before", "observed period", "neither end"]
     expected += ["no time of day", "02:30+02:00 or 2026-10-25 02:30+01:00", "target is missing", "more cells"]
     assert len(found) == len(expected)
     for line, (message, words) in enumerate(zip(found, expected, strict=True), 3):

@@ -30,7 +30,9 @@ MESSAGES = {
     "no_zone": "{typed!r} names no time zone; give that of the file, like --zone UTC or --zone Europe/Zurich",
     "ends_before_start": "it ends before it starts; correct the times, or add the date of its end",
     "outside_period": "the outage is not within the observed period; extend the period, or change the row",
-    "overlap": "it overlaps line {other}, of the same target; join the two",
+    "overlap": "line {other} has another state at the same time; correct the time, or delete one of the two",
+    "no_up": "an 'up' is missing between this 'down' and line {other}; add a row for the end of the outage",
+    "no_last_up": "no 'up' follows this 'down'; add one, at the end of the period if the outage went on",
 }
 
 

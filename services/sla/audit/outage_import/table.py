@@ -1,20 +1,20 @@
 """Reads a former monitor's outages from a table, and checks all of it.
 
 A table either lists outages, each with its end or duration, or it is a log: it also has rows that say "up",
-and each state lasts until the target's next row.
+and each state lasts until the monitor's next row.
 """
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
 from msgspec import Struct
-from msgspec.structs import replace
 
+from services.sla.audit.outage_import.entries import Entry, end_log_entries, join_entries
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused, Problem
 from services.sla.audit.outage_import.targets import KnownTargets
@@ -23,7 +23,7 @@ from shared.user_input.dates import find_date_order, read_date, read_moment
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.tables import Row, Table, TableUnreadable, read_table
-from shared.user_input.words import read_choice
+from shared.user_input.words import fold_text, read_choice
 
 COLUMNS = {
     "target": (
@@ -51,6 +51,7 @@ COLUMNS = {
         *("Grund", "Ursache", "Bemerkung", "raison", "motif", "motivo", "causa"),
     ),
     "msg": (),  # Uptime Kuma's reason. Its states are numbers, which mean something else in UptimeRobot
+    "important": (),  # Uptime Kuma's mark on a change of state
 }
 _STATES: dict[State, tuple[str, ...]] = {
     "up": ("ok", "online", "started", "resumed", "verfügbar", "disponible", "disponibile"),
@@ -73,14 +74,6 @@ class Observations(Struct, frozen=True):
     ignored_columns: tuple[str, ...]
 
 
-class _Entry(Struct, frozen=True):
-    line: int
-    state: State
-    start: int
-    end: int | None
-    reason: str
-
-
 def read_outages(
     data: bytes, period: tuple[int, int], zone: str | None, named: Sequence[str], known: KnownTargets
 ) -> Observations:
@@ -100,7 +93,7 @@ def read_outages(
         raise ImportRefused([Problem("no_start_column")])
     if "target" not in table.columns and table.rows and len(named) != 1:
         raise ImportRefused([Problem("no_target_column")])
-    entries: dict[str, list[_Entry]] = defaultdict(list, {target: [] for target in targets})
+    entries: dict[str, list[Entry]] = defaultdict(list, {target: [] for target in targets})
     for row in table.rows:
         if row.problem is not None:
             reader.problems.append(Problem("row", row.line, text=row.problem))
@@ -144,7 +137,7 @@ class _Reader:
             return None
         return self._find_target(str(row.cells["target"]), row.line)
 
-    def read_entry(self, row: Row) -> _Entry | None:
+    def read_entry(self, row: Row) -> Entry | None:
         """None for a row that only names a target, and for one with a problem."""
         cells, count = defaultdict(str, row.cells), len(self.problems)
         if not any(cells[name] for name in ("start", "date", "end", "end date", *_LENGTHS)):
@@ -164,39 +157,21 @@ class _Reader:
             self.problems.append(Problem("no_end" if end is None else "ends_before_start", row.line))
             return None
         reason = "".join(one if one.isprintable() else " " for one in cells["reason"] or cells["msg"])
-        return _Entry(row.line, state, start, end, " ".join(reason.split())[:_MAX_REASON])
+        reason = " ".join(reason.split())[:_MAX_REASON]
+        is_change = {"1": True, "0": False}.get(cells["important"]) if self._is_kuma else None
+        return Entry(row.line, state, start, end, reason, fold_text(cells["target"]), is_change)
 
-    def observe(self, target: str, entries: Sequence[_Entry], period: tuple[int, int]) -> list[ObservedSpan]:
+    def observe(self, target: str, entries: Sequence[Entry], period: tuple[int, int]) -> list[ObservedSpan]:
         """The target's states through the whole period."""
         first, last = period
-        spans: list[ObservedSpan] = []
-        reached, previous = first, None
-        for entry, end in self._with_ends(entries, last):
-            if entry.state == "up" or end <= entry.start:
-                continue
-            if entry.state == "down" and (entry.start < first or end > last):
+        if self._is_log:
+            entries, problems = end_log_entries(entries, last)
+            self.problems += problems
+        for entry in entries:
+            end = entry.end or entry.start
+            if entry.state == "down" and entry.start < end and (entry.start < first or end > last):
                 self.problems.append(Problem("outside_period", entry.line))
-            elif previous and previous.end and entry.start < previous.end:
-                if (previous.state, previous.start, previous.end) != (entry.state, entry.start, end):
-                    self.problems.append(Problem("overlap", entry.line, other=str(previous.line)))
-            elif (start := max(entry.start, first)) < (until := min(end, last)):
-                spans.append(ObservedSpan(target, reached, start, "up"))
-                spans.append(ObservedSpan(target, start, until, entry.state, entry.reason))
-                reached, previous = until, replace(entry, end=end)
-        spans.append(ObservedSpan(target, reached, last, "up"))
-        return [span for span in spans if span.starts_at < span.ends_at]
-
-    def _with_ends(self, entries: Sequence[_Entry], last: int) -> Iterator[tuple[_Entry, int]]:
-        """The entries in order. In a log the next row is more exact than a duration, which may be rounded."""
-        in_order = sorted(entries, key=lambda entry: entry.start)
-        for entry, following in zip(in_order, [*in_order[1:], None], strict=False):
-            end = max(last, entry.start + 1) if entry.end is None else entry.end
-            if self._is_log and following is not None:
-                if following.start == entry.start and following.state != entry.state:
-                    self.problems.append(Problem("overlap", following.line, other=str(entry.line)))
-                is_ended = entry.end is None or following.state != entry.state
-                end = following.start if is_ended else min(end, following.start)
-            yield entry, end
+        return join_entries(target, entries, period)
 
     def _find_target(self, typed: str, line: int) -> str | None:
         if typed not in self._targets:
