@@ -4,16 +4,24 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from urllib.parse import quote, unquote
+from itertools import islice
+from mimetypes import guess_extension
+from urllib.parse import quote, unquote, unquote_to_bytes
 
 from fastapi import Response
 from pydantic import BaseModel, Field
 
-from services.support.email.encoded_words import decode_words, sanitize_header
-from services.support.email.mime_parts import Part, content_parameters, iterate_parts, parse_headers
+from services.support.email.compose_email import AttachedFile
+from services.support.email.encoded_words import decode_base64, decode_text, decode_words, sanitize_header
+from services.support.email.html_to_text import find_data_urls
+from services.support.email.mime_parts import Headers, Part, content_parameters, iterate_parts, parse_headers
+from services.support.email.text_formats import read_signed_content
 from shared.errors import NotFound
 
 _NAME_LENGTH = 150
+_FILES_MOST = 1_000
+_SIGNATURES_MOST = 3
+_DATA_HEAD = re.compile(r"data:([\w.+-]{1,80}/[\w.+-]{1,80})([^,]{0,300}),", re.ASCII | re.IGNORECASE)
 _CHARSET_AND_LANGUAGE = re.compile(r"([\w-]*)'[\w-]*'")
 
 
@@ -30,16 +38,28 @@ def list_attachments(raw: bytes) -> list[Attachment]:
     """The attachments of an email, in order."""
     return [
         Attachment(number=number, name=_file_name(part), kind=part.kind, size=_estimate_size(part))
-        for number, part in _find_attachments(raw)
+        for number, (_, part) in _find_attachments(raw)
     ]
+
+
+def count_attachments(raw: bytes) -> int:
+    """How many attachments an email has."""
+    return sum(1 for _ in _find_attachments(raw))
 
 
 def read_attachment(raw: bytes, number: int) -> bytes:
     """The content of the attachment with this number. Raises NotFound."""
-    for found, part in _find_attachments(raw):
+    for found, (source, part) in _find_attachments(raw):
         if found == number:
-            return part.decoded(raw, part.end - part.start)
+            return _decode(source, part)
     raise NotFound(f"the email has no attachment {number}")
+
+
+def read_attachments(raw: bytes) -> tuple[AttachedFile, ...]:
+    """All attachments of an email, to send them on."""
+    return tuple(
+        AttachedFile(_file_name(part), _decode(source, part)) for _, (source, part) in _find_attachments(raw)
+    )
 
 
 def download_attachment(raw: bytes, number: int) -> Response:
@@ -58,9 +78,43 @@ def make_download(attachment: Attachment, content: bytes) -> Response:
     return Response(content, headers=headers, media_type=attachment.kind)
 
 
-def _find_attachments(raw: bytes) -> Iterator[tuple[int, Part]]:
-    headers, body = parse_headers(raw)
-    return enumerate((part for part in iterate_parts(raw, headers, body) if part.attached), 1)
+def _find_attachments(raw: bytes) -> Iterator[tuple[int, tuple[bytes, Part]]]:
+    return enumerate(islice(_find_files(raw), _FILES_MOST), 1)
+
+
+def _find_files(raw: bytes) -> Iterator[tuple[bytes, Part]]:
+    """Each file, with the bytes that it is a part of. Every part that is not text is one, whether or not we
+    can open it. Files inside other parts come last, so that links to the outer ones keep their numbers."""
+    sources = [raw]
+    for source in sources:
+        parts = list(iterate_parts(source, *parse_headers(source)))
+        yield from ((source, part) for part in parts if part.attached)
+        yield from _find_pasted_files(source, parts)
+        signed = [part for part in parts if part.is_smime][: _SIGNATURES_MOST + 1 - len(sources)]
+        sources += [read_signed_content(_decode(source, part)) for part in signed]
+
+
+def _find_pasted_files(raw: bytes, parts: list[Part]) -> Iterator[tuple[bytes, Part]]:
+    """The files that the HTML parts hold in `data:` URLs (RFC 2397), each once."""
+    pages = (
+        decode_text(_decode(raw, part), part.parameters.get("charset", ""))
+        for part in parts
+        if part.kind == "text/html" and not part.attached
+    )
+    urls = dict.fromkeys(islice((url for page in pages for url in find_data_urls(page)), _FILES_MOST))
+    for number, head in enumerate(filter(None, map(_DATA_HEAD.match, urls)), 1):
+        kind, content = (
+            head[1].lower(),
+            unquote_to_bytes(head.string[head.end() :].encode("utf-8", "replace")),
+        )
+        if head[2].strip().lower().endswith("base64"):
+            content = decode_base64(content)
+        name = f"pasted-{number}{guess_extension(kind, strict=False) or ''}"
+        yield content, Part(kind, {"name": name}, Headers(()), 0, len(content))
+
+
+def _decode(raw: bytes, part: Part) -> bytes:
+    return part.decoded(raw, part.end - part.start)
 
 
 def _estimate_size(part: Part) -> int:

@@ -23,7 +23,6 @@ _PARTS_MOST = 1_000
 _SOURCE_MOST = 6_000_000
 """How many bytes of an email are decoded for its text. HTML may hold pictures before its last words."""
 _EMAILS = ("message/rfc822", "message/global")
-_SIGNED = ("application/pkcs7-mime", "application/x-pkcs7-mime")
 _ENRICHED = ("text/enriched", "text/richtext")
 _OTHER_TEXTS = ("text/markdown", "text/x-markdown", *_ENRICHED)
 _META_CHARSET = re.compile(rb"""<meta[^<>]{0,200}charset=["']?([\w-]{1,40})""", re.IGNORECASE)
@@ -61,7 +60,7 @@ class _Reader:
             return self._read_multipart(raw, part, depth)
         if part.kind in _EMAILS and self._with_emails:
             return self._read_email(self._decode(raw, part, _SOURCE_MOST), depth)
-        if part.kind in _SIGNED:
+        if part.is_smime:
             content = read_signed_content(self._decode(raw, part, _SOURCE_MOST))
             return self.read(content, _parse_entity(content), depth + 1)
         if part.kind == "text/calendar":

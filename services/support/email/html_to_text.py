@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import html
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import islice
 
 _MARKUP = re.compile(
     r"<!--(?:-?>|.*?(?:--!?>|\Z))"
@@ -24,6 +26,7 @@ _LINES = {
     *("main", "aside", "option", "textarea", "legend"),
 }
 _LINK = re.compile(r"(?:https?://|ftp://|mailto:|tel:)(\S+)", re.IGNORECASE)
+_DATA_URL = re.compile(r"""\A\s*+(data:.*)|url\(\s*+["']?(data:[^"')]*+)""", re.DOTALL | re.IGNORECASE)
 _INVISIBLE = re.compile("[\u00ad\u034f\u200b\ufeff]")
 _MARKUP_MOST = 100_000
 _TEXT_MOST = 300_000
@@ -47,6 +50,15 @@ def html_to_text(source: str, *, with_targets: bool = True) -> str:
     else:
         page.write(source[at:])
     return "\n".join(line.rstrip() for line in "".join(page.pieces).split("\n")).strip("\n")
+
+
+def find_data_urls(source: str) -> Iterator[str]:
+    """The `data:` URLs in the attributes of `source`, such as pasted pictures."""
+    tags = (found["attributes"] or "" for found in islice(_MARKUP.finditer(source), _MARKUP_MOST))
+    attributes = (one for tag in tags if "data:" in tag.lower() for one in _ATTRIBUTE.finditer(tag))
+    for one in islice(attributes, _MARKUP_MOST):
+        for url in _DATA_URL.finditer(_unescape(one[2] or one[3] or one[4] or "")):
+            yield url[1] or url[2]
 
 
 @dataclass

@@ -22,6 +22,7 @@ _VALUE_MOST = 1_048_576
 _DEPTH_MOST = 20
 _PARTS_MOST = 1_000
 _HITS_MOST = 50_000
+_SMIME = ("application/pkcs7-mime", "application/x-pkcs7-mime")
 _FIELD = re.compile(rb"([!-9;-~]{1,200})[ \t]*:")
 _KIND = re.compile(r"\s*([\w!#$&^.+-]{1,80}/[\w!#$&^.+-]{1,80})")
 _PARAMETER = re.compile(
@@ -61,6 +62,13 @@ class Part(Struct, frozen=True):
     def is_marked_as_attachment(self) -> bool:
         """Whether its sender asks that it is not shown."""
         return (self.headers.first("content-disposition") or "").lower().startswith("attachment")
+
+    @property
+    def is_smime(self) -> bool:
+        """Whether it wraps an email (RFC 8551, section 3.10). A signed file such as order.pdf.p7m has the
+        same media type."""
+        name = self.parameters.get("name", "").lower()
+        return name == "smime.p7m" or (self.kind in _SMIME and name.count(".") < 2)
 
     def decoded(self, raw: bytes, most: int) -> bytes:
         """The decoded content; of a long one at least the first `most` bytes."""
@@ -122,17 +130,16 @@ def content_parameters(text: str) -> dict[str, str]:
 
 
 def iterate_parts(raw: bytes, top: Headers, body: int) -> Iterator[Part]:
-    """The first leaf parts in their order. Never raises."""
+    """The first leaf parts in their order; a multipart that is nested too deeply counts as one. Never
+    raises."""
     kind, parameters = content_type(top)
     ahead = [(0, Part(kind, parameters, top, body, len(raw)))]
     seen = 0
     while ahead and seen < _PARTS_MOST:
         depth, part = ahead.pop()
         seen += 1
-        if not part.kind.startswith("multipart/"):
+        if not part.kind.startswith("multipart/") or depth >= _DEPTH_MOST:
             yield part
-            continue
-        if depth >= _DEPTH_MOST:
             continue
         ahead += [(depth + 1, child) for child in reversed(child_parts(raw, part, _PARTS_MOST - seen))]
 

@@ -21,6 +21,7 @@ _DATA = bytes.fromhex("06092a864886f70d010701")
 """The object identifier that stands before the signed content (RFC 5652, id-data)."""
 _SIGNED_DATA = bytes.fromhex("06092a864886f70d010702")
 _OCTETS, _WRAPPERS = 0x04, (0xA0, 0x24)
+_PIECES_MOST = 500_000
 
 
 def unwrap_flowed(text: str, *, delete_space: bool) -> str:
@@ -71,7 +72,9 @@ def read_signed_content(data: bytes) -> bytes:
     if at < 0 or _SIGNED_DATA not in data[:at]:
         return b""
     at, pieces = at + len(_DATA), list[bytes]()
-    while at + 2 <= len(data) and (data[at] == _OCTETS or (data[at] in _WRAPPERS and not pieces)):
+    for _ in range(_PIECES_MOST):
+        if at + 2 > len(data) or not (data[at] == _OCTETS or (data[at] in _WRAPPERS and not pieces)):
+            break
         tag, length, at = data[at], data[at + 1], at + 2
         if length & 0x80:
             size = length & 0x7F
