@@ -20,6 +20,7 @@ import structlog
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, update
 
+from services.support.contacts.tagged_addresses import has_any_tag, read_owners
 from services.support.email.outbox import erase_recipient, erase_statements
 from services.support.inbox.message_queries import get_message
 from services.support.inbox.message_store import lock_inbox
@@ -75,8 +76,21 @@ def erase_contact(engine: Engine, contact: str, clock: Clock) -> ErasedContact:
         former, c = (row.former_addresses or "").split(), addresses.c
         known = select(c.address, c.contact).where((c.contact == contact) | c.address.in_(former))
         owners = {row.address: row.contact for row in connection.execute(known)}
-    its_addresses = [address for address, owner in owners.items() if owner == contact]
+        its_addresses = [address for address, owner in owners.items() if owner == contact]
+        its_addresses += _find_tagged_addresses(connection, contact, its_addresses)
     return _erase(engine, contact, its_addresses, clock, [one for one in former if one not in owners])
+
+
+def _find_tagged_addresses(connection: Connection, contact: str, its_addresses: list[str]) -> list[str]:
+    """The contact's addresses with a tag that emails came from or went to."""
+    used = {
+        tagged
+        for column in (messages.c.sender, outgoing_emails.c.recipient)
+        for address in its_addresses
+        for tagged in connection.scalars(select(func.lower(column)).where(has_any_tag(column, address)))
+    }
+    owners = read_owners(connection, used.difference(its_addresses))
+    return [address for address, owner in owners.items() if owner.contact == contact]
 
 
 def erase_sender(engine: Engine, address: str, clock: Clock) -> ErasedContact:

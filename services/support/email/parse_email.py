@@ -13,11 +13,13 @@ from services.support.email.address_headers import (
     parse_return_path,
     parse_sender,
 )
+from services.support.email.attachments import count_attachments
 from services.support.email.automatic_email import AutomaticKind, detect_automatic_email, is_reply_unwanted
 from services.support.email.body_text import find_body_text
 from services.support.email.compose_email import find_message_ids, has_own_form
 from services.support.email.encoded_words import decode_words, sanitize_header
-from services.support.email.mime_parts import Headers, iterate_parts, parse_headers
+from services.support.email.mime_parts import Headers, parse_headers
+from services.support.email.reactions import is_reaction
 
 _UNREADABLE = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 _STEP = 1_048_576
@@ -37,6 +39,7 @@ class ParsedEmail(Struct, frozen=True):
     - `content_digest`: equal for two delivered copies of one email.
     - `unreadable`: nothing could be made of its bytes.
     - `reply_to`: the addresses in Reply-To, in lower case.
+    - `is_reaction`: it is an emoji reaction to another email.
     """
 
     content_digest: str
@@ -55,26 +58,32 @@ class ParsedEmail(Struct, frozen=True):
     own: bool = False
     unreadable: bool = False
     reply_to: tuple[str, ...] = ()
+    is_reaction: bool = False
 
 
-def parse_email(raw: bytes, *, own_domain: str = "", body_bytes: int = 262_144) -> ParsedEmail:
-    """Parse any bytes; never raises. `text` is plain text of at most `body_bytes` bytes of UTF-8."""
+def parse_email(
+    raw: bytes, *, own_domain: str = "", body_bytes: int = 262_144, headers: Headers | None = None
+) -> ParsedEmail:
+    """Parse any bytes; never raises. `text` is plain text of at most `body_bytes` bytes of UTF-8. `headers`
+    are read in place of the email's own."""
     try:
-        return _parse(raw, own_domain, body_bytes)
+        return _parse(raw, own_domain, body_bytes, headers)
     except Exception:  # no known email does this, but one that nobody foresaw must not stop those after it
         return ParsedEmail(sha256(raw).hexdigest(), unreadable=True)
 
 
-def _parse(raw: bytes, own_domain: str, body_bytes: int) -> ParsedEmail:
-    headers, body = parse_headers(raw)
+def _parse(raw: bytes, own_domain: str, body_bytes: int, headers: Headers | None) -> ParsedEmail:
+    delivered, body = parse_headers(raw)
+    headers = headers or delivered
     name, sender = parse_sender(headers)
     return_path = parse_return_path(headers)
     machine = detect_automatic_email(headers, sender, return_path)
     # What a bounce returns is our own email, whose words must not be taken for the mail server's.
     is_report = machine is not None and machine[0] in ("bounce", "report")
     message_id = next(iter(find_message_ids((headers.first("message-id") or "")[:2_000])), None)
+    text = _clean_text(find_body_text(raw, headers, body, body_bytes, with_emails=not is_report), body_bytes)
     return ParsedEmail(
-        content_digest=_digest_content(raw, headers, body),
+        content_digest=_digest_content(raw, delivered, body),
         message_id=message_id,
         sender=sender,
         sender_name=name,
@@ -82,15 +91,14 @@ def _parse(raw: bytes, own_domain: str, body_bytes: int) -> ParsedEmail:
         subject=sanitize_header(decode_words((headers.first("subject") or "")[:8_192])),
         references=_references(headers),
         recipients=parse_recipients(headers),
-        text=_clean_text(
-            find_body_text(raw, headers, body, body_bytes, with_emails=not is_report), body_bytes
-        ),
-        attachments=sum(part.attached for part in iterate_parts(raw, headers, body)),
+        text=text,
+        attachments=count_attachments(raw),
         automatic=machine[0] if machine else None,
         automatic_because=machine[1] if machine else "",
         reply_unwanted=machine is not None or is_reply_unwanted(headers),
         own=message_id is not None and has_own_form(message_id, own_domain),
         reply_to=parse_reply_to(headers)[1],
+        is_reaction=is_reaction(raw, headers, body, text),
     )
 
 

@@ -18,6 +18,8 @@ from shared.email_address import domain_of
 from shared.events import FirstResponseSent, TicketEvent, TicketReopened
 from shared.time import DAY, Instant
 
+REACTION = "an emoji reaction"
+
 
 class Decision(Struct, frozen=True):
     """What becomes of an email: its state, and the reason in words for staff.
@@ -63,6 +65,8 @@ def classify_email(email: ReceivedEmail, context: EmailContext, settings: Suppor
         return Decision("quarantined", "our mail server did not verify the sender")
     if parsed.own and email.sender == settings.address.lower():
         return Decision("quarantined", "its Message-ID looks like ours, but we never used it")
+    if parsed.is_reaction:
+        return _classify_reaction(email, context, settings)
     if not is_for_outsider(email, settings):
         if is_staff(email.sender, settings):
             return _classify_staff_email(email, context, settings)
@@ -163,6 +167,18 @@ def _join(email: ReceivedEmail, ticket: ReferencedTicket) -> Decision:
 
 def _note(why: str, ticket: ReferencedTicket) -> Decision:
     return Decision("staff", f"a note: {why}", ticket.ticket, is_note=True)
+
+
+def _classify_reaction(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:
+    """A reaction is kept with its ticket, but opens, reopens and answers none. A customer's joins like any
+    email: it may be the "yes" that staff wait for."""
+    if is_staff(email.sender, settings):
+        ticket = _first(context.tickets)
+    elif (ticket := _find_internal_discussion(email, context, settings)) is None and (
+        joined := _first(_joinable_tickets(email, context, settings))
+    ):
+        return Decision("joined", REACTION, joined.ticket)
+    return Decision("automatic", REACTION, ticket.ticket if ticket else None)
 
 
 def _classify_staff_email(email: ReceivedEmail, context: EmailContext, settings: SupportSettings) -> Decision:

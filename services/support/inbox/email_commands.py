@@ -7,7 +7,8 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, func, update
 
-from services.support.contacts.contacts import Contact, find_by_address, get_contact
+from services.support.contacts.contacts import Contact, get_contact
+from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.email.mailbox import FetchedEmail
 from services.support.inbox.classify_email import classify_email, is_for_outsider
 from services.support.inbox.email_context import EmailContext, read_referenced_tickets
@@ -75,11 +76,11 @@ def release_email(
         states = ", ".join(RELEASABLE)
         raise InvalidRequest(f"email {message} is {row.state}; only these can be released: {states}")
     sender = (row.sender or "").lower()
-    # Our own address is the sender of web forms, too.
-    is_by_staff = sender in settings.staff or (
-        is_staff(sender, settings)
-        and not is_for_outsider(_parse_again(connection, settings, row, clock), settings)
-    )
+    # Our own address is the sender of web forms, too, and earlier releases stored it for our Google group.
+    is_by_staff = sender in settings.staff
+    if not is_by_staff and is_staff(sender, settings):
+        email = _parse_again(connection, settings, row, clock)
+        is_by_staff = is_staff(email.sender, settings) and not is_for_outsider(email, settings)
     if ticket is not None:
         joined = lock_current_ticket(connection, ticket)
         return _join_ticket(connection, row, joined, clock, is_note=is_by_staff), False
@@ -91,7 +92,7 @@ def release_email(
         if not is_request:
             return _release_as_authenticated(connection, settings, row, contact, clock, is_by_staff)
     if contact is None and sender:
-        known = find_by_address(connection, forwarded or sender)
+        known = find_by_sender(connection, forwarded or sender)
         if known is not None and account in (None, known.account):
             contact = known.contact
     if account is None:
@@ -176,7 +177,7 @@ def _find_sender(connection: Connection, row: Row[Any]) -> Contact | None:
     """The contact who wrote an email (a row of `messages`)."""
     if row.contact is not None:
         return get_contact(connection, row.contact)
-    return find_by_address(connection, row.sender or "")
+    return find_by_sender(connection, row.sender or "")
 
 
 def _open_ticket(
@@ -216,21 +217,23 @@ def _release_as_authenticated(
         if not person.addresses:
             raise InvalidRequest(f"contact {contact} has no address; add the one this email came from")
         sender = person.addresses[0]
+    # Whoever releases a reaction that was already filed as one wants it to count as an email.
+    is_reaction = email.parsed.is_reaction and row.state != "automatic"
     # `reply_unwanted` stays: it may have been a machine all the same, which must not get an automatic answer.
     email = replace(
         email,
-        parsed=replace(email.parsed, sender=sender, automatic=None),
+        parsed=replace(email.parsed, sender=sender, automatic=None, is_reaction=is_reaction),
         authenticated_domain=domain_of(sender or "") or None,
     )
     context = EmailContext(
-        find_by_address(connection, email.sender), read_referenced_tickets(connection, email.parsed, settings)
+        find_by_sender(connection, email.sender), read_referenced_tickets(connection, email.parsed, settings)
     )
     decision = classify_email(email, context, settings)
-    if decision.state == "quarantined":
+    if decision.state in ("quarantined", "automatic") and decision.ticket is None:
         raise InvalidRequest(f"nothing follows from email {row.message}: {decision.reason}")
     handled = apply_decision(connection, settings, email, row.message, context, decision, clock)
     reason = f"released: {decision.reason}"
-    is_note = decision.is_note or (is_by_staff and decision.state != "staff")
+    is_note = decision.is_note or decision.state == "automatic" or (is_by_staff and decision.state != "staff")
     _mark_released(connection, row, reason, handled.ticket, handled.contact, clock, is_note=is_note)
     return handled.ticket, decision.state == "opened"
 
@@ -257,7 +260,7 @@ def _join_ticket(
         record_event(connection, TicketReopened(ticket.account, ticket.ticket, clock()), clock)
     if not is_note:
         note_customer_message(connection, ticket.ticket)
-    sender = find_by_address(connection, row.sender or "")
+    sender = find_by_sender(connection, row.sender or "")
     contact = sender.contact if sender else None  # not the ticket's: who is erased takes their emails along
     _mark_released(connection, row, row.reason, ticket.ticket, contact, clock, is_note=is_note)
     return str(ticket.ticket)

@@ -8,7 +8,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, Select, func, select
 
-from services.support.contacts.contacts import Contact, find_by_address, list_contacts
+from services.support.contacts.contacts import Contact, list_contacts
+from services.support.contacts.tagged_addresses import find_by_sender, has_any_tag
 from services.support.email.parse_email import ParsedEmail
 from services.support.inbox.own_addresses import is_colleague, is_no_reply, is_staff
 from services.support.inbox.received_email import ReceivedEmail
@@ -63,7 +64,7 @@ def read_context(
 ) -> EmailContext:
     """Look up what is known. The tickets that the email may join stay locked until the transaction ends."""
     return EmailContext(
-        find_by_address(connection, email.sender),
+        find_by_sender(connection, email.sender),
         read_referenced_tickets(connection, email.parsed, settings),
         _earlier_copy(connection, email.content_digest),
         _opened_lately(connection, email.sender, email.received_at),
@@ -174,5 +175,5 @@ def _opened_lately(connection: Connection, sender: str, received_at: int) -> int
     c = messages.c
     within_the_hour = c.received_at.between(received_at - HOUR + 1, received_at)
     return connection.execute(
-        select(func.count()).where(c.state == "opened", func.lower(c.sender) == sender, within_the_hour)
+        select(func.count()).where(c.state == "opened", has_any_tag(c.sender, sender), within_the_hour)
     ).scalar_one()

@@ -15,13 +15,12 @@ from sqlalchemy.exc import DBAPIError, OperationalError
 
 from services.support import metrics
 from services.support.contacts.contacts import Contact
-from services.support.email.attachments import list_attachments, read_attachment
+from services.support.email.attachments import read_attachments
 from services.support.email.bounces import Bounce, parse_bounce
-from services.support.email.compose_email import AttachedFile
 from services.support.email.mailbox import FetchedEmail
 from services.support.email.outbox import get_email, is_own_message, record_bounce
 from services.support.email.parse_email import parse_email
-from services.support.inbox.classify_email import Decision, classify_email
+from services.support.inbox.classify_email import REACTION, Decision, classify_email
 from services.support.inbox.email_context import EmailContext, read_context
 from services.support.inbox.message_store import (
     HandledEmail,
@@ -162,12 +161,10 @@ def apply_decision(
     if ticket is not None and decision.state == "joined":
         note_customer_message(connection, ticket)
     if ticket is not None and decision.forward:
-        raw, key = email.fetched.raw, email.raw_digest[:32]
-        files = tuple(
-            AttachedFile(one.name, read_attachment(raw, one.number)) for one in list_attachments(raw)
-        )
+        files, key = read_attachments(email.fetched.raw), email.raw_digest[:32]
         queue_reply(connection, settings, ticket, email.parsed.text, key, clock, files)
-    if ticket is not None and message_id and decision.state in ("opened", "joined", "staff"):
+    is_in_thread = decision.state in ("opened", "joined", "staff") or decision.reason == REACTION
+    if ticket is not None and message_id and is_in_thread:
         link_message(connection, message_id, ticket)
     author = contact.contact if contact else None
     return HandledEmail(decision.state, decision.reason, ticket, author, is_note=decision.is_note)

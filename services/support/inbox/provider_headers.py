@@ -7,6 +7,7 @@ from the top down to the hop at which the email entered the provider: the sender
 from __future__ import annotations
 
 import re
+from itertools import dropwhile
 
 from services.support.email.mime_parts import Headers
 
@@ -34,6 +35,21 @@ def google_results(headers: Headers) -> str | None:
         if below and below[0][0] == "received-spf":
             below = below[1:]
         return below[0][1] if below and below[0][0] == RESULTS else None
+    return None
+
+
+def google_group_results(headers: Headers) -> str | None:
+    """What Google verified when a group received the email: the ARC-Authentication-Results between the
+    group's X-BeenThere and the border. Empty if there is none; None if the email crossed no border.
+
+    X-Original-Authentication-Results says the same, but stands among the headers that the author wrote.
+    """
+    results = ""
+    for name, value in dropwhile(lambda field: field[0] != "x-beenthere", _texts(headers)):
+        if name == f"arc-{RESULTS}":
+            results = value.partition(";")[2]
+        elif name == "received" and not _INSIDE_GOOGLE.match(value):
+            return results if _AT_GOOGLES_BORDER.match(value[:2_000]) else ""
     return None
 
 

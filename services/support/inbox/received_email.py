@@ -12,6 +12,7 @@ from services.support.email.address_headers import parse_addresses
 from services.support.email.mailbox import FetchedEmail
 from services.support.email.mime_parts import parse_headers
 from services.support.email.parse_email import ParsedEmail, parse_email
+from services.support.inbox.google_group import restore_author_headers
 from services.support.inbox.own_addresses import is_our_mailbox
 from services.support.inbox.sender_authentication import authenticate_sender
 from services.support.inbox.severity import parse_severity
@@ -53,7 +54,9 @@ def parse_received_email(fetched: FetchedEmail, settings: SupportSettings, clock
     """Parse an email from the mailbox or the SMTP server; any bytes will do."""
     raw = fetched.raw
     headers, _ = parse_headers(raw)
-    parsed = parse_email(raw, own_domain=settings.id_domain())
+    parsed = parse_email(
+        raw, own_domain=settings.id_domain(), headers=restore_author_headers(headers, settings)
+    )
     raw_digest = sha256(raw).hexdigest()
     unreadable = None
     if not raw:

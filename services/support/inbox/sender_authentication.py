@@ -13,10 +13,13 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
+from services.support.email.address_headers import parse_sender
 from services.support.email.mime_parts import Headers
+from services.support.inbox.google_group import find_own_group
 from services.support.inbox.provider_headers import (
     AUTHSERV_IDS,
     RESULTS,
+    google_group_results,
     google_results,
     is_from_own_microsoft_tenant,
     microsoft_results,
@@ -47,7 +50,10 @@ def authenticate_sender(headers: Headers, sender: str | None, settings: SupportS
     settings say how our servers add their headers."""
     if sender is None:
         return None
-    if any(one.result == "pass" and _vouches_for(one, sender) for one in trusted_results(headers, settings)):
+    results = trusted_results(headers, settings)
+    if (group := find_own_group(headers, settings)) is not None:
+        return domain_of(sender) if _is_verified_through_group(headers, sender, group, results) else None
+    if _is_verified(sender, results):
         return domain_of(sender)
     if provider_to_read(settings) == "microsoft" and is_from_own_microsoft_tenant(headers):
         ours = {domain_of(address) for address in (settings.address, *settings.staff)}
@@ -98,6 +104,32 @@ def _trusted_headers(headers: Headers, received_hops: int, auth_results_below_re
             values.append(value.decode("utf-8", "replace"))
     # Fewer Received headers than our servers add: the email did not come by them, so nobody vouches for it.
     return values[:_MOST_HEADERS] if hops == received_hops else []
+
+
+def _is_verified_through_group(
+    headers: Headers, author: str, group: str, results: Sequence[AuthenticationResult]
+) -> bool:
+    """Whether the author of an email that claims to come through our Google group is verified. `results` are
+    those of our own server."""
+    # Only the envelope proves the group: a signed email can be sent again with more headers.
+    envelope = re.compile(re.escape(group).replace("@", r"\+bnc\w+@"), re.IGNORECASE)
+    is_from_group = any(
+        (one.method, one.result) == ("spf", "pass")
+        and envelope.fullmatch(one.properties.get("smtp.mailfrom", ""))
+        for one in results
+    )
+    is_verified_here = _is_verified(author, results) and (is_from_group or parse_sender(headers)[1] == author)
+    # The group signs everything for our domain, even an email that only pretends to be from our staff.
+    if is_verified_here and not _is_verified(author, [one for one in results if _vouches_for(one, group)]):
+        return True
+    if (at_group := google_group_results(headers)) is None:
+        return is_verified_here
+    was_verified = _is_verified(author, parse_results(at_group, AUTHSERV_IDS["google"]) or ())
+    return was_verified and (is_from_group or is_verified_here)
+
+
+def _is_verified(sender: str, results: Sequence[AuthenticationResult]) -> bool:
+    return any(one.result == "pass" and _vouches_for(one, sender) for one in results)
 
 
 def _vouches_for(result: AuthenticationResult, sender: str) -> bool:

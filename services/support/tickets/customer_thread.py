@@ -13,6 +13,7 @@ from typing import Any, Literal
 from msgspec import Struct
 from sqlalchemy import Connection, Row, Select, func, select
 
+from services.support.contacts.tagged_addresses import read_owners
 from services.support.inbox.own_addresses import is_colleague, is_same_organization
 from services.support.settings import SupportSettings
 from services.support.tables import addresses, contacts, messages, outgoing_emails, ticket_events, tickets
@@ -143,10 +144,12 @@ def _find_own_addresses(
     known = set(connection.execute(of_contacts.where(contacts.c.account == account)).scalars())
     former = select(contacts.c.former_addresses).where(contacts.c.account == account)
     known.update(one for text in connection.execute(former).scalars() for one in (text or "").split())
-    of_others = of_contacts.where(addresses.c.address.in_(named), contacts.c.account != account)
+    owners = read_owners(connection, named)
+    of_others = [address for address, owner in owners.items() if owner.account != account]
     return {
         address
-        for address in named.difference(connection.execute(of_others).scalars(), settings.staff)
+        for address in named.difference(of_others, settings.staff)
         if address in known
+        or address in owners
         or (not is_colleague(address, settings) and any(is_same_organization(address, one) for one in known))
     }

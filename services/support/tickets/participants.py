@@ -10,9 +10,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from msgspec import Struct
-from sqlalchemy import Connection, Row, Select, func, select
+from sqlalchemy import Connection, Row, func, select
 
-from services.support.contacts.contacts import IS_CONTACT, Recipient
+from services.support.contacts.contacts import Recipient
+from services.support.contacts.tagged_addresses import read_owners
 from services.support.inbox.own_addresses import (
     is_colleague,
     is_no_reply,
@@ -21,7 +22,7 @@ from services.support.inbox.own_addresses import (
     is_staff,
 )
 from services.support.settings import SupportSettings
-from services.support.tables import addresses, contacts, outgoing_emails
+from services.support.tables import outgoing_emails
 from services.support.tickets.participant_choices import address_digest, read_choices, store_choice
 from services.support.tickets.recipient import find_recipient
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
@@ -60,7 +61,7 @@ def read_participants(connection: Connection, settings: SupportSettings, ticket:
     thread = _Thread(
         settings,
         ticket,
-        _read_owners(connection, named.union(copied)),
+        read_owners(connection, named.union(copied)),
         read_choices(connection, ticket.ticket),
         find_recipient(connection, ticket),
     )
@@ -90,13 +91,6 @@ def choose_participant(
             "of a reply brings somebody in"
         )
     store_choice(connection, ticket, address, gets_replies=gets_replies)
-
-
-def _read_owners(connection: Connection, named: set[str]) -> dict[str, Row[Any]]:
-    """The contacts who have these addresses, also those who have left, by address."""
-    query: Select[Any] = select(addresses.c.address, contacts.c.contact, contacts.c.account, contacts.c.name)
-    query = query.add_columns(IS_CONTACT.label("is_present")).join(contacts)
-    return {row.address: row for row in connection.execute(query.where(addresses.c.address.in_(named)))}
 
 
 class _Thread:

@@ -7,6 +7,7 @@ from typing import Any
 from sqlalchemy import Connection, Row, select
 
 from services.support.contacts.contacts import Recipient, get_contact
+from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.tables import messages
 from services.support.tickets.ticket_events import opening_email
 from shared.errors import NotFound
@@ -26,7 +27,7 @@ def find_recipient(connection: Connection, ticket: Row[Any]) -> Recipient | None
         except NotFound:
             return None
     email = opening_email(connection, ticket)
-    if email and email.sender and (contact is None or email.sender.lower() in contact.addresses):
+    if email and email.sender and (contact is None or find_by_sender(connection, email.sender) == contact):
         name = (contact.name if contact else "") or email.sender_name or ""
         return Recipient(email.sender, name, ticket.language, ticket.contact)
     if contact is not None and contact.addresses:

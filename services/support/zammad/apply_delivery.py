@@ -15,7 +15,7 @@ from typing import Any, get_args
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Row, select
 
-from services.support.contacts.contacts import find_by_address
+from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.settings import SupportSettings
 from services.support.tables import tickets, zammad_tickets
 from services.support.tickets.full_text import index_ticket
@@ -166,7 +166,7 @@ def _new_ticket(
     classification: Classification,
     received_at: int,
 ) -> NewTicket:
-    contact = find_by_address(connection, ticket.customer.email) if ticket.customer.email else None
+    contact = find_by_sender(connection, ticket.customer.email) if ticket.customer.email else None
     if contact is not None:
         account = contact.account
     else:
