@@ -17,10 +17,13 @@ from joserfc.jwk import RSAKey
 from msgspec import Struct
 
 from shared.errors import OperatorError
+from shared.http_client.retry_after import parse_retry_after
 
 _RENEW_BEFORE_S = 300.0
 _RETRY_S = 30.0
 """The pause after a failed renewal, while the old token still holds."""
+_LONGEST_PAUSE_S = 300.0
+"""The limit for Retry-After: without a token there is neither mail nor Kafka."""
 _UNSTATED_LIFETIME_S = 600.0
 _TOKEN = re.compile(r"[\x21-\x7e]+")
 
@@ -120,6 +123,7 @@ class AccessTokens:
         self._lock = threading.Lock()
         self._token: AccessToken | None = None
         self._use_basic = False
+        self._paused_until = 0.0
 
     def get(self) -> AccessToken:
         """A token that has not expired. While renewals fail, it is the old one for as long as that holds.
@@ -148,6 +152,8 @@ class AccessTokens:
     def request_token(self) -> AccessToken:
         """Ask the endpoint now. Only `get` calls it; override it to keep `refresh_token` somewhere."""
         asked_at, form = self._clock(), self._form()
+        if asked_at < self._paused_until:
+            raise TokenUnavailable(f"{self._endpoint()} has asked for a pause (Retry-After): try again later")
         status, answer = self._post(form, basic=self._use_basic)
         if "client_secret" in form and (status == 401 or answer.get("error") == "invalid_client"):
             # A client is registered for a secret in the form or in the header, and nothing says which.
@@ -218,6 +224,9 @@ class AccessTokens:
                 f"{self._endpoint()} cannot be reached ({type(error).__name__}): check "
                 f"{self.prefix}TOKEN_URL, and that this machine may connect to it"
             ) from None
+        if response.status_code == 429 or response.status_code >= 500:
+            now, asked = self._clock(), response.headers.get("Retry-After")
+            self._paused_until = now + parse_retry_after(asked, now, _LONGEST_PAUSE_S)
         try:
             answer = response.json()
         except ValueError:

@@ -42,6 +42,7 @@ class TokenServer:
         self.expires_in: object = 3600
         self.answer: tuple[int, object] | None = None
         """The status and body with which it answers every request for a token instead."""
+        self.retry_after = ""
         self.rotates = False
         """Whether each refresh token works once."""
         self.wants_basic = False
@@ -102,6 +103,8 @@ def token_server() -> Iterator[TokenServer]:
             self.send_response(status)
             self.send_header("Content-Type", "application/json")
             self.send_header("Content-Length", str(len(body)))
+            if endpoint.retry_after:
+                self.send_header("Retry-After", endpoint.retry_after)
             self.end_headers()
             self.wfile.write(body)
 

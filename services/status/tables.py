@@ -156,9 +156,11 @@ webhooks = Table(
     Column("alerts", JSON(none_as_null=True)),
     Column("format", String(20), nullable=False, server_default="json"),
     Column("language", String(2), nullable=False, server_default="en"),
+    Column("paused_until", BigInteger, nullable=False, server_default="0"),
 )
 """Where changes are posted to. `stopped`: why nothing is posted any more. `announcements`: whether it gets
-the page's; `alerts`: the kinds of alerts to staff that it gets, NULL for none."""
+the page's; `alerts`: the kinds of alerts to staff that it gets, NULL for none. `paused_until`: the end of
+the wait that its receiver asked for with Retry-After."""
 
 webhook_calls = Table(
     "webhook_calls",
@@ -177,7 +179,8 @@ webhook_calls = Table(
     Index("webhook_calls_due", "state", "next_attempt_at"),
     Index("webhook_calls_of", "hook", "created_at"),
 )
-"""What is posted to a webhook. `call` is the header webhook-id. Calls that ended are kept for 30 days."""
+"""What is posted to a webhook. `call` is the header webhook-id. `created_at` gives the order of a webhook's
+waiting calls. Calls that ended are kept for 30 days."""
 
 alerts = Table(
     "alerts",

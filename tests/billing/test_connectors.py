@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import date
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pydantic import SecretStr
@@ -284,6 +285,21 @@ async def test_a_webhook_gets_signed_calls_until_it_accepts_them(
     call = json.loads(last.body)
     assert (call["type"], call["data"]["reference"]) == ("credit.deduct", f"{CREDIT}#1")
     assert (call["data"]["amount"], call["data"]["service_date"]) == ("3.29", "2025-11-01")
+
+
+async def test_a_webhook_is_not_called_before_its_retry_after(
+    billing: Billing, webhook: WebhookInvoices, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now_s = 0
+    monkeypatch.setattr("services.billing.connectors.webhook.time", SimpleNamespace(time=lambda: now_s))
+    billing.start()
+    billing.book(credit("1.00"))
+    await webhook.transfer(b"HTTP/1.1 429 Too Many\r\nretry-after: 600\r\ncontent-length: 0\r\n\r\n")
+    now_s = 599
+    assert "Retry-After" in str(await webhook.transfer(ACCEPTED))
+    now_s = 600
+    assert await webhook.transfer(ACCEPTED) is None
+    assert webhook.amounts() == ["1.00", "1.00"]
 
 
 async def test_a_credit_at_which_a_webhook_fails_does_not_hold_up_others(

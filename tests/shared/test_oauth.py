@@ -128,3 +128,16 @@ def test_a_refusal_names_the_setting_and_no_secret(endpoint, answer, advice):
 def test_an_endpoint_that_cannot_be_reached_is_no_refusal():
     with pytest.raises(TokenUnavailable, match="cannot be reached"):
         tokens_of(f"http://127.0.0.1:{free_port()}/token").get()
+
+
+def test_retry_after_is_honoured_for_up_to_five_minutes(endpoint):
+    now = [0.0]
+    tokens = tokens_of(endpoint.url, now)
+    endpoint.answer, endpoint.retry_after = (429, {}), "9000"
+    with pytest.raises(TokenUnavailable, match="429"):
+        tokens.get()
+    endpoint.answer, now[0] = None, 299
+    with pytest.raises(TokenUnavailable, match="Retry-After"):
+        tokens.get()
+    now[0] = 300
+    assert [tokens.get().value] == endpoint.issued

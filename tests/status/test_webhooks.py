@@ -280,7 +280,7 @@ async def test_missed_calls_follow_later_and_410_stops_the_webhook(
     queue(engine, receiver.url, number=2)
     now = clock(NOW + 10)
     async with delivering(engine, local(receiver), now):
-        await until(lambda: [attempts for _, attempts, _ in states(engine)] == [1, 1])
+        await until(lambda: [attempts for _, attempts, _ in states(engine)] == [1, 0])
         receiver.answer = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
         now.now = Instant(now() + 5 * SECOND)
         await until(lambda: {state for state, _, _ in states(engine)} == {"delivered"})
@@ -289,7 +289,7 @@ async def test_missed_calls_follow_later_and_410_stops_the_webhook(
             announced = [Announcement(f"change/x{n}", now() + n, (), change(Condition.UP)) for n in range(3)]
             queue_calls(connection, PAGE, announced, now())
         await until(lambda: [one[0] for one in states(engine)].count("given up") == 3)
-    assert len(receiver.received) == 5  # the first of the three: it bodies that it is gone
+    assert len(receiver.received) == 4  # of the last three calls, only the first
     with read_transaction(engine) as connection:
         (shown,) = list_webhooks(connection)
     assert shown.stopped == "it answered 410 (gone)"

@@ -22,6 +22,7 @@ from services.billing.connectors.connector import (
     SystemFailed,
     SystemUnreachable,
 )
+from shared.http_client.retry_after import parse_retry_after
 from shared.money import Amount, format_amount
 from shared.settings import Settings
 from shared.webhook_signature import signed_headers
@@ -44,12 +45,18 @@ class WebhookConnector:
 
     def __init__(self, settings: WebhookSettings) -> None:
         self._url, self._secret = settings.url, settings.secret.get_secret_value()
+        self._paused_until_s = 0.0
 
     def find(self, credit: CreditLine) -> list[PlacedCredit]:
         """What the system last accepted, since it cannot be asked. It settles the credit itself.
 
         A call without an answer may have arrived. So it is repeated as it was, also where the subscription
         has ended since: another call could give the customer the credit twice."""
+        # Checked here: by the time it posts, billing has noted that the call may have arrived.
+        if time.time() < self._paused_until_s:
+            raise SystemUnreachable(
+                "the webhook has asked for a pause (Retry-After); billing calls it afterwards"
+            )
         asks_for_note_again = credit.unanswered == "credit-note" and credit.amount
         if asks_for_note_again or not (credit.written or credit.unanswered):
             return []
@@ -82,6 +89,9 @@ class WebhookConnector:
             )
         except requests.RequestException as error:
             raise SystemUnreachable(f"the webhook does not answer ({type(error).__name__})") from error
+        if response.status_code == 429 or response.status_code >= 500:
+            now_s = time.time()
+            self._paused_until_s = now_s + parse_retry_after(response.headers.get("Retry-After"), now_s)
         if response.status_code >= 500:
             raise SystemFailed(f"the webhook has a problem: it answered {response.status_code}")
         if response.status_code == 429:

@@ -1,5 +1,7 @@
 """Posts queued webhook calls, signed as Standard Webhooks are, until they are accepted or a day is over.
 
+Each webhook gets its calls in order: a call waits until the one before it is accepted or given up.
+
 A call may arrive twice where its answer was lost; its `webhook-id` is the same then. Redirects are not
 followed. An address may hold a secret, so logs name the webhook by its id.
 """
@@ -10,11 +12,12 @@ import asyncio
 import re
 import ssl
 from collections.abc import Callable
+from itertools import accumulate
 
 import httpcore
 import structlog
 from msgspec import Struct
-from sqlalchemy import Engine, select, update
+from sqlalchemy import Engine, exists, func, select, update
 
 from services.status.metrics import WEBHOOK_CALLS
 from services.status.subscribers.webhook_addresses import (
@@ -23,15 +26,11 @@ from services.status.subscribers.webhook_addresses import (
     WebhookAddressRefused,
     check_url,
 )
-from services.status.subscribers.webhooks import (
-    ALERT_PREFIX,
-    delete_old_calls,
-    reschedule_alerts,
-    stop_webhook,
-)
+from services.status.subscribers.webhooks import delete_old_calls, is_waiting_for, stop_webhook
 from services.status.tables import webhook_calls, webhooks
 from shared.database import CALLING_WEBHOOKS, Clock, read_transaction, write_transaction
 from shared.failpoints import failpoint
+from shared.http_client.retry_after import parse_retry_after
 from shared.leader_election import leadership
 from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
 from shared.webhook_signature import signed_headers
@@ -48,6 +47,9 @@ RETRY_PAUSES_MS = (
 """Before the second attempt, the third, and so on; the last one from then on."""
 _GONE = 410
 _TRY_LATER = (408, 429)
+_CONTENT_REFUSED = (400, 413, 422)
+_ATTEMPTS_IF_REFUSED = 3
+"""After so many attempts, a call whose content is refused no longer holds up later calls."""
 _CHAT_ERROR = re.compile(rb'([a-z_]{1,60})\Z|\{"id":"([a-z_.]{1,100})"')
 """The code of an error, as Slack and as Mattermost answer it. Nothing else of an answer is kept."""
 _CALLS_AT_ONCE = 20
@@ -69,10 +71,12 @@ class QueuedCall(Struct, frozen=True):
 
 
 class CallResult(Struct, frozen=True):
-    """`status` is None where nothing answered; `reason` is for people."""
+    """`status` is None where nothing answered; `reason` is for people; `retry_after_ms` is the pause that
+    the receiver asks for."""
 
     status: int | None
     reason: str
+    retry_after_ms: int = 0
 
     @property
     def accepted(self) -> bool:
@@ -108,7 +112,9 @@ async def post(call: QueuedCall, rules: AddressRules, now: Instant) -> CallResul
                         break
                 code = call.format == "slack" and answer.status >= 400 and _CHAT_ERROR.match(beginning)
                 why = f" ({(code[1] or code[2]).decode()})" if code else ""
-                return CallResult(answer.status, f"answered {answer.status}{why}")
+                asked = next((value for name, value in answer.headers if name.lower() == b"retry-after"), b"")
+                wait_s = parse_retry_after(asked.decode("latin-1"), now / SECOND)
+                return CallResult(answer.status, f"answered {answer.status}{why}", round(wait_s * SECOND))
     except WebhookAddressRefused as error:
         return CallResult(None, str(error))
     except TimeoutError:
@@ -149,45 +155,59 @@ async def _deliver(engine: Engine, call: QueuedCall, rules: AddressRules, clock:
 
 
 def _due_calls(engine: Engine, now: Instant, busy: set[str]) -> list[QueuedCall]:
-    """The oldest call that is due of each webhook that is not busy, as many as may run at once."""
-    c = webhook_calls.c
+    """The first call in the queue of each webhook that is not busy, if it is due; as many as may run at once.
+    First attempts come first, so that receivers that time out do not take the turns of the others."""
+    c, hook = webhook_calls.c, webhooks.c
+    place = func.row_number().over(partition_by=c.hook, order_by=(c.created_at, c.call))
+    queues = select(c.call, place.label("place")).where(c.state == "waiting").subquery()
     due = (
-        select(c.call, c.hook, c.body, c.created_at, c.attempts, webhooks.c.url, webhooks.c.secret)
-        .add_columns(c.announcement, webhooks.c.format)
-        .join(webhooks, webhooks.c.hook == c.hook)
-        .where(c.state == "waiting", c.next_attempt_at <= now, webhooks.c.stopped.is_(None))
-        .where(c.hook.not_in(busy))
-        .order_by(c.created_at, c.call)
-        .limit(20 * _CALLS_AT_ONCE)
+        select(c.call, c.hook, c.body, c.created_at, c.attempts, c.announcement)
+        .add_columns(hook.url, hook.secret, hook.format)
+        .join(webhooks, hook.hook == c.hook)
+        .where(c.call.in_(select(queues.c.call).where(queues.c.place == 1)), c.hook.not_in(busy))
+        .where(c.next_attempt_at <= now, hook.paused_until <= now, hook.stopped.is_(None))
+        .order_by(c.attempts, c.created_at, c.call)
+        .limit(max(0, _CALLS_AT_ONCE - len(busy)))
     )
-    oldest: dict[str, QueuedCall] = {}
     with read_transaction(engine) as connection:
-        for row in connection.execute(due):
-            oldest.setdefault(row.hook, QueuedCall(**row._mapping))
-    return list(oldest.values())[: max(0, _CALLS_AT_ONCE - len(busy))]
+        return [QueuedCall(**row._mapping) for row in connection.execute(due)]
+
+
+def _retry_pause_ms(call: QueuedCall, now: Instant) -> int:
+    """The pause after a failed attempt. The call's age limits it, because each new call of the webhook causes
+    an extra attempt, and a burst of those must not lead to a pause of hours."""
+    pauses_over = sum(end <= now - call.created_at for end in accumulate(RETRY_PAUSES_MS[:-1]))
+    return RETRY_PAUSES_MS[min(call.attempts, pauses_over)]
 
 
 def _note_result(engine: Engine, call: QueuedCall, result: CallResult, now: Instant) -> None:
     """Notes whether the call was accepted, or when it is tried again. Where the webhook was removed meanwhile
     there is no call."""
-    attempts, state, reason = call.attempts + 1, "waiting", result.reason
-    retry_at = now + RETRY_PAUSES_MS[min(attempts, len(RETRY_PAUSES_MS)) - 1]
-    if result.accepted:
-        state = "delivered"
-    elif retry_at > call.created_at + GIVE_UP_AFTER_MS:
-        state, reason = "given up", f"given up after a day: {result.reason}"
-    is_waiting = state == "waiting"
-    values = {
-        "state": state,
-        "attempts": attempts,
-        "reason": reason,
-        "next_attempt_at": retry_at if is_waiting else None,
-        "ended_at": None if is_waiting else now,
-    }
+    c, attempts, state, reason = webhook_calls.c, call.attempts + 1, "waiting", result.reason
+    retry_at = now + max(_retry_pause_ms(call, now), result.retry_after_ms)
+    is_refused = result.status in _CONTENT_REFUSED and attempts >= _ATTEMPTS_IF_REFUSED
+    is_behind = is_waiting_for(call.hook) & (c.call != call.call)
     with write_transaction(engine) as connection:
-        connection.execute(update(webhook_calls).where(webhook_calls.c.call == call.call).values(**values))
-        if is_waiting and result.is_receiver_away and call.announcement.startswith(ALERT_PREFIX):
-            reschedule_alerts(connection, call.hook, retry_at)
+        if result.accepted:
+            state = "delivered"
+        elif retry_at > call.created_at + GIVE_UP_AFTER_MS:
+            state, reason = "given up", f"given up after a day: {reason}"
+        elif is_refused and connection.scalar(select(exists().where(is_behind))):
+            state, reason = "given up", f"given up to let later calls through: {reason}"
+        if result.retry_after_ms and not result.accepted:
+            this_hook = update(webhooks).where(webhooks.c.hook == call.hook)
+            connection.execute(this_hook.values(paused_until=now + result.retry_after_ms))
+        is_waiting = state == "waiting"
+        noted = update(webhook_calls).values(
+            state=state,
+            reason=reason,
+            next_attempt_at=retry_at if is_waiting else None,
+            ended_at=None if is_waiting else now,
+        )
+        connection.execute(noted.where(c.call == call.call).values(attempts=attempts))
+        if state == "given up" and result.is_receiver_away:  # one by one, a backlog might never shrink
+            expired = connection.execute(noted.where(is_behind, c.created_at < now - GIVE_UP_AFTER_MS))
+            WEBHOOK_CALLS.labels(state).inc(expired.rowcount)
         delete_old_calls(connection, now)
         if result.status == _GONE:
             state = "given up"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import base64
 import secrets
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from hashlib import sha256
 from typing import Any
 
 import msgspec
-from sqlalchemy import Connection, delete, func, insert, select, update
+from sqlalchemy import ColumnElement, Connection, Row, delete, func, insert, select, update
 
 from services.status.api_responses import WebhookCallResponse, WebhookResponse
 from services.status.idempotency import find_repeated
@@ -30,6 +30,8 @@ ALERT_PREFIX = "alert/"
 """How the `announcement` of a call with an alert to staff begins."""
 _CALLS_SHOWN = 50
 _SECRET_BYTES = 32
+_ACTIVE = select(webhooks).where(webhooks.c.stopped.is_(None)).order_by(webhooks.c.hook)
+"""Sorted, so that two transactions that queue calls cannot deadlock."""
 
 
 def add_webhook(
@@ -106,8 +108,7 @@ def remove_webhook(connection: Connection, hook: str) -> None:
 def stop_webhook(connection: Connection, hook: str, why: str, now: Instant) -> None:
     """Posts nothing more to the webhook; calls that are waiting are given up."""
     connection.execute(update(webhooks).where(webhooks.c.hook == hook).values(stopped=why))
-    c = webhook_calls.c
-    waiting = update(webhook_calls).where(c.hook == hook, c.state == "waiting")
+    waiting = update(webhook_calls).where(is_waiting_for(hook))
     connection.execute(waiting.values(state="given up", next_attempt_at=None, ended_at=now, reason=why))
 
 
@@ -115,29 +116,23 @@ def queue_calls(
     connection: Connection, site: Site, announcements: Sequence[Announcement], now: Instant
 ) -> None:
     """Queues a call to each webhook that wants an announcement, in the caller's transaction."""
-    hooks = connection.execute(
-        select(webhooks).where(webhooks.c.stopped.is_(None), webhooks.c.announcements)
-    ).all()
+    hooks = connection.execute(_ACTIVE.where(webhooks.c.announcements)).all()
     bodies = {one.key: _announcement_body(site, one, now) for one in announcements} if hooks else {}
-    calls = [
-        _new_call(
-            hook.hook,
-            one.key,
-            bodies[one.key] if hook.format == "json" else announcement_chat_body(site, one, hook.language),
-            now,
-        )
-        for hook in hooks
-        for one in announcements
-        if one.concerns(hook.components, hook.created_at)
-    ]
-    if calls:
-        connection.execute(insert(webhook_calls), calls)
+    for hook in hooks:
+        is_json = hook.format == "json"
+        wanted = {
+            one.key: bodies[one.key] if is_json else announcement_chat_body(site, one, hook.language)
+            for one in announcements
+            if one.concerns(hook.components, hook.created_at)
+        }
+        if wanted:
+            _append_calls(connection, hook, wanted, now)
 
 
 def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: str) -> None:
     """Queues a call to each webhook that has asked for such alerts, in the caller's transaction."""
     key, now = f"{ALERT_PREFIX}{alert.alert}", Instant(alert.at)
-    for hook in connection.execute(select(webhooks).where(webhooks.c.stopped.is_(None))).all():
+    for hook in connection.execute(_ACTIVE).all():
         if alert.is_among(hook.alerts or ()):
             text = describe_alert(alert, hook.language)
             url = console_url + text.path if console_url else None
@@ -151,16 +146,20 @@ def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: st
                 body = chat_body(
                     text.title, text.lines(hook.language), (text.link_label, url) if url else None
                 )
-            reschedule_alerts(connection, hook.hook, now)
-            connection.execute(insert(webhook_calls).values(**_new_call(hook.hook, key, body, now)))
+            _append_calls(connection, hook, {key: body}, now)
 
 
-def reschedule_alerts(connection: Connection, hook: str, at: int) -> None:
-    """Makes all alerts that wait for a webhook due together (ms). Then they go out in their order, and "down"
-    does not arrive after "back up"."""
-    c = webhook_calls.c
-    waiting = update(webhook_calls).where(c.hook == hook, c.state == "waiting")
-    connection.execute(waiting.where(c.announcement.startswith(ALERT_PREFIX)).values(next_attempt_at=at))
+def reschedule_calls(connection: Connection, hook: str, at: int) -> None:
+    """Makes all calls that wait for a webhook due at `at` (ms)."""
+    connection.execute(update(webhook_calls).where(is_waiting_for(hook)).values(next_attempt_at=at))
+
+
+reschedule_alerts = reschedule_calls  # its name in 0.2.0
+
+
+def is_waiting_for(hook: str) -> ColumnElement[bool]:
+    """The SQL condition for the calls in a webhook's queue."""
+    return (webhook_calls.c.hook == hook) & (webhook_calls.c.state == "waiting")
 
 
 def queue_test(connection: Connection, hook: str, now: Instant) -> str:
@@ -174,9 +173,7 @@ def queue_test(connection: Connection, hook: str, now: Instant) -> str:
         body = _body("test", announcement, now, {})
     else:
         body = chat_body(alert_locale(row.language).text("test_call"))
-    call = _new_call(hook, announcement, body, now)
-    connection.execute(insert(webhook_calls).values(**call))
-    return str(call["call"])
+    return _append_calls(connection, row, {announcement: body}, now)[0]
 
 
 def delete_old_calls(connection: Connection, now: Instant) -> None:
@@ -184,18 +181,32 @@ def delete_old_calls(connection: Connection, now: Instant) -> None:
     connection.execute(delete(webhook_calls).where(webhook_calls.c.ended_at < now - KEPT_MS))
 
 
-def _new_call(hook: str, announcement: str, body: str, now: Instant) -> dict[str, Any]:
-    return {
-        "call": "msg_" + sha256(f"{hook}/{announcement}".encode()).hexdigest()[:40],
-        "hook": hook,
-        "announcement": announcement,
-        "body": body,
-        "created_at": now,
-        "state": "waiting",
-        "attempts": 0,
-        "next_attempt_at": now,
-        "reason": "",
-    }
+def _append_calls(
+    connection: Connection, hook: Row[Any], bodies: Mapping[str, str], now: Instant
+) -> list[str]:
+    """Adds calls to the end of a webhook's queue, and returns their ids. `bodies` are by announcement.
+
+    Earlier calls are retried at once, unless the receiver has asked for a pause: news must not wait for hours
+    when the receiver is back."""
+    due_at = max(now, hook.paused_until)
+    reschedule_calls(connection, hook.hook, due_at)
+    last = connection.scalar(select(func.max(webhook_calls.c.created_at)).where(is_waiting_for(hook.hook)))
+    calls = [
+        {
+            "call": "msg_" + sha256(f"{hook.hook}/{announcement}".encode()).hexdigest()[:40],
+            "hook": hook.hook,
+            "announcement": announcement,
+            "body": body,
+            "created_at": created_at,
+            "state": "waiting",
+            "attempts": 0,
+            "next_attempt_at": due_at,
+            "reason": "",
+        }
+        for created_at, (announcement, body) in enumerate(bodies.items(), max(now, (last or 0) + 1))
+    ]
+    connection.execute(insert(webhook_calls), calls)
+    return [one["call"] for one in calls]
 
 
 def _announcement_body(site: Site, one: Announcement, now: Instant) -> str:

@@ -1,0 +1,1 @@
+"""What the clients of outside HTTP servers have in common."""
