@@ -57,6 +57,14 @@ def preferred_language(accepted: str) -> Language | None:
     return best
 
 
+@lru_cache(maxsize=256)
+def has_minor_unit(currency: str) -> bool:
+    """Whether fractions of a currency's unit can be paid: true of the euro, but not of the yen."""
+    from babel.numbers import get_currency_precision  # slow to import, and most commands show no money
+
+    return get_currency_precision(currency) > 0
+
+
 class Locale:
     """`translations` are the pages' own. Raises KeyError for a key that has no translation."""
 
@@ -148,11 +156,12 @@ class Locale:
         return "–" if value is None else self.text("percent").format(value).replace(" ", _HARD_BLANK)
 
     def money(self, amount: str, currency: str) -> str:
-        """ "CHF 1’234.50": an amount as our APIs write it, "1234.50"."""
+        """ "CHF 1’234.50": an amount as our APIs write it, "1234.50". Whole yen have no decimals."""
         whole, _, hundredths = amount.removeprefix("-").partition(".")
         grouped = f"{int(whole):,}".replace(",", self.text("thousands"))
         minus = "−" if amount.startswith("-") else ""
-        return f"{currency}{_HARD_BLANK}{minus}{grouped}.{hundredths or '00'}"
+        text = f"{currency}{_HARD_BLANK}{minus}{grouped}.{hundredths or '00'}"
+        return text if has_minor_unit(currency) else text.removesuffix(".00")
 
     def duration(self, ms: int) -> str:
         """A duration in its three greatest units, rounded down to the second, but at least "1 s"; a dash for

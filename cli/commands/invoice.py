@@ -59,8 +59,8 @@ def show_invoice(number: str, pdf: Path | None, as_json: bool) -> None:
     help="A file about the seller; else GARANT_BILLING_SELLER_FILE, or the seller that billing has.",
 )
 @click.option("--language", type=LANGUAGES, default="de", show_default=True)
-@click.option("--currency", default="CHF", show_default=True)
-def preview_invoice(file: Path, seller: Path | None, language: Language, currency: str) -> None:
+@click.option("--currency", help="By default CHF, or else the first for which the seller has an account.")
+def preview_invoice(file: Path, seller: Path | None, language: Language, currency: str | None) -> None:
     """Write a sample invoice, to see what yours will look like.
 
     With a file about the seller, no service is needed.
@@ -70,6 +70,7 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
     from services.billing.parties import Seller, read_seller
 
     settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller()["seller"])
+    currency = currency or ("CHF" if "CHF" in settings.accounts else next(iter(settings.accounts)))
     today = date.today()  # noqa: DTZ011 - the person's today
     try:
         for each in settings.accounts:

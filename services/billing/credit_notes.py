@@ -29,7 +29,7 @@ from services.billing.invoice_document import (
     take_off_refund,
     write_invoice,
 )
-from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, PriceChange, credit_rate
+from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, PriceChange, credit_rate, round_payable
 from services.billing.invoice_emails import queue_email
 from services.billing.invoice_schedule import is_last_month_closed, list_fully_closed
 from services.billing.invoiced_terms import read_charged_rates, with_vat_number
@@ -141,7 +141,7 @@ def preview_credit_note(
     """What the credit note after the subscription's end would give back now, with VAT; None if nothing."""
     credits = _left_at_end(read_unsettled(connection, subscription))
     lines = list(_credit_lines(connection, subscription, credits, parties, zone))
-    return Amount(-total_with_vat(lines)) if lines else None
+    return round_payable(-total_with_vat(lines), subscription.started.currency) if lines else None
 
 
 def _credit_lines(

@@ -4,7 +4,7 @@ document is issued, so that the document never changes, whatever becomes of addr
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import date, timedelta
 from functools import cache
 from typing import Any, Literal
@@ -12,18 +12,18 @@ from typing import Any, Literal
 from msgspec import Struct, json, structs
 
 from services.billing.credit_balances import CreditBalance
-from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, credit_day, draft_invoice
+from services.billing.invoice_draft import InvoiceDraft, InvoiceLine, credit_day, draft_invoice, round_payable
 from services.billing.parties import Customer, Party, Seller, iso_country
 from services.billing.qr_bill import Address, bare_postal_code, make_reference
-from services.billing.vat import TaxedLine, VatAmount, sum_vat, total_with_vat
+from services.billing.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
 from shared.calendar import month_of, next_month
 from shared.credit_periods import is_quarter
-from shared.locale import LANGUAGES, Language, Locale, read_translations
+from shared.locale import LANGUAGES, Language, Locale, has_minor_unit, read_translations
 from shared.money import Amount, format_amount
 from shared.time import MINUTE
 
 _DAY = timedelta(days=1)
-_VERSION = 2
+_VERSION = 3
 
 
 class DocumentParty(Struct, frozen=True):
@@ -53,7 +53,7 @@ class InvoiceDocument(Struct, frozen=True):
     voided invoice that a credit note is for. A final invoice (`is_final`) has no term.
 
     A document is printed by the rules of its `version`. In version 1 an English one has "VAT" after a Swiss
-    VAT number, and any amount has a QR-bill.
+    VAT number, and any amount has a QR-bill. Before version 3 the XML has VAT numbers as they were entered.
     """
 
     kind: Literal["invoice", "credit-note"]
@@ -77,6 +77,9 @@ class InvoiceDocument(Struct, frozen=True):
     notes: tuple[str, ...] = ()
     is_final: bool = False
     version: int = 1
+    has_minor_unit: bool = True
+    is_reverse_charge: bool = False
+    """Whether the customer owes the VAT on the lines that have none."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
@@ -127,13 +130,15 @@ def write_invoice(
     service published it. Raises ValueError where the seller has no account for the currency."""
     locale = invoice_locale(language)
     payment_account = seller.account_for(draft.currency)
-    percents = {line.vat_percent for line in draft.lines if line.kind != "rounding"}
-    abroad = "note_abroad" if percents == {"0"} else "note_partly_abroad"
+    lines = describe_lines(draft, locale, credits, zone)
+    is_reverse_charge = is_reverse_charged(
+        iso_country(seller.country), iso_country(customer.country), customer.vat_number
+    )
     left, held = ("note_left", "note_held_final") if draft.is_final else ("note_carried_over", "note_held")
     notes = [
         *([locale.text("note_final", day=locale.day(draft.term_end - _DAY))] if draft.is_final else ()),
         *([locale.text("note_replaces", number=replaces)] if replaces else ()),
-        *([locale.text(abroad)] if "0" in percents else ()),
+        *_vat_notes(lines, locale, is_reverse_charge),
         *(
             locale.text(key, amount=money(locale, amount, draft.currency))
             for key, amount in (
@@ -155,7 +160,7 @@ def write_invoice(
         seller=seller_party(seller),
         customer=DocumentParty(address_of(customer), customer.vat_number),
         customer_reference=customer.reference,
-        lines=describe_lines(draft, locale, credits, zone),
+        lines=lines,
         rounding=sum(line.amount for line in draft.lines if line.kind == "rounding"),
         total=draft.total,
         payment_account=payment_account,
@@ -165,14 +170,25 @@ def write_invoice(
         notes=tuple(notes),
         is_final=draft.is_final,
         version=_VERSION,
+        has_minor_unit=has_minor_unit(draft.currency),
+        is_reverse_charge=is_reverse_charge,
     )
+
+
+def _vat_notes(lines: Sequence[DocumentLine], locale: Locale, is_reverse_charge: bool) -> Iterator[str]:
+    """The notes that say why lines have no VAT, and who owes it."""
+    percents = {line.vat_percent for line in lines}
+    if "0" in percents:
+        yield locale.text("note_abroad" if percents == {"0"} else "note_partly_abroad")
+    if is_reverse_charge and (untaxed := percents & {"0", None}):
+        yield locale.text("note_reverse_charge" if untaxed == percents else "note_partly_reverse_charge")
 
 
 def credit_what_is_left(invoice: InvoiceDocument) -> InvoiceDocument:
     """The credit note for what is left when a subscription has ended; `invoice` would deduct it."""
     lines = tuple(structs.replace(line, amount=-line.amount) for line in invoice.lines)
     note = _credit_note(invoice, invoice.issued_on, "note_credit_left")
-    return structs.replace(note, lines=lines, total=total_with_vat(lines), first_day=None, last_day=None)
+    return structs.replace(_with_lines(note, lines), first_day=None, last_day=None)
 
 
 def cancel_invoice(invoice: InvoiceDocument, number: str, issued_on: date) -> InvoiceDocument:
@@ -191,11 +207,17 @@ def take_off_refund(
     refund = DocumentLine(
         locale.text("line_refunded"), detail, -amount, (taxed_like or note.lines[0]).vat_percent
     )
-    lines = (*note.lines, refund)
-    return structs.replace(note, lines=lines, rounding=0, total=total_with_vat(lines))
+    return _with_lines(note, (*note.lines, refund))
+
+
+def _with_lines(note: InvoiceDocument, lines: tuple[DocumentLine, ...]) -> InvoiceDocument:
+    exact = total_with_vat(lines)
+    total = round_payable(exact, note.currency)
+    return structs.replace(note, lines=lines, rounding=total - exact, total=total)
 
 
 def _credit_note(invoice: InvoiceDocument, issued_on: date, text: str) -> InvoiceDocument:
+    locale = invoice_locale(invoice.language)
     return structs.replace(
         invoice,
         kind="credit-note",
@@ -203,7 +225,7 @@ def _credit_note(invoice: InvoiceDocument, issued_on: date, text: str) -> Invoic
         due_on=issued_on,
         payment_account="",
         payment_reference="",
-        notes=(invoice_locale(invoice.language).text(text),),
+        notes=(locale.text(text), *_vat_notes(invoice.lines, locale, invoice.is_reverse_charge)),
         is_final=False,
         version=_VERSION,
     )

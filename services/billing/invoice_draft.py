@@ -22,6 +22,7 @@ from services.billing.subscription_state import Term
 from services.billing.vat import VatAmount, VatRate, rate_on, split_by_rate, sum_vat, total_with_vat
 from shared.calendar import local_date
 from shared.credit_periods import period_dates
+from shared.locale import has_minor_unit
 from shared.money import Amount, round_half_up
 from shared.time import parse_instant
 
@@ -123,8 +124,8 @@ def draft_invoice(
 
     Where a credit was lowered after it had been deducted, the difference is taken back from other open
     credits, so the customer never pays more than the fee and the price changes. Then credits are deducted
-    until nothing is left to pay; the rest is carried over. `round_to_5_cents` adds a line that rounds the
-    total to 0.05. Each line has the VAT rate of the dates (in `zone`) that it is about: the fee one of
+    until nothing is left to pay; the rest is carried over. A last line rounds the total, if
+    `round_payable` does. Each line has the VAT rate of the dates (in `zone`) that it is about: the fee one of
     `vat_rates`, and all others one of `charged_rates`, where those are given. A final invoice has no fee.
     """
     lines = [
@@ -142,7 +143,7 @@ def draft_invoice(
             _add_part(lines, line, lambda total: total <= before_credits, above_zero)
     deducted = sum(-_add_part(lines, line, lambda total: total >= 0) for line in above_zero)
     total = total_with_vat(lines)
-    if round_to_5_cents and (rounding := (total + 2) // 5 * 5 - total):
+    if rounding := round_payable(total, currency, to_5_cents=round_to_5_cents) - total:
         lines.append(InvoiceLine("rounding", Amount(rounding)))
         total += rounding
     carried_over = Amount(available - deducted - price_changes_left)
@@ -154,6 +155,12 @@ def draft_invoice(
         sum(forfeiting.values()) + sum(one.amount for one in lines if one.credit in forfeiting)
     )
     return replace(draft, carried_over=Amount(carried_over - forfeited), forfeited=forfeited)
+
+
+def round_payable(total: int, currency: str, *, to_5_cents: bool = False) -> Amount:
+    """The nearest amount that can be paid in `currency`, such as whole yen."""
+    step = 100 if not has_minor_unit(currency) else 5 if to_5_cents else 1
+    return Amount(round_half_up(Fraction(total, step)) * step)
 
 
 def _settle_price_changes(

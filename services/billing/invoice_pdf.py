@@ -9,10 +9,10 @@ from typing import Any
 import segno
 from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from msgspec import json, structs
-from stdnum import iban
+from stdnum import iban, vatin
 
 from services.billing.factur_x_metadata import declare_factur_x
-from services.billing.invoice_document import InvoiceDocument, invoice_locale, money
+from services.billing.invoice_document import DocumentParty, InvoiceDocument, invoice_locale
 from services.billing.parties import SWISS
 from services.billing.qr_bill import (
     CURRENCIES,
@@ -28,6 +28,12 @@ from shared.errors import InvalidRequest
 from shared.locale import Locale
 from shared.money import Amount, format_amount
 
+_EXEMPTION_REASONS = {
+    "AE": "Reverse charge",
+    "E": "Not subject to VAT",
+    "G": "Supplied abroad",
+    "O": "Not subject to VAT",
+}
 _environment = Environment(
     loader=PackageLoader("services.billing"),
     autoescape=True,
@@ -54,8 +60,14 @@ def render_factur_x(document: InvoiceDocument) -> bytes:
     taxes: list[Any] = list(document.vat)
     if untaxed := [line.amount for line in document.lines if line.vat_percent is None]:
         taxes.append({"percent": None, "net": sum(untaxed), "vat": 0})
-    category = partial(_vat_category, has_vat=bool(document.vat))
-    xml = _template().render(document=document, taxes=taxes, amount=format_amount, category=category)
+    xml = _template().render(
+        document=document,
+        taxes=taxes,
+        amount=format_amount,
+        category=partial(_vat_category, document),
+        exemptions=_EXEMPTION_REASONS,
+        vat_identifier=_vat_identifier if document.version >= 3 else lambda party: party.vat_number,
+    )
     return xml.encode()
 
 
@@ -64,12 +76,23 @@ def _template() -> Template:
     return _environment.get_template("factur-x.xml")
 
 
-def _vat_category(percent: str | None, has_vat: bool) -> str:
-    """The standard's code: not subject to VAT, supplied abroad, or taxed. It allows the first only on a
-    document without any VAT, so beside other lines a supply of a seller who was not registered is exempt."""
+def _vat_category(document: InvoiceDocument, percent: str | None) -> str:
+    """The category of a rate in EN 16931. "O" is allowed only on a document without any VAT, so beside other
+    lines a supply of a seller who was not registered is exempt. "AE" needs the seller's VAT number."""
     if percent is None:
-        return "E" if has_vat else "O"
-    return "G" if percent == "0" else "S"
+        return "E" if document.vat else "O"
+    if percent == "0":
+        return "AE" if document.is_reverse_charge else "G"
+    return "S"
+
+
+def _vat_identifier(party: DocumentParty) -> str:
+    """A party's VAT number with the country prefix that EN 16931 demands (BR-CO-09). The number of a
+    registration in another country keeps that country's prefix."""
+    number, country = party.vat_number.strip().upper(), party.address.country
+    prefix = "EL" if country == "GR" else country
+    is_of_a_country = number[:2].isalpha() and not number.startswith("EU") and vatin.is_valid(number)
+    return number if number.startswith((prefix, "CHE")) or is_of_a_country else prefix + number
 
 
 def _title(document: InvoiceDocument, locale: Locale) -> str:
@@ -92,6 +115,7 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         ("your_reference", document.customer_reference),
         ("your_vat_number", document.customer.vat_number),
     ]
+    total = f"{document.currency}\u00a0{_number(locale, document.total)}"
     notes = list(document.notes)
     if is_invoice and not pays:
         notes.append(locale.text("note_nothing_to_pay"))
@@ -122,7 +146,7 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         "sums": _sums(document, locale),
         "total": (
             locale.text("total" if is_invoice else "total_credited"),
-            money(locale, document.total, document.currency),
+            total if document.has_minor_unit else total.removesuffix(".00"),
         ),
         "notes": notes,
         "payment": _payment_part(document, locale) if has_qr_bill else None,

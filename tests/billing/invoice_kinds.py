@@ -42,6 +42,7 @@ _ABROAD = Customer(
     name="Exemple Logiciels et Services Industriels S.à r.l.", street="Avenue des Champs-Élysées",
     building_number="101", postal_code="75008", town="Paris", country="FR", vat_number="FR40303265045",
 )  # fmt: skip
+_JAPANESE = Customer(name="Mihon K.K.", postal_code="100-0005", town="Tokyo", country="JP")
 _LONG_NAMES = Customer(
     name="Verwaltungsgemeinschaft Oberländischer Wasserversorgungsverbände GmbH",
     street="Route de l’Ancienne-Papeterie-et-de-la-Gare-des-Marchandises", building_number="12a-14bis/3",
@@ -52,7 +53,7 @@ _LONG_NAMES = Customer(
 
 def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
     """The documents by what is special about each."""
-    accounts = {**seller.accounts, "USD": seller.accounts["EUR"]}
+    accounts = {**seller.accounts, "USD": seller.accounts["EUR"], "JPY": seller.accounts["EUR"]}
     seller = seller.model_copy(update={"accounts": accounts})
     unregistered = seller.model_copy(update={"vat_number": ""})
     outage, month = _outage(date(2026, 11, 10), "7.55"), _month("3.29")
@@ -63,6 +64,12 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
     rise, end = [_price_change("61.64", 2026)], (date(2027, 1, 1), date(2027, 1, 1))
     final = _invoice(seller, "de", [month], rise, term=end, round_to_5_cents=True)
     swiss, abroad, untaxed = ([VatRate(date.min, percent)] for percent in ("8.1", "0", None))
+    in_yen = _invoice(seller, "en", [_month("3225.81")], customer=_JAPANESE, currency="JPY", fee="100000")
+    reverse_charge = _invoice(seller, "fr", [month], customer=_ABROAD, currency="EUR")
+    american = seller.model_copy(update={"country": "US", "vat_number": "12-3456789"})
+    emirati = _JAPANESE.model_copy(
+        update={"postal_code": "", "town": "Dubai", "country": "AE", "vat_number": "100123456700003"}
+    )
     return {
         "one-line": one_line,
         "credits": _invoice(seller, "fr", [outage, month], round_to_5_cents=True),
@@ -71,12 +78,18 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
         "two-vat-rates": _invoice(seller, "fr", [month], term=in_two_years, fee="1200.00"),
         "credit-taken-back": _invoice(seller, "en", [outage, _taken_back("-3.29")]),
         "nothing-to-pay": _invoice(seller, "en", [_outage(date(2026, 11, 10), "150.00")]),
-        "abroad": _invoice(seller, "fr", [month], customer=_ABROAD, currency="EUR"),
+        "abroad": reverse_charge,
+        "credit-note-abroad": cancel_invoice(reverse_charge, "2026-000008", _TODAY),
+        "abroad-without-vat": _invoice(unregistered, "de", customer=_ABROAD),
+        "yen": in_yen,
+        "credit-note-in-yen": _credit_note(in_yen),
+        "seller-number-without-prefix": _invoice(american, "en", customer=_JAPANESE, currency="USD"),
+        "customer-without-prefix-or-postal-code": _invoice(seller, "en", customer=emirati, currency="USD"),
         "without-qr-bill": _invoice(seller, "en", [month], customer=_ABROAD, currency="USD"),
         "without-vat": _invoice(unregistered, "de", [outage]),
         "long-names": write_long_names(seller),
         "credit-note-of-invoice": cancel_invoice(one_line, "2026-000008", _TODAY),
-        "credit-note-at-end": _credit_note(seller, "it", [outage, month]),
+        "credit-note-at-end": _credit_note(_invoice(seller, "it", [outage, month])),
         "final": final,
         "final-with-credit-left": _invoice(seller, "fr", many, rise, term=end),
         "final-without-vat": _invoice(unregistered, "it", [], rise, term=end),
@@ -127,8 +140,7 @@ def _invoice(
     )
 
 
-def _credit_note(seller: Seller, language: Language, credits: Sequence[CreditBalance]) -> InvoiceDocument:
-    invoice = _invoice(seller, language, credits)
+def _credit_note(invoice: InvoiceDocument) -> InvoiceDocument:
     lines = tuple(line for line in invoice.lines if line.is_credit)
     return credit_what_is_left(structs.replace(invoice, number="2026-000009", lines=lines))
 

@@ -3,12 +3,14 @@
 {% macro party(one) %}
 <ram:Name>{{ one.address.name }}</ram:Name>
 <ram:PostalTradeAddress>
+{% if one.address.postal_code %}
 <ram:PostcodeCode>{{ one.address.postal_code }}</ram:PostcodeCode>
+{% endif %}
 {% if one.address.street %}<ram:LineOne>{{ (one.address.street ~ " " ~ one.address.building_number) | trim }}</ram:LineOne>{% endif %}
 <ram:CityName>{{ one.address.town }}</ram:CityName>
 <ram:CountryID>{{ one.address.country }}</ram:CountryID>
 </ram:PostalTradeAddress>
-{% if one.vat_number and document.vat %}<ram:SpecifiedTaxRegistration><ram:ID schemeID="VA">{{ one.vat_number }}</ram:ID></ram:SpecifiedTaxRegistration>{% endif %}
+{% if one.vat_number and document.vat %}<ram:SpecifiedTaxRegistration><ram:ID schemeID="VA">{{ vat_identifier(one) }}</ram:ID></ram:SpecifiedTaxRegistration>{% endif %}
 {% endmacro %}
 {% macro day(value) %}<udt:DateTimeString format="102">{{ value.strftime("%Y%m%d") }}</udt:DateTimeString>{% endmacro %}
 <rsm:CrossIndustryInvoice xmlns:rsm="urn:un:unece:uncefact:data:standard:CrossIndustryInvoice:100" xmlns:ram="urn:un:unece:uncefact:data:standard:ReusableAggregateBusinessInformationEntity:100" xmlns:udt="urn:un:unece:uncefact:data:standard:UnqualifiedDataType:100" xmlns:qdt="urn:un:unece:uncefact:data:standard:QualifiedDataType:100">
@@ -49,9 +51,10 @@
 <ram:ApplicableTradeTax>
 <ram:CalculatedAmount>{{ amount(one.vat) }}</ram:CalculatedAmount>
 <ram:TypeCode>VAT</ram:TypeCode>
-{% if category(one.percent) != "S" %}<ram:ExemptionReason>{{ "Supplied abroad" if one.percent else "Not subject to VAT" }}</ram:ExemptionReason>{% endif %}
+{% if category(one.percent) != "S" %}<ram:ExemptionReason>{{ exemptions[category(one.percent)] }}</ram:ExemptionReason>{% endif %}
 <ram:BasisAmount>{{ amount(one.net) }}</ram:BasisAmount>
 <ram:CategoryCode>{{ category(one.percent) }}</ram:CategoryCode>
+{% if category(one.percent) == "AE" %}<ram:ExemptionReasonCode>VATEX-EU-AE</ram:ExemptionReasonCode>{% endif %}
 {% if document.vat %}<ram:RateApplicablePercent>{{ one.percent or 0 }}</ram:RateApplicablePercent>{% endif %}
 </ram:ApplicableTradeTax>
 {% endfor %}
