@@ -14,6 +14,7 @@ from starlette.types import ASGIApp
 
 from shared.errors import OperatorError
 from shared.http_limits import HttpConnection, limit_bodies
+from shared.security.proxies import ProxySettings
 from shared.stop_signal import on_stop_signal
 
 
@@ -26,6 +27,7 @@ class Server(uvicorn.Server):
     order. It wakes once a second, not ten times, and stops as soon as `should_exit` is set."""
 
     def __init__(self, config: uvicorn.Config) -> None:
+        ProxySettings()  # a wrong value stops the service here, instead of failing requests later
         config.http = HttpConnection
         self._exit = asyncio.Event()
         super().__init__(config)

@@ -19,6 +19,7 @@ from shared.api_document import describe_errors
 from shared.author import set_author
 from shared.errors import Conflict, InvalidRequest, NotFound, Unavailable
 from shared.http_limits import limit_bodies
+from shared.security.proxies import refuse_public
 from shared.tokens import PORTAL_TOKEN, Token, TokenMissing, environment_token
 
 Check = Callable[[], list[str]]
@@ -175,6 +176,8 @@ def add_health(api: FastAPI, live: Check, ready: Check, registry: CollectorRegis
         return respond(ready())
 
     @api.get("/metrics", tags=["health"], response_class=PlainTextResponse)
-    async def metrics() -> Response:
+    async def metrics(request: Request) -> Response:
         """The service's metrics, for Prometheus."""
+        if refusal := refuse_public(request.scope):
+            return refusal
         return Response(generate_latest(registry), media_type=CONTENT_TYPE_LATEST)

@@ -133,6 +133,8 @@ def collect_inputs(service: str, checked: Sequence[str], secrets: Secrets, sever
         known = len(inputs.mistakes)
         _check_mail_logins(inputs, settings, secrets)
         inputs.has_mail_login = len(inputs.mistakes) == known
+    if isinstance(settings, ConsoleSettings) and not settings.oidc_issuer:  # a provider has its own diagnosis
+        _collect_mistakes(inputs, settings.check_sign_in)
     if isinstance(settings, status.StatusSettings):
         _collect_mistakes(inputs, lambda: load_page(settings.config))
     return inputs

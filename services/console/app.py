@@ -67,7 +67,7 @@ def build_app(
 ) -> FastAPI:
     """The application, with the task that tells browsers what has changed."""
     key = service_token(SESSION_KEY, settings.session_key, home)
-    console = Console(settings, Sessions(key, settings.secure, clock), clock)
+    console = Console(settings, Sessions(key, settings.secure, clock, settings.oidc_issuer), clock)
     live = LiveUpdates(kafka, read_counters)
 
     @contextlib.asynccontextmanager

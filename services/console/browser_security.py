@@ -10,7 +10,8 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from services.console.sessions import Sessions
-from services.console.settings import ConsoleSettings
+from services.console.settings import SIGN_IN_ADVICE, ConsoleSettings
+from shared.security.proxies import is_from_this_machine
 
 POLICY = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
@@ -26,13 +27,19 @@ _HEADERS = {
     "Permissions-Policy": "camera=(), geolocation=(), microphone=()",
 }
 _FOR_MACHINES = ("/live", "/ready", "/metrics")
+_FOR_CUSTOMERS = ("/credits/shared/", "/static/", "/language")
+"""How the paths begin that a credit link needs."""
+_LOCAL_ONLY = (
+    "This console has no passwords, so it opens only at 127.0.0.1 or localhost, on its own machine or "
+    f"through a tunnel, and not through a proxy. {SIGN_IN_ADVICE}\n"
+)
 LIVE_HEADER = "garant-live"
 """On requests that a page makes by itself: they do not count as a use of the session."""
 
 
 class BrowserSecurity:
     """Reads the session into `request.state.session`, and renews its cookie. Refuses forms of other sites,
-    and requests under a foreign name."""
+    and, where signing in needs no password, requests from other machines or under a foreign name."""
 
     def __init__(self, app: ASGIApp, sessions: Sessions, settings: ConsoleSettings) -> None:
         self._app, self._sessions, self._settings = app, sessions, settings
@@ -42,7 +49,8 @@ class BrowserSecurity:
             await self._app(scope, receive, send)
             return
         headers, request = Headers(scope=scope), HTTPConnection(scope)
-        session = self._sessions.read(request.cookies)
+        is_outsider = self._settings.is_local_only and not is_from_this_machine(scope)
+        session = None if is_outsider else self._sessions.read(request.cookies)
         scope.setdefault("state", {})["session"] = session
         # An EventSource cannot send a header, and connects again by itself.
         by_itself = LIVE_HEADER in headers or scope["path"] == "/events"
@@ -59,8 +67,9 @@ class BrowserSecurity:
             await send(message)
 
         if not self._is_our_name(headers):
-            refusal = PlainTextResponse("Open the console under its own address.\n", 421)
-            await refusal(scope, receive, respond)
+            await PlainTextResponse(_LOCAL_ONLY, 421)(scope, receive, respond)
+        elif is_outsider and not scope["path"].startswith(_FOR_CUSTOMERS):
+            await PlainTextResponse(_LOCAL_ONLY, 403)(scope, receive, respond)
         elif scope["method"] not in ("GET", "HEAD") and not is_same_origin(headers):
             refusal = PlainTextResponse("This form is not from the console.\n", 403)
             await refusal(scope, receive, respond)

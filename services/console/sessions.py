@@ -50,9 +50,11 @@ def cookie_arguments(name: str, value: str, lasts_ms: int, secure: bool) -> dict
 
 
 class Sessions:
-    """Issues and reads the cookies. `secure`: browsers send them over https only."""
+    """Issues and reads the cookies. `secure`: browsers send them over https only. `issuer`: the identity
+    provider; a session that began without it, or at another one, is not accepted."""
 
-    def __init__(self, key: str, secure: bool, clock: Clock) -> None:
+    def __init__(self, key: str, secure: bool, clock: Clock, issuer: str = "") -> None:
+        self._purpose = f"session {issuer}".strip()
         self._key, self._clock, self._secure = OctKey.import_key(key), clock, secure
         self._secret = sha256(f"csrf {key}".encode()).digest()
         self._ended: dict[str, int] = {}
@@ -66,7 +68,7 @@ class Sessions:
 
     def read(self, cookies: Mapping[str, str]) -> Session | None:
         """The session of a request; None where nobody is signed in any more."""
-        values = self.unseal(cookies.get(self.cookie_name, ""), "session")
+        values = self.unseal(cookies.get(self.cookie_name, ""), self._purpose)
         if values is None:
             return None
         session = msgspec.convert(values["session"], Session)
@@ -93,7 +95,7 @@ class Sessions:
 
     def cookie(self, session: Session) -> dict[str, Any]:
         """The arguments of `Response.set_cookie` for this session."""
-        value = self.seal({"session": msgspec.to_builtins(session)}, "session", LONGEST_MS)
+        value = self.seal({"session": msgspec.to_builtins(session)}, self._purpose, LONGEST_MS)
         return self.cookie_arguments(self.cookie_name, value, LONGEST_MS)
 
     def cookie_arguments(self, name: str, value: str, lasts_ms: int) -> dict[str, Any]:

@@ -11,11 +11,16 @@ from pydantic_settings import SettingsConfigDict
 from services.console.people import LOCAL_PEOPLE, Person, Role
 from shared.errors import OperatorError
 from shared.ip_addresses import is_loopback_host
+from shared.security.proxies import is_local_url
 from shared.settings import Settings, ZoneName, check_web_address
 from shared.tokens import Token
 
 SESSION_KEY = Token("console", "GARANT_CONSOLE_SESSION_KEY")
 """The secret that signs sessions."""
+SIGN_IN_ADVICE = (
+    "Set GARANT_CONSOLE_OIDC_ISSUER to your identity provider; or, where everybody who reaches the console "
+    "may do everything, GARANT_CONSOLE_LOCAL_SIGN_IN=true."
+)
 _ADDRESS_OR_DOMAIN = re.compile(r"[a-z0-9._%+'-]*@[a-z0-9-]+(\.[a-z0-9-]+)+")
 
 
@@ -59,7 +64,10 @@ class ConsoleSettings(Settings):
     operations_addresses: str = ""
     auditor_addresses: str = ""
     local_sign_in: bool = False
-    """Lets everybody who reaches the console be anybody; without it only on the loopback interface."""
+    """Lets everybody who reaches the console be anybody; without it only people at this machine."""
+    tunnel_sign_in: bool = False
+    """Lets a console without an identity provider listen on the network, as a pod must for its health checks.
+    People still sign in only from this machine or through a tunnel."""
     local_staff: str = Field(default="", pattern=r"^( *[A-Za-z0-9_.@-]{1,100} *(,|$))*$")
     """Whom one can be without a password: user names separated by commas, each with every role. Empty: four
     made-up people with one role each."""
@@ -120,10 +128,15 @@ class ConsoleSettings(Settings):
         return self.customer_url or self.url
 
     @property
+    def is_local_only(self) -> bool:
+        """Whether staff's pages are only for people at this machine, because they need no password."""
+        return not self.oidc_issuer and not self.local_sign_in
+
+    @property
     def own_names(self) -> tuple[str, ...]:
         """The names by which browsers may call a console in which one signs in without a password; none where
         any will do. Under another name it is a foreign page that lets its own name point to this machine."""
-        if self.oidc_issuer or self.local_sign_in:
+        if not self.is_local_only or self.tunnel_sign_in:
             return ()
         own = (urlsplit(url).hostname for url in (self.public_url, self.customer_url))
         return ("127.0.0.1", "localhost", "::1", self.host, *(name for name in own if name))
@@ -137,11 +150,15 @@ class ConsoleSettings(Settings):
                     "GARANT_CONSOLE_PUBLIC_URL to the address at which staff find the console. The identity "
                     "provider must know both."
                 )
-        elif not self.local_sign_in and not is_loopback_host(self.host):
+        elif self.is_local_only and not is_local_url(self.url):
             raise SignInMissing(
-                f"The console listens on {self.host}, where others can reach it, and has no sign-in. Set "
-                "GARANT_CONSOLE_OIDC_ISSUER to your identity provider; or, where everybody who reaches it "
-                "may do everything, GARANT_CONSOLE_LOCAL_SIGN_IN=true."
+                "GARANT_CONSOLE_PUBLIC_URL is an address that others can reach, and the console has no "
+                f"sign-in. {SIGN_IN_ADVICE}"
+            )
+        elif self.is_local_only and not (self.tunnel_sign_in or is_loopback_host(self.host)):
+            raise SignInMissing(
+                f"The console listens on {self.host}, where others can reach it, and has no sign-in. "
+                f"{SIGN_IN_ADVICE}"
             )
 
 

@@ -16,6 +16,7 @@ from services.probe.metrics import Metrics
 from services.probe.outbox import Outbox
 from shared.health import Server
 from shared.http_limits import limit_bodies
+from shared.security.proxies import refuse_public
 
 _STUCK_AFTER_S = 10.0
 
@@ -52,7 +53,9 @@ def application(agent: Agent, outbox: Outbox, metrics: Metrics) -> Starlette:
             body["prometheus"] = agent.prometheus_status
         return JSONResponse(body, 200 if is_ready else 503)
 
-    async def read_metrics(_: Request) -> Response:
+    async def read_metrics(request: Request) -> Response:
+        if refusal := refuse_public(request.scope):
+            return refusal
         metrics.running.set(agent.running)
         metrics.spooled.set(len(outbox.spool))
         count(metrics.dropped, outbox.spool.dropped + outbox.overflowed)

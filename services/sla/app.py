@@ -29,6 +29,7 @@ from shared.api_wrapper import wrap_api
 from shared.kafka import reach_broker, service_broker
 from shared.kafka_permissions import ACCESS
 from shared.kafka_security import watch_connection
+from shared.security.proxies import refuse_public
 from shared.settings import KafkaSettings
 from shared.time import format_instant
 from shared.topic_admin import ensure_topics
@@ -56,11 +57,15 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
     async def ready(_: Request) -> Response:
         return _respond(uptime.ownership.assigned and sla.ready)
 
-    async def metrics(_: Request) -> Response:
+    async def metrics(request: Request) -> Response:
+        if refusal := refuse_public(request.scope):
+            return refusal
         await gauges.update()
         return Response(generate_latest(), media_type=CONTENT_TYPE_LATEST)
 
     async def targets(request: Request) -> Response:
+        if refusal := refuse_public(request.scope):
+            return refusal
         return JSONResponse(target_states(uptime, request.query_params.get("state")))
 
     async def work_periodically(worker: SlaWorker | UptimeWorker) -> None:

@@ -18,6 +18,7 @@ from services.status.public.listening import serve_on
 from services.status.public.protocol import FEED_PATH, HEARTBEAT_S, VISITOR_HEADER, File, UpToDate
 from services.status.public.served_files import list_files
 from shared.http_limits import limit_bodies
+from shared.security.proxies import may_be_public
 
 _CHUNK_BYTES = 256 * 1024
 _ENCODER = msgspec.json.Encoder()
@@ -85,7 +86,8 @@ async def serve_origin(listener: socket.socket, feed: PageFeed, forms: ASGIApp) 
         if (scope.get("method"), scope["path"]) == ("GET", FEED_PATH):
             await feed.response()(scope, receive, send)
         else:
-            visitor = Headers(scope=scope).get(VISITOR_HEADER)
+            # A stranger who could name any address would escape the limit for each.
+            visitor = None if may_be_public(scope) else Headers(scope=scope).get(VISITOR_HEADER)
             await forms({**scope, "client": (visitor, 0)} if visitor else scope, receive, send)
 
     await serve_on(listener, limit_bodies(application), feed.close)

@@ -225,3 +225,22 @@ def test_alerts_and_dashboards_are_the_files() -> None:
         found = named(objects, "ConfigMap", f"garant-dashboard-{file.stem}")
         assert found["data"] == {file.name: file.read_text()}
         assert found["metadata"]["labels"]["grafana_dashboard"] == "1"
+
+
+@pytest.mark.parametrize(
+    ("values", "is_local_only"),
+    [
+        ("console.publicUrl=http://localhost:8080", True),
+        ("console.publicUrl=https://try.example,console.settings.GARANT_CONSOLE_LOCAL_SIGN_IN=true", False),
+    ],
+)
+def test_a_trial_s_console_is_for_port_forward_unless_it_is_opened(
+    values: str, is_local_only: bool, clean_environment: pytest.MonkeyPatch
+) -> None:
+    (console,) = [pod for _, pod in pods(render("trial", "--set", values)) if component(pod) == "console"]
+    for variable in console["spec"]["containers"][0]["env"]:
+        clean_environment.setenv(variable["name"], variable.get("value", ""))
+    settings = ConsoleSettings()
+
+    settings.check_sign_in()
+    assert settings.is_local_only == is_local_only

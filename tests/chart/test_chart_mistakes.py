@@ -65,6 +65,7 @@ MISTAKES = [
     (PRODUCTION, ["console.oidc.issuer=https://login.example.ch"], "console.oidc.clientId is empty"),
     (EVERYTHING, ["console.publicUrl="], "console.publicUrl is empty: set it to where staff find"),
     (TRIAL, ["console.oidc.issuer=https://login.example.ch"], "console.oidc.issuer is set, but a trial"),
+    (TRIAL, ["console.publicUrl=https://localhost.example.ch"], "a trial has no passwords: remove it"),
     (TRIAL, ["httpRoute.console.hostnames[0]=garant.example.ch"], "nobody has to sign in: set console.oidc"),
     (PRODUCTION, ["portal.publicUrl=https://my.example.ch"], "Secret with kafka-password, token"),
     (PRODUCTION, ["secrets.portal=portal"], "without portal.publicUrl there is no portal"),

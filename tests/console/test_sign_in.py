@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from fastapi import FastAPI
 
+from cli.platform.check_settings import Secrets, collect_inputs
 from services.console.people import LOCAL_PEOPLE
 from services.console.sessions import Sessions
 from services.console.settings import ConsoleSettings, SignInMissing
@@ -171,6 +172,66 @@ def test_without_an_identity_provider_only_this_machine_can_reach_it(
         ConsoleSettings(host="0.0.0.0").check_sign_in()  # noqa: S104
     with pytest.raises(SignInMissing, match="GARANT_CONSOLE_PUBLIC_URL"):
         ConsoleSettings(oidc_issuer="https://login.example", oidc_client_id="console").check_sign_in()
+
+
+def test_a_public_address_needs_an_identity_provider_or_the_operator_s_word() -> None:
+    ConsoleSettings(public_url="http://localhost:9000", customer_url="https://my.example").check_sign_in()
+    ConsoleSettings(public_url="https://console.example", local_sign_in=True).check_sign_in()
+    for in_pod in (False, True):
+        with pytest.raises(SignInMissing, match=r"PUBLIC_URL.*OIDC_ISSUER.*LOCAL_SIGN_IN=true"):
+            ConsoleSettings(public_url="https://console.example", tunnel_sign_in=in_pod).check_sign_in()
+
+
+def test_the_check_finds_a_public_console_without_sign_in(clean_environment: pytest.MonkeyPatch) -> None:
+    clean_environment.setenv("GARANT_CONSOLE_PUBLIC_URL", "https://console.example")
+    (mistake,) = collect_inputs("console", ["console"], Secrets(None), several=False).mistakes
+    assert "has no sign-in" in mistake
+
+
+@pytest.mark.parametrize("proxied", [{"X-Forwarded-For": "203.0.113.7"}, {"Host": "credits.example"}])
+def test_through_a_proxy_only_credit_links_work_without_a_password(
+    tmp_path: Path, clock: SetClock, proxied: dict[str, str], clean_environment: pytest.MonkeyPatch
+) -> None:
+    clean_environment.setenv("GARANT_PRIVATE_PROXY", "true")  # which is about metrics only
+    browser = new_console(tmp_path, clock, customer_url="https://credits.example")
+    sign_in(browser)
+    browser.headers.update({**proxied, "Cookie": f"garant={browser.cookies['garant']}"})
+
+    chosen = browser.post("/sign-in", data={"person": "anna"})
+    for answer in (browser.get("/sign-in"), chosen, browser.get("/system")):
+        assert (answer.status_code, answer.headers.get("set-cookie")) == (403, None)
+        assert "GARANT_CONSOLE_LOCAL_SIGN_IN=true" in answer.text
+    assert browser.get("/static/console.css").status_code == 200
+    unknown_link = browser.get("/credits/shared/1-unknown")
+    assert (unknown_link.status_code, "Anna" in unknown_link.text) == (404, False)
+
+
+def test_the_operator_can_open_the_console_to_a_proxy(tmp_path: Path, clock: SetClock) -> None:
+    browser = new_console(tmp_path, clock, local_sign_in=True)
+    browser.base_url = "http://console.example"
+    browser.headers["X-Forwarded-For"] = "203.0.113.7"
+    sign_in(browser)
+    assert browser.get("/system").status_code == 200
+
+
+def test_a_console_in_a_pod_opens_through_a_tunnel_only(tmp_path: Path, clock: SetClock) -> None:
+    browser = new_console(tmp_path, clock, tunnel_sign_in=True)
+    browser.base_url = "http://localhost:9000"
+    sign_in(browser)
+
+    browser.base_url = "http://garant-console.example:28085"
+    assert browser.get("/sign-in", headers={"Host": "localhost"}).status_code == 403
+    statuses = [browser.get(path).status_code for path in ("/ready", "/metrics", "/credits/shared/1-unknown")]
+    assert statuses == [200, 200, 404]
+
+
+def test_sessions_without_a_password_end_once_there_is_a_provider(tmp_path: Path, clock: SetClock) -> None:
+    before = new_console(tmp_path, clock)
+    sign_in(before)
+    for issuer, status in (("", 200), ("https://login.example", 303)):
+        restarted = new_console(tmp_path, clock, oidc_issuer=issuer)
+        restarted.cookies = before.cookies
+        assert restarted.get("/system").status_code == status
 
 
 def test_a_screen_names_the_services_that_are_away_and_shows_the_rest(

@@ -66,7 +66,7 @@
 - {name: GARANT_CONSOLE_OIDC_CLIENT_ID, value: {{ .values.oidc.clientId | quote }}}
 {{ include "garant.secretEnv" (dict "name" "GARANT_CONSOLE_OIDC_CLIENT_SECRET" "secret" $secret "key" "oidc-client-secret") }}
 {{- else }}
-- {name: GARANT_CONSOLE_LOCAL_SIGN_IN, value: "true"}
+- {name: GARANT_CONSOLE_TUNNEL_SIGN_IN, value: "true"}
 {{- end }}
 {{- if include "garant.portal" .root }}
 - {name: GARANT_CONSOLE_PORTAL_URL, value: {{ include "garant.portalUrl" .root }}}

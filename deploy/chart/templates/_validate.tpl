@@ -101,6 +101,10 @@ externalSecrets.enabled is true, but a trial creates its own secrets: set mode t
 {{- if $v.console.oidc.issuer }}
 console.oidc.issuer is set, but a trial has no secret for it: set mode to production, or remove it
 {{- end }}
+{{- $isLocal := regexMatch `^(https?://(127(\.[0-9]+){3}|\[::1\]|([^/]+\.)?localhost)(:[0-9]+)?(/.*)?)?$` $v.console.publicUrl }}
+{{- if not (or $isLocal ($v.console.settings).GARANT_CONSOLE_LOCAL_SIGN_IN) }}
+console.publicUrl is not local, but a trial has no passwords: remove it and use kubectl port-forward; or, where everybody who reaches the console may do everything, set console.settings.GARANT_CONSOLE_LOCAL_SIGN_IN to true
+{{- end }}
 {{- if $v.kafka.topics.apply }}
 kafka.topics.apply is true, but in a trial the services create the topics: remove it, or set mode to production
 {{- end }}

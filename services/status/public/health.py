@@ -20,6 +20,7 @@ from starlette.routing import Route
 from starlette.types import ASGIApp
 
 from services.status.public.page_copy import PageCopy
+from shared.security.proxies import refuse_public
 
 REGISTRY = CollectorRegistry()
 ProcessCollector(registry=REGISTRY)
@@ -46,7 +47,9 @@ def health_routes(copy: PageCopy) -> ASGIApp:
             return await live(request)
         return JSONResponse({"ok": False, "wrong": ["no pages yet: see status.copy.failed in the log"]}, 503)
 
-    async def metrics(_request: Request) -> Response:
+    async def metrics(request: Request) -> Response:
+        if refusal := refuse_public(request.scope):
+            return refusal
         return Response(generate_latest(REGISTRY), media_type=CONTENT_TYPE_LATEST)
 
     return Starlette(routes=[Route("/live", live), Route("/ready", ready), Route("/metrics", metrics)])

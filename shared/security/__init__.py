@@ -1,0 +1,1 @@
+"""Where requests come from, and how long the certificates that Garant depends on are valid."""

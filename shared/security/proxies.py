@@ -1,0 +1,93 @@
+"""Tells requests that came through a proxy from direct ones.
+
+A port on loopback or in a private network is private only until somebody puts a proxy in front of it. So
+whatever a service does without a token or a password, it does for direct requests only. Tunnels (`ssh -L`,
+`kubectl port-forward`) pass requests on unchanged, and count as direct.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from urllib.parse import urlsplit
+
+import structlog
+from pydantic_settings import SettingsConfigDict
+from starlette.datastructures import Headers
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import Scope
+
+from shared.ip_addresses import is_loopback_host
+from shared.settings import Settings
+
+log = structlog.get_logger()
+
+_FORWARDING_HEADERS = ("forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-real-ip")
+_REFUSAL = (
+    "This request came through a proxy or under a foreign host name, and this route has no token. Call the "
+    "service directly, or set GARANT_PRIVATE_PROXY=true if only your own systems can use the proxy."
+)
+
+
+class ProxySettings(Settings):
+    """`GARANT_PRIVATE_PROXY`: only the vendor's own systems can use the proxy in front of this service."""
+
+    model_config = SettingsConfigDict(env_prefix="GARANT_", extra="ignore", env_ignore_empty=True)
+
+    private_proxy: bool = False
+
+
+def is_local_url(url: str) -> bool:
+    """Whether a browser takes this URL to its own machine. No name is looked up."""
+    try:
+        host = urlsplit(url).hostname or ""
+    except ValueError:
+        return False
+    return is_loopback_host(host) or host.endswith(".localhost")
+
+
+def is_proxied(scope: Scope) -> bool:
+    """Whether a request shows a trace of a proxy. On a network address only forwarding headers count: there a
+    service has many names, and a service mesh adds X-Forwarded-Proto to direct calls."""
+    headers = Headers(scope=scope)
+    if any(name in headers for name in _FORWARDING_HEADERS):
+        return True
+    if not _arrived_on_loopback(scope):
+        return False
+    # A bare `proxy_pass` of nginx adds no header and rewrites Host. Older versions speak HTTP/1.0; with newer
+    # ones, only the Origin of a browser's form shows the public name.
+    return (
+        "x-forwarded-proto" in headers
+        or scope["http_version"] == "1.0"
+        or not is_local_url(f"//{headers.get('host', '')}")
+        or not all(map(is_local_url, headers.getlist("origin")))
+    )
+
+
+def is_from_this_machine(scope: Scope) -> bool:
+    """Whether a request was made on this machine, or at the other end of a tunnel to it."""
+    return _arrived_on_loopback(scope) and not is_proxied(scope)
+
+
+def may_be_public(scope: Scope) -> bool:
+    """Whether a request came through a proxy that the operator has not declared private."""
+    return is_proxied(scope) and not ProxySettings().private_proxy
+
+
+def refuse_public(scope: Scope) -> Response | None:
+    """The 403 of an internal route without a token, for a request that `may_be_public`; else None."""
+    if not may_be_public(scope):
+        return None
+    _log_first_refusal()
+    return PlainTextResponse(f"{_REFUSAL}\n", 403)
+
+
+@cache
+def _log_first_refusal() -> None:
+    """Prometheus shows only the status of a refusal, so the advice is in the log, too."""
+    log.warning("http.proxy.refused", what=_REFUSAL)
+
+
+def _arrived_on_loopback(scope: Scope) -> bool:
+    # Our own end of the connection: uvicorn takes the client's address from a header.
+    host, _ = scope.get("server") or ("", None)
+    return is_loopback_host(host)
