@@ -10,6 +10,7 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_json, print_rows
+from cli.commands.target_safeguards import UNMONITORED_EFFECT
 from shared.api_client import STATUS, RequestRefused, quote_path
 from shared.errors import OperatorError
 from shared.format_duration import format_downtime
@@ -81,6 +82,7 @@ def _print_causes(causes: list[Row], shows_all: bool) -> None:
         expected_credits=lambda row: _sums(row, "expected_credit"),
     )
     _note_more(causes, shows_all)
+    _warn_of_unmeasured(causes)
     click.echo("\nDetails: garant budget --target TARGET, or garant budget ACCOUNT")
 
 
@@ -99,6 +101,7 @@ def _print_subscriptions(budgets: list[Row], shows_all: bool) -> None:
         expected=lambda row: _money(row, row["expected_credit"]) if Decimal(row["expected_credit"]) else None,
     )
     _note_more(budgets, shows_all)
+    _warn_of_unmeasured(budgets)
 
 
 def _print_account(budgets: list[Row]) -> None:
@@ -113,6 +116,7 @@ def _describe(row: Row) -> Iterator[str]:
         yield f"Breached: {used} down, {allowed} allowed."
     else:
         yield f"{format_downtime(row['left_ms'])} left of {allowed} ({row['used_percent']}% used)."
+    yield from _describe_unmeasured([row])
     if row["used_by"]:
         parts = (f"{each['target']} ({format_downtime(each['down_ms'])})" for each in row["used_by"])
         yield f"Used by {', '.join(parts)}."
@@ -140,6 +144,16 @@ def _describe_outage(row: Row) -> Iterator[str]:
         length, threshold = format_downtime(outage["down_ms"]), format_downtime(outage["threshold_ms"])
         credit = _money(row, outage["credit"])
         yield f"The outage has lasted {length}; beyond {threshold} it earns its own credit: {credit}."
+
+
+def _describe_unmeasured(rows: list[Row]) -> Iterator[str]:
+    if names := sorted({name for row in rows for name in row.get("unmeasured_targets", ())}):
+        yield f"Not monitored: {', '.join(names)}. {UNMONITORED_EFFECT}"
+
+
+def _warn_of_unmeasured(rows: list[Row]) -> None:
+    for warning in _describe_unmeasured(rows):
+        click.echo(f"warning: {one_line(warning)}", err=True)
 
 
 def _note_more(rows: list[Row], shows_all: bool) -> None:

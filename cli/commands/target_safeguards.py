@@ -17,6 +17,11 @@ from shared.user_input.errors import UnreadableValue
 _NAMED_MOST = 1_000
 _BILLING_TIMEOUT_S = 10
 
+UNMONITORED_EFFECT = (
+    "A subscription with such a target is unmeasured except while another of its targets is down, so its "
+    "uptime can fall to 0%. A credit that rests on this gap is held for approval."
+)
+
 
 def read_host_and_checks(typed: str, checks: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     """The host in a host or URL, and what to check. A URL is probed as it is, in place of the default of

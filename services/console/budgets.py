@@ -59,7 +59,7 @@ class BudgetWording:
         is_down = one.is_down if isinstance(one, Budget) else one.down_since is not None
         if is_down or one.used_percent >= _NEARLY_GONE_PERCENT:
             return "down"
-        return "warn" if one.used_percent >= TIGHT["used_percent"] else ""
+        return "warn" if one.unmeasured_targets or one.used_percent >= TIGHT["used_percent"] else ""
 
     def left(self, budget: Budget) -> str:
         allowed = self.time(budget.allowed_ms)
@@ -106,6 +106,10 @@ class BudgetWording:
                 amount=self.money(outage.credit, budget.currency),
             )
 
+    def unmeasured(self, budget: Budget) -> str:
+        """Names the targets that nobody measures, and says what follows from that."""
+        return self.text("unmeasured", targets=self._locale.listing(budget.unmeasured_targets))
+
     def cause_title(self, cause: BudgetCause) -> str:
         if cause.target is None:
             return self.text("unused", left=self.time(cause.left_ms or 0))
@@ -126,6 +130,8 @@ class BudgetWording:
             parts.append(self.text("at_stake", amount=at_stake))
         if expected := self._sums([(each.expected_credit, each.currency) for each in cause.stakes]):
             parts.append(self.text("credits_expected", amount=expected))
+        if cause.unmeasured_targets:
+            parts.append(self.text("cause_unmeasured", targets=", ".join(cause.unmeasured_targets)))
         return " · ".join(parts)
 
     def _sums(self, amounts: Sequence[tuple[int, str]]) -> str:

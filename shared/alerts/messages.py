@@ -90,6 +90,9 @@ class BudgetsUsed(Figures):
     runs_out_at: Time | None = Field(description="When the first budget does, if they stay down")
     earned: list[CreditSum] = Field(description="The credits that the period's downtime has earned")
     at_stake: list[CreditSum] = Field(description="What the first credit for a breach would add")
+    unmeasured_targets: list[str] = Field(
+        default=[], description="Targets that shrink these budgets because nobody measures them"
+    )
 
 
 class AlertedOutage(Figures):

@@ -175,6 +175,8 @@ class _Writer:
 
     def budgets_rows(self, about: BudgetsUsed) -> Iterator[Row]:
         yield from self._causes(about.targets)
+        if about.unmeasured_targets:
+            yield self.text("unmeasured"), ", ".join(map(_short, about.unmeasured_targets))
         if about.runs_out_at is not None:
             yield self.text("runs_out"), self.text("if_down", at=self.time(about.runs_out_at))
         yield from self._money("earned", about.earned)

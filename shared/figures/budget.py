@@ -35,7 +35,8 @@ class OngoingOutage(Figures):
 
 
 class Budget(Figures):
-    """The error budget of one subscription, if its targets are up for the rest of the period."""
+    """The error budget of one subscription, if its measured targets are up for the rest of the period, and
+    the others stay unmeasured."""
 
     account: str
     subscription: str
@@ -48,7 +49,7 @@ class Budget(Figures):
     used_ms: int = Field(description="What counts under the terms")
     left_ms: int = Field(description="Allowed less used, and never below 0")
     used_percent: int = Field(description="Rounded down; it can be above 100")
-    is_missed: bool = Field(description="The period can no longer be met, even if all the rest is up")
+    is_missed: bool = Field(description="The period will be missed even without further downtime")
     longest_outage_ms: int | None = Field(
         description="The further downtime in one stretch that just keeps the promise: more than is left "
         "where outages have a minimum or a step. Null where the period is missed, or ends before it can be"
@@ -65,6 +66,9 @@ class Budget(Figures):
     )
     next_credit: NextCredit | None
     outage: OngoingOutage | None
+    unmeasured_targets: list[str] = Field(
+        default=[], description="Targets that nobody measures. While there is one, no time counts as up"
+    )
 
     @property
     def is_down(self) -> bool:
@@ -95,3 +99,4 @@ class BudgetCause(Figures):
     down_since: Time | None = Field(description="Null unless it is using budgets now")
     runs_out_at: Time | None = Field(description="When the next budget does, if it stays down")
     stakes: list[Stake]
+    unmeasured_targets: list[str] = Field(default=[], description="Up to five of those of its budgets")

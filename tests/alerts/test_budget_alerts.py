@@ -201,3 +201,11 @@ def test_under_credits_per_day_the_threshold_is_that_of_the_rule(engine):
     here.wait(60)
     here.down()
     assert here.alerts(16, "outage") == []  # this date has earned its credit
+
+
+def test_the_first_downtime_beside_an_unmeasured_target_is_a_breach_that_names_it(engine):
+    here = Installation(engine, started(targets=["app", "apq"]))
+    here.down()
+    (alert,) = here.alerts(2, "budget")
+    assert alert.title == "Error budget used up: A-1"
+    assert "Not monitored, so no time counts as up: apq" in words(alert)

@@ -6,7 +6,7 @@ import pytest
 from fastapi import FastAPI
 
 from tests.commands.helper import garant, garant_json, refusal, serve_api
-from tests.figures.budgets import ServedBudgets, tight_november
+from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
 from tests.sla.story import Story, started
 
 
@@ -64,3 +64,10 @@ def test_a_long_list_is_cut_unless_all_of_it_is_asked_for():
 def test_an_older_service_is_named_as_the_reason():
     with serve_api(FastAPI(), "status"):
         assert "Upgrade it" in refusal("budget")
+
+
+def test_a_target_that_nobody_measures_is_named_beside_the_breach():
+    with serve_api(ServedBudgets(mistyped_target()).api, "status"):
+        _, verdict, reason, *_ = lines(garant("budget A-1"))
+    assert verdict.startswith("Breached: 2 min down")
+    assert reason.startswith("Not monitored: apq.")

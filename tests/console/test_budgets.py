@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import date
 from functools import partial
 
 import pytest
@@ -13,7 +14,7 @@ from services.status.targets.latest_results import LatestResults
 from services.status.targets.routes import target_routes
 from services.status.targets.target_view import TargetViews
 from shared.api_client import STATUS
-from shared.events import TargetDeclared
+from shared.events import SubscriptionChanged, TargetDeclared
 from shared.settings import KafkaSettings
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
@@ -182,3 +183,11 @@ def test_today_follows_an_outage_and_leads_to_its_customers(browser, start_conso
                 assert page.goto(path).status == 200
                 assert page.evaluate("document.documentElement.scrollWidth") <= 360, (path, language)
         assert find_accessibility_problems(page) == []
+
+
+def test_a_target_that_nobody_measures_is_named_with_the_budget(read, served):
+    served.story.record(SubscriptionChanged("A-3", "S-4", date(2026, 11, 1), targets=("db", "bd")))
+    served.catch_up()
+    assert "SLA breached · CHF 3.29 in credits expected · not monitored: bd" in read("/today")
+    for path in ("/budgets?cause=db", "/customers/A-3"):
+        assert "Not monitored: bd. Until that changes, no time counts as up" in read(path)

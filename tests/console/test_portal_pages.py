@@ -119,6 +119,17 @@ def test_a_late_response_is_not_rounded_down_to_its_deadline(services, read):
         assert "Answered after 4 h 25 min · Due: 1 Dec 2026, 12:00 Late" in read("/")
 
 
+def test_a_breach_that_rests_on_an_unmeasured_target_promises_no_amount(services, read):
+    story = Story().at("2026-12-01 00:00")
+    story.record(started(targets=["app", "apq"]))
+    story.observe("2026-12-01 00:00", services.clock(), ("2026-12-01 01:00", "2026-12-01 01:02"))
+    with figures_of(story, services.clock):
+        words = read("/")
+    assert "Exceeded: 2 min" in words
+    assert "We currently have no measurements for apq." in words
+    assert "expected to earn" not in words
+
+
 def test_the_credit_for_a_breach_comes_on_top_of_one_that_is_expected(services, read):
     story = Story().at("2026-11-01 00:00")
     story.record(publish(terms_with(longer_than_hours=0)), started(), state("2026-11-01 00:00", "up"))

@@ -43,3 +43,11 @@ class ServedBudgets:
         for offset, entry in enumerate(self.story.entries):
             self.replica.apply(0, offset, entry)
         self.book.update(self.story.now)
+
+
+def mistyped_target():
+    """S-1 depends on "app", which was down for two minutes, and on "apq", which nobody measures."""
+    story = Story().at("2026-11-01 00:00")
+    story.record(started(targets=["app", "apq"]))
+    story.observe("2026-11-01 00:00", "2026-11-20 12:00", ("2026-11-03 10:00", "2026-11-03 10:02"))
+    return story

@@ -11,7 +11,7 @@ from shared import events
 from shared.errors import Unavailable
 from shared.terms import Maintenance, PerDay, Tiers
 from shared.time import HOUR, MINUTE
-from tests.figures.budgets import ServedBudgets, tight_november
+from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
 from tests.sla.other_terms import promise, subscribed, tiers, uptime
 from tests.sla.story import announced, cancelled, instant, observed, started, state
 
@@ -111,3 +111,36 @@ def test_a_subscription_has_the_budget_of_its_days_in_service_and_none_after_the
     served.story.at("2026-11-11 00:00")
     served.catch_up()
     assert budgets(served) == {}
+
+
+def test_a_target_that_nobody_measures_leaves_no_budget_until_it_is_measured():
+    served = ServedBudgets(mistyped_target())
+    budget = budgets(served)["S-1"]
+    assert (budget.is_missed, budget.left_ms, budget.expected_credit) == (True, 0, 3_29)
+    assert budget.unmeasured_targets == ["apq"]
+    served.story.record(state(served.story.now, "up", "apq"))
+    served.catch_up()
+    budget = budgets(served)["S-1"]
+    assert (budget.allowed_ms, budget.unmeasured_targets) == ((252 * HOUR + 2 * MINUTE) // 200, [])
+
+
+@pytest.mark.parametrize("is_reported", [False, True])
+def test_only_a_gap_of_ninety_minutes_is_expected_to_last(is_reported):
+    served = served_at("2026-11-11 00:00", promise())
+    if is_reported:
+        served.story.at("2026-11-11 01:00").record(
+            state("2026-11-11 00:00", "unmeasured"), observed("2026-11-11 01:00")
+        )
+    for now, minutes, unmeasured in (("01:29", 43, []), ("01:30", 14, ["app"])):
+        served.story.at(f"2026-11-11 {now}")
+        served.catch_up()
+        budget = budgets(served)["S-1"]
+        assert (budget.allowed_ms // MINUTE, budget.unmeasured_targets) == (minutes, unmeasured)
+
+
+@pytest.mark.parametrize(("percent", "after_ms"), [("1", 99 * HOUR + 1), ("0.001", None)])
+def test_a_very_low_tier_is_found_although_downtime_adds_to_the_measured_time(percent, after_ms):
+    story = subscribed(promise(uptime(credit=tiers((percent, "100")))))
+    story.observe("2026-11-01 00:00", "2026-11-01 01:00")
+    further = budgets(ServedBudgets(story.at("2026-11-02 00:00")))["S-1"].next_credit
+    assert (further and further.after_ms) == after_ms

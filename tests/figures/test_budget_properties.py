@@ -70,7 +70,14 @@ def random_terms(rng):
 def random_subscription(rng, name):
     starts_on = rng.choice(["2026-09-20", "2026-09-25", "2026-10-09", "2026-11-01", "2026-11-04"])
     price, term = f"{rng.randrange(100, 90_000)}.{rng.randrange(100):02}", rng.choice(["month", "year"])
-    start = started(name, "A-1", rng.choice([["app"], ["app", "db"]]), price, term, starts_on)
+    start = started(
+        name,
+        "A-1",
+        rng.choice([["app"], ["app", "db"]] * 2 + [["app", "typo"], ["app", "removed"]]),
+        price,
+        term,
+        starts_on,
+    )
     changes = [
         cancelled(rng.choice(["2026-11-27", "2026-12-10"]), name),
         changed("2026-11-06", name, price="777.77"),
@@ -104,6 +111,9 @@ def random_story(rng, subscriptions=1):
     if rng.random() < 0.4:
         story.at(now).record(state(now - rng.randrange(1, rng.choice(lengths)), "down"))
     story.at(now).record(events.TargetsObserved(TARGETS, instant(now)))
+    last_state = rng.choice(["up", "down", "unmeasured"])
+    story.record(state(BEGINNING, "up", "removed"), state(now - 5 * DAY - MINUTE, last_state, "removed"))
+    story.record(observed(now - 5 * DAY, "removed"))
     return story
 
 
@@ -114,7 +124,7 @@ def close_after(story, budget, until):
         future.emitted += [event for event, _ in future.projection.apply(offset, entry)]
     future.entries = list(story.entries)
     future.at(story.now)
-    for target in budget.down_targets or budget.targets:
+    for target in budget.down_targets or [each for each in budget.targets if each in TARGETS]:
         future.record(state(story.now, "down", target), state(until, "up", target))
     future.at(ALL_CLOSED - 2 * DAY).record(events.TargetsObserved(TARGETS, instant(ALL_CLOSED)))
     future.pass_time(ALL_CLOSED)
@@ -154,9 +164,9 @@ def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_s
         if (budget := budget_now(story)) is None:
             continue
         figures, credit = close_after(story, budget, story.now)
-        assert (figures.down_ms, figures.met, credit) == (
+        assert (figures.down_ms, figures.met is False, credit) == (
             budget.used_ms,
-            not budget.is_missed,
+            budget.is_missed,
             budget.expected_credit,
         )
         assert budget.is_missed == (budget.used_ms > budget.allowed_ms)
@@ -166,7 +176,7 @@ def test_the_time_left_keeps_the_promise_and_a_millisecond_more_costs_what_was_s
             continue
         if until := budget.runs_out_at or first_instant(story, budget, budget.longest_outage_ms):
             breaches += 1
-            assert close_after(story, budget, until)[0].met is True
+            assert close_after(story, budget, until)[0].met is not False  # None where nothing is measured
             figures, total = close_after(story, budget, until + 1)
             assert (figures.met, total) == (False, credit + budget.breach_credit)
     assert breaches > 5

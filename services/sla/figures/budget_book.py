@@ -11,7 +11,7 @@ from typing import Any
 
 from services.sla.figures.budget_prices import Payer, payer_between
 from services.sla.figures.budgets import BudgetGroup, TimeBudget, compute_budgets, dates_that_matter
-from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
+from services.sla.figures.present_timelines import measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import History
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
@@ -45,7 +45,7 @@ class _Cohort:
         self.until = 0
         """Until when `group` holds if no event concerns it (ms)."""
         self.watched: tuple[str, ...] = ()
-        """The targets of today."""
+        """The targets whose silence can change `group`."""
         self.overdue_at = NEVER
         """When the next report about one of them is overdue, as far as was known (ms)."""
 
@@ -193,7 +193,7 @@ class BudgetBook:
         if (cohort.partition, cohort.payers[0].subscription) in self._unplaced:
             return
         group = compute_budgets(history, cohort.payers, cohort.dates, now, time_budgets)
-        cohort.watched = tuple(group.states) if group else ()
+        cohort.watched = cohort.targets if group else ()
         cohort.until = _holds_until(group, history, now)
         self._watch_reports(cohort, history, now)
         for payer in cohort.payers:
@@ -209,8 +209,8 @@ class BudgetBook:
         cohort.overdue_at, are_all_probed = NEVER, True
         for name in cohort.watched:
             timeline = history.targets.get(name)
-            if timeline is not None and timeline.observed_until + REPORT_OVERDUE_MS > now:
-                cohort.overdue_at = min(cohort.overdue_at, timeline.observed_until + REPORT_OVERDUE_MS)
+            if timeline is not None and (overdue_at := measurement_overdue_at(timeline)) > now:
+                cohort.overdue_at = min(cohort.overdue_at, overdue_at)
             else:
                 self._silent[cohort.partition].add(name)
                 are_all_probed = False

@@ -9,6 +9,8 @@ from functools import lru_cache
 from services.sla.figures.budgets import BudgetGroup
 from shared.figures.budget import BudgetCause, Stake
 
+_MAX_NAMED = 5
+
 
 def group_by_cause(groups: Iterable[BudgetGroup]) -> list[list[BudgetGroup]]:
     """The most urgent first: targets that are down, then by the tightest budget that can still be kept, then
@@ -46,6 +48,9 @@ def _sum_up(groups: Sequence[BudgetGroup]) -> BudgetCause:
         ),
         runs_out_at=min((each.runs_out_at for each in down if each.runs_out_at is not None), default=None),
         stakes=sum_stakes(groups),
+        unmeasured_targets=sorted({name for group in groups for name in group.unmeasured_targets})[
+            :_MAX_NAMED
+        ],
     )
 
 

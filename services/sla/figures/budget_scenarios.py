@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from datetime import date
 from decimal import Decimal
 
@@ -17,6 +18,8 @@ from services.sla.projections.uptime import Shortfall, shortfall_credit
 from shared.promise_rules import allowed_downtime, excluded_is_up, measured_time
 from shared.terms import Exact, PerDay, Tiers, UptimeTerms
 from shared.time import HOUR, MINUTE
+
+_MAX_ESTIMATES = 8
 
 
 class Closing(Struct, frozen=True):
@@ -90,16 +93,26 @@ class Scenarios:
         own = counted_downtime(self._view, so_far) if (so_far := self.outage_until(self._now)) else []
         of_others_ms = total_ms(self.present.down_spans) - total_ms(clip(own, self._start, self._end))
         earlier_ms = total_ms(self.outage_until(self._start))
+
+        def exceeding(down_ms: int) -> Closing | None:
+            until = self.counts_more_at(earlier_ms + down_ms - of_others_ms)
+            return None if until is None else self.closing(until)
+
+        def is_enough(closing: Closing | None) -> bool:
+            return closing is None or total_ms(closing.down_spans) > closing.allowed_ms(percent)
+
         allowed_ms = self.present.allowed_ms(percent)
-        while (until := self.counts_more_at(earlier_ms + allowed_ms - of_others_ms)) is not None:
-            closing = self.closing(until)
-            if total_ms(closing.down_spans) > closing.allowed_ms(percent):
+        for _ in range(_MAX_ESTIMATES):
+            if (closing := exceeding(allowed_ms)) is None or is_enough(closing):
                 return closing
             if closing.allowed_ms(percent) == allowed_ms:
-                break
-            # Downtime beyond the limit of maintenance is measured time, so it allows a little more.
+                return None
+            # Downtime in place of unmeasured or excluded time is measured time, so it allows a little more.
             allowed_ms = closing.allowed_ms(percent)
-        return None
+        # The estimates converge slowly for a low percentage.
+        lengths = range(self._end - self._start)
+        shortest = bisect_left(lengths, True, allowed_ms, key=lambda each: is_enough(exceeding(each)))
+        return exceeding(shortest) if shortest in lengths else None
 
     def next_step(self, missed: Closing) -> Closing | None:
         """The next outage after that of a `missed` period with which the rule of its credit gives more."""

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from services.sla.figures.budget_prices import Payer, UnitCredits, before_rounding, payer_between
 from services.sla.figures.budget_scenarios import Closing, Scenarios
-from services.sla.figures.present_timelines import lasting_until, staying_up
+from services.sla.figures.present_timelines import forecast_timeline, lasting_until, measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.availability import (
     Availability,
@@ -107,8 +107,10 @@ class BudgetGroup:
         states: Mapping[str, TimelineState],
         used_by: Counter[str],
         is_in_maintenance: bool,
+        unmeasured_targets: Sequence[str] = (),
     ) -> None:
         self.time_budget, self.payers, self.is_in_maintenance = time_budget, payers, is_in_maintenance
+        self.unmeasured_targets = unmeasured_targets
         self.states = states
         """Those of the targets that the subscriptions have now."""
         self.used_by = sorted((+used_by).items(), key=lambda each: (-each[1], each[0]))
@@ -153,6 +155,7 @@ class BudgetGroup:
             targets=list(self.states),
             used_by=[TargetDowntime(target=name, down_ms=down_ms) for name, down_ms in self.used_by],
             down_targets=self.down_targets,
+            unmeasured_targets=list(self.unmeasured_targets),
             is_in_maintenance=self.is_in_maintenance,
             runs_out_at=self.runs_out_at,
             currency=payer.currency,
@@ -211,7 +214,7 @@ def compute_budgets(
     """
     subscription, zone = payers[0].source, history.terms.zone
     today, timelines = calendar.local_date(now, zone), _timelines(history, subscription)
-    rising = {name: staying_up(each, now) for name, each in timelines.items()}
+    rising = {name: forecast_timeline(each, now) for name, each in timelines.items()}
     view = SubscriptionView(subscription, rising, history.terms)
     if not is_active(subscription, today) or (month := _closing_month(view, today)) is None:
         return None
@@ -228,13 +231,15 @@ def compute_budgets(
     key = month, len(history.terms.accepted), plans, tuple(up), tuple(down)
     if (time_budget := shared.get(key)) is None:
         time_budget = shared[key] = TimeBudget(view, month, now, Scenarios(view, month, now, up, down))
-    if not time_budget.present.measured_ms:
+    ahead = {name for *_, names in target_periods(view, now, time_budget.ends_at) for name in names}
+    unmeasured = sorted(name for name in ahead if measurement_overdue_at(timelines[name]) <= now)
+    if not time_budget.present.measured_ms and not unmeasured:
         return None
     is_excluded = any(
         begins < now <= ends for begins, ends, state in up if state is Availability.EXCLUDED_DOWN
     )
     return BudgetGroup(
-        time_budget, payers, states, _used_by(view, time_budget.present.down_spans), is_excluded
+        time_budget, payers, states, _used_by(view, time_budget.present.down_spans), is_excluded, unmeasured
     )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from services.sla.projections.timeline import NEVER, Timeline, add_correction
+from services.sla.projections.timeline import NEVER, Timeline, add_correction, observation_reaches_back_to
 from shared.events import DowntimeCorrected
 from shared.time import DAY, MINUTE, Instant
 
@@ -28,6 +28,21 @@ def staying_up(timeline: Timeline, now: int) -> Timeline:
     until = Instant(now + _LONGER_THAN_ANY_PERIOD_MS)
     add_correction(future, DowntimeCorrected("", Instant(now), until, "up", "", "", Instant(NEVER)))
     return future
+
+
+def measurement_overdue_at(timeline: Timeline) -> int:
+    """When the target counts as no longer measured (ms), unless it is reported up or down again. Corrections
+    do not move this: they say nothing about the future."""
+    is_in_gap = timeline.states[-1:] == ["unmeasured"]
+    return (
+        observation_reaches_back_to(timeline) if is_in_gap else timeline.observed_until
+    ) + REPORT_OVERDUE_MS
+
+
+def forecast_timeline(timeline: Timeline, now: int) -> Timeline:
+    """The timeline with which a period will close if nothing else happens: a target that is being measured
+    is up from `now` on, and any other target stays unmeasured."""
+    return (staying_up if measurement_overdue_at(timeline) > now else lasting_until)(timeline, now)
 
 
 class PresentTimelines(Mapping[str, Timeline]):

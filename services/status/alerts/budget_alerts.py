@@ -127,6 +127,7 @@ def _describe(percent: int, affected: Affected, targets: list[str]) -> BudgetsUs
         missed=sum(one.is_missed for one in budgets),
         subscriptions=[AlertedBudget.model_validate(one, from_attributes=True) for one in tightest],
         targets=targets[:MAX_LISTED],
+        unmeasured_targets=sorted({name for one in budgets for name in one.unmeasured_targets})[:MAX_LISTED],
         runs_out_at=min(
             (one.runs_out_at for one in budgets if one.runs_out_at and one.is_down), default=None
         ),
