@@ -57,7 +57,7 @@ def test_each_change_update_and_maintenance_is_an_entry() -> None:
 
 def test_an_entry_says_what_happened_when_and_why() -> None:
     entry = next(entry for entry in atom_feed(sites.one_down()).entries if entry.title == "API: down")
-    assert entry.content[0].value.replace("\xa0", " ").splitlines() == [
+    assert re.sub("<.*?>", "", entry.content[0].value).replace("\xa0", " ").splitlines() == [
         "API: down, 28 Nov 2026, 18:05:10 (Europe/Zurich; 28 Nov 2026, 17:05:10 UTC)",
         "previously up",
         "Cause: connection refused and timeout",
@@ -89,3 +89,15 @@ def test_a_feed_has_the_newest_hundred_entries() -> None:
 def test_a_feed_stays_the_same_until_something_happens() -> None:
     later = replace(sites.one_down(), written_at=NOW + 5 * MINUTE)
     assert render(later, "en/feed.atom") == render(sites.one_down(), "en/feed.atom")
+
+
+@pytest.mark.parametrize("root", ["https://vendor.example/status/", ""])
+@pytest.mark.parametrize("name", ["history.atom", "history.rss"])
+def test_the_addresses_of_statuspage_have_the_feed_in_the_default_language(name: str, root: str) -> None:
+    site = replace(sites.one_down(), url=root.rstrip("/"))
+    found = feedparser.parse(render(site, name).encode())
+    assert [(one.id, one.title) for one in found.entries] == [
+        (one.id, one.title) for one in atom_feed(site).entries
+    ]
+    assert {one.rel: one.href for one in found.feed.links} == {"self": root + name, "alternate": f"{root}en/"}
+    assert f"{root}en/history/2026-11/#c-b1" in [one.link for one in found.entries]

@@ -192,7 +192,7 @@ def test_the_root_leads_to_the_preferred_language(http: httpx.Client) -> None:
         ("EN-gb", "/en/"),
     ):
         found = http.get("/", headers={"Accept-Language": accepted})
-        assert (found.status_code, found.headers["Location"]) == (302, path)
+        assert (found.status_code, found.url.join(found.headers["Location"]).path) == (302, path)
         assert "Accept-Language" in found.headers["Vary"]
     for accepted in ("es", "*", "it", "", "de;q=0", "de;q=x"):  # there is no page in Italian here
         found = http.get("/", headers={"Accept-Language": accepted})
@@ -202,7 +202,7 @@ def test_the_root_leads_to_the_preferred_language(http: httpx.Client) -> None:
 
 def test_a_folder_without_its_slash_leads_to_it(http: httpx.Client) -> None:
     found = http.get("/fr/components/app")
-    assert (found.status_code, found.headers["Location"]) == (308, "/fr/components/app/")
+    assert (found.status_code, found.url.join(found.headers["Location"]).path) == (308, "/fr/components/app/")
 
 
 @pytest.mark.parametrize(

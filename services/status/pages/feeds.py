@@ -10,6 +10,7 @@ from itertools import islice
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from services.status.pages.locale import Locale
 from services.status.pages.plain_text import displayable, one_line
@@ -27,6 +28,9 @@ from shared.calendar import local_date
 from shared.time import DAY, format_instant
 
 FEEDS = ("feed.atom", "feed.rss", "feed.json")
+ROOT_FEEDS = {"history.atom": "feed.atom", "history.rss": "feed.rss"}
+"""The addresses of Atlassian Statuspage's feeds, which a vendor's readers keep after a move, and the feed
+that each one repeats."""
 NEWEST = 100
 _NAMESPACE = uuid.UUID("5b1f3c52-9a1e-5f0e-8d0c-6f1d6a1c2b7e")
 
@@ -86,7 +90,17 @@ def make_feed(site: Site, locale: Locale, subjects: Sequence[Subject]) -> Feed:
 def render_feed(name: str, make: Callable[[], Feed], locale: Locale) -> bytes:
     """One of `FEEDS` in a language; `make` gives its content."""
     feed = make()
-    return _json_feed(feed, locale) if name == "feed.json" else fill_template(name, feed=feed, locale=locale)
+    if name == "feed.json":
+        return _json_feed(feed, locale)
+    return fill_template(name, feed=feed, locale=locale, address=feed.folder + name)
+
+
+def render_root_feed(name: str, make: Callable[[], Feed], locale: Locale) -> bytes:
+    """One of `ROOT_FEEDS`. It is a file and not a redirect, so that any web server can serve it."""
+    feed, language_folder = make(), f"{locale.language}/"
+    root = feed.folder.removesuffix(language_folder)
+    feed = replace(feed, folder=root + language_folder)
+    return fill_template(ROOT_FEEDS[name], feed=feed, locale=locale, address=root + name)
 
 
 def _json_feed(feed: Feed, locale: Locale) -> bytes:

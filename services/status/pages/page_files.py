@@ -16,7 +16,15 @@ from typing import Any
 from msgspec import Struct
 
 from services.status.pages.badges import component_badge, favicon, overall_badge
-from services.status.pages.feeds import FEEDS, make_feed, newest_changes, newest_subjects, render_feed
+from services.status.pages.feeds import (
+    FEEDS,
+    ROOT_FEEDS,
+    make_feed,
+    newest_changes,
+    newest_subjects,
+    render_feed,
+    render_root_feed,
+)
 from services.status.pages.locale import LOCALES
 from services.status.pages.renderer import PageRenderer, asset, asset_name
 from services.status.pages.statuspage_api import statuspage_documents, uptime_document
@@ -160,6 +168,8 @@ class SiteFiles:
             for name in FEEDS:
                 render = partial(render_feed, name, feed, locale)
                 yield PageFile(f"{language}/{name}", shows, render, urgent=False)
+            for name in ROOT_FEEDS if language == self._default else ():
+                yield PageFile(name, shows, partial(render_root_feed, name, feed, locale), urgent=False)
 
     def _group_pages(self, group: Group) -> Iterator[PageFile]:
         members = self._site.members(group)

@@ -18,7 +18,8 @@ from markupsafe import Markup
 from services.status.pages import uptime_bars
 from services.status.pages.locale import LOCALES, Locale
 from services.status.pages.overall_state import component_state, count, overall_sentence, overall_state
-from services.status.pages.plain_text import clip, displayable, one_line, paragraphs
+from services.status.pages.plain_text import displayable, one_line
+from services.status.pages.text_links import feed_html, linked_paragraphs
 from services.status.site import Component, ConditionChange, Site
 from shared.locale import Language
 from shared.time import format_instant
@@ -152,10 +153,6 @@ def fill_template(template: str, **context: object) -> bytes:
     return _environment().get_template(template).render(context).encode()
 
 
-def _shown_paragraphs(text: str, most: int | None = None) -> list[str]:
-    return paragraphs(text if most is None else clip(text, most))
-
-
 def _rfc822(ms: int) -> str:
     """An instant as RSS has it."""
     return format_datetime(datetime.fromtimestamp(ms // 1_000, tz=UTC))
@@ -172,13 +169,17 @@ def _environment() -> Environment:
         auto_reload=False,
     )
     environment.filters.update(
-        displayable=displayable, instant=format_instant, one_line=one_line, rfc822=_rfc822
+        displayable=displayable,
+        feed_html=feed_html,
+        instant=format_instant,
+        one_line=one_line,
+        rfc822=_rfc822,
     )
     environment.globals.update(
         locales=tuple(LOCALES.values()),
         stylesheet=asset_name("style.css"),
         script=asset_name("refresh.js"),
-        paragraphs=_shown_paragraphs,
+        paragraphs=linked_paragraphs,
         count=count,
         component_state=component_state,
         overall_state=overall_state,

@@ -6,6 +6,7 @@ Whatever does not exist is answered with the same bytes: nobody learns what exis
 from __future__ import annotations
 
 import re
+from urllib.parse import urlsplit
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
@@ -32,11 +33,13 @@ def serve_pages(
             headers = [(b"allow", b"GET, HEAD"), (b"content-length", b"0"), *pages.security_headers]
             await _answer(send, _start(405, headers))
         elif path == "/" and (language := _wanted_page(pages, scope)):
-            await _redirect(pages, send, 302, f"/{language}/", [(b"vary", b"Accept-Language")])
+            await _redirect(
+                pages, send, 302, _relative(scope, f"/{language}/"), [(b"vary", b"Accept-Language")]
+            )
         elif (file := pages.find(path)) is not None:
             await _serve_file(file, scope, send)
         elif pages.has_folder(path):
-            await _redirect(pages, send, 308, path + "/")
+            await _redirect(pages, send, 308, _relative(scope, path + "/"))
         else:
             await _serve_not_found(pages, send, is_head=method == "HEAD")
 
@@ -85,10 +88,17 @@ def _wanted_page(pages: PageCache, scope: Scope) -> Language | None:
     return language if language and pages.find(f"/{language}/") is not None else None
 
 
+def _relative(scope: Scope, address: str) -> bytes:
+    """One of our addresses, relative to the request's. Behind a proxy the page may have another host and a
+    prefix such as /status/, which only the browser knows."""
+    depth: int = (scope.get("raw_path") or scope["path"].encode()).count(b"/") - 1
+    return (("../" * depth or "./") + urlsplit(address).path[1:]).encode()
+
+
 async def _redirect(
-    pages: PageCache, send: Send, status: int, path: str, headers: Headers | None = None
+    pages: PageCache, send: Send, status: int, target: bytes, headers: Headers | None = None
 ) -> None:
-    location = [(b"location", path.encode()), (b"cache-control", CACHE_CONTROL), (b"content-length", b"0")]
+    location = [(b"location", target), (b"cache-control", CACHE_CONTROL), (b"content-length", b"0")]
     await _answer(send, _start(status, [*location, *(headers or ()), *pages.security_headers]))
 
 
@@ -118,7 +128,11 @@ async def _serve_form(pages: PageCache, forms: ASGIApp, scope: Scope, receive: R
             if is_unknown:
                 await _serve_not_found(pages, send, is_head=scope["method"] == "HEAD")
             ours = {name for name, _ in pages.security_headers} | {b"cache-control"}
-            others = [one for one in headers if bytes(one[0]).lower() not in ours]
+            others = [
+                (name, _relative(scope, value.decode()) if name == b"location" else value)
+                for name, value in headers
+                if bytes(name).lower() not in ours
+            ]
             no_store = (b"cache-control", b"no-store")
             message = {**message, "headers": [*others, no_store, *pages.security_headers]}
         if not is_unknown:

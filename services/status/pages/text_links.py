@@ -1,0 +1,37 @@
+"""Turns what staff wrote into HTML in which web addresses are links, and everything else stays text."""
+
+from __future__ import annotations
+
+import re
+
+from markupsafe import Markup
+
+from services.status.pages.plain_text import clip, paragraphs
+
+# Jinja's urlize also links bare names and email addresses, and takes typographic quotes into the link.
+_CHARACTER = r"""[^\s<>"`\\()\[\]{}|«»\u2039\u203a\u2018-\u201f…—]"""
+_ADDRESS = re.compile(
+    rf"(\bhttps?://\w(?:{_CHARACTER}|\({_CHARACTER}*\)|\[{_CHARACTER}*\])*(?<![.,;:!?'*]))", re.IGNORECASE
+)
+"""Brackets belong to an address only in pairs, and punctuation at its end belongs to the sentence."""
+
+
+def linked_paragraphs(text: str, most: int | None = None) -> list[Markup]:
+    """The paragraphs of `text`, shortened to `most` characters. An address that does not fit is left out,
+    because its beginning would link to another page."""
+    if most is not None and len(text) > most:
+        cut = next((one for one in _ADDRESS.finditer(text) if one.start() < most <= one.end()), None)
+        text = text[: cut.start()] + "…" if cut else clip(text, most)
+    return [_link_addresses(paragraph) for paragraph in paragraphs(text)]
+
+
+def feed_html(text: str) -> str:
+    """`text` as HTML that keeps its line breaks without a stylesheet. It is a plain string, so that a feed's
+    template escapes it once more, as Atom and RSS require."""
+    return "\n".join(f"<p>{paragraph}</p>".replace("\n", "<br>\n") for paragraph in linked_paragraphs(text))
+
+
+def _link_addresses(text: str) -> Markup:
+    parts = _ADDRESS.split(text)
+    parts[1::2] = [Markup('<a href="{0}">{0}</a>').format(address) for address in parts[1::2]]
+    return Markup().join(parts)
