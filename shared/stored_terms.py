@@ -67,8 +67,8 @@ _judged: WeakKeyDictionary[Engine, tuple[tuple[int, ...], TermsVersions]] = Weak
 
 
 def read_accepted_terms(connection: Connection, table: Table) -> TermsVersions:
-    """The accepted terms, which the caller must not change. It takes one small query while the table stays
-    the same."""
+    """The accepted terms as they are promised, which the caller must not change. It takes one small query
+    while the table stays the same."""
     c = table.c
     count, offsets, times = connection.execute(
         select(func.count(), func.sum(c.offset), func.sum(c.appended_at))
@@ -77,7 +77,7 @@ def read_accepted_terms(connection: Connection, table: Table) -> TermsVersions:
     if known is None or known[0] != (count, offsets or 0, times or 0):
         records = read_records(connection, table)
         mark = len(records), sum(one.offset for one in records), sum(one.appended_at for one in records)
-        known = _judged[connection.engine] = mark, judge_records(records)
+        known = _judged[connection.engine] = mark, judge_records(records).as_promised()
     return known[1]
 
 

@@ -40,12 +40,17 @@ def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> N
         return
 
 
-def _copy_topic(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
-    stored = set(_read_stored(engine, table))  # first: what another instance stores meanwhile is not gone
-    published = {
+def read_published_records(kafka: KafkaSettings) -> list[TermsRecord]:
+    """The records of the topic, in its order. Raises an OperatorError where they cannot all be read."""
+    return [
         TermsRecord(one.offset, one.timestamp_ms, one.value or b"")
         for one in read_topic(kafka, TERMS_EVENTS, {0: 0})
-    }
+    ]
+
+
+def _copy_topic(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
+    stored = set(_read_stored(engine, table))  # first: what another instance stores meanwhile is not gone
+    published = set(read_published_records(kafka))
     if published != stored:
         _store(engine, table, published - stored, stored - published)
 

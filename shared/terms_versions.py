@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import date
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from shared import calendar
 from shared.events import TermsPublished, TermsPublishedV2
@@ -43,6 +43,11 @@ class TermsVersion(Struct, frozen=True, omit_defaults=True):
 _BUILT_IN = TermsVersion(BUILT_IN_VERSION, date.min, BUILT_IN, 0)
 
 
+def no_terms(zone: str) -> TermsVersion:
+    """The version that promises nothing. It stands in for built-in terms that never applied."""
+    return TermsVersion("none", date.min, Terms(zone, None, None, None, None), 0)
+
+
 class TermsVersions(Struct):
     """Every version of the terms."""
 
@@ -50,6 +55,25 @@ class TermsVersions(Struct):
     """Those in force on some day, by `effective_on`. Before them the built-in version applies."""
     accepted: list[TermsVersion] = []
     """Every accepted version by number: the version of a ticket applies to it for ever."""
+    built_in_applied: bool | UnsetType = UNSET
+    """False where the first terms say so; else unset, which keeps the bytes of saved states. The projections
+    ignore it. Whoever shows or pays their results asks `is_promised`, or reads `as_promised`."""
+
+    def is_promised(self, version: str) -> bool:
+        """Whether the vendor stands by what was concluded under the terms with this name."""
+        if self.built_in_applied is not False or version != BUILT_IN_VERSION:
+            return True
+        return any(one.version == version for one in self.accepted)
+
+    def is_promised_on(self, day: date) -> bool:
+        """`is_promised` for what is judged by the terms of a local date, such as a quota year's first."""
+        return self.is_promised(BUILT_IN_VERSION) or self.on(day).number != 0
+
+    def as_promised(self) -> TermsVersions:
+        """These versions, with `no_terms` in place of built-in ones that the vendor never promised."""
+        if self.is_promised(BUILT_IN_VERSION):
+            return self
+        return _WithoutBuiltIn(self.versions, self.accepted, built_in_applied=False)
 
     @property
     def zone(self) -> str:
@@ -61,7 +85,7 @@ class TermsVersions(Struct):
         for version in reversed(self.versions):
             if version.effective_on <= day:
                 return version
-        return _BUILT_IN
+        return self.numbered(0)
 
     def bridge_hours(self, day: date) -> int:
         """The longest unmeasured time that counts as down when it begins on `day`."""
@@ -81,6 +105,11 @@ class TermsVersions(Struct):
     def numbered(self, number: int) -> TermsVersion:
         """The version with this number."""
         return self.accepted[number - 1] if number else _BUILT_IN
+
+
+class _WithoutBuiltIn(TermsVersions):
+    def numbered(self, number: int) -> TermsVersion:
+        return super().numbered(number) if number else no_terms(self.zone)
 
 
 _MAX_WAIT_WEEKS = 520
@@ -106,6 +135,8 @@ def publish_terms(versions: TermsVersions, event: TermsPublished, recorded_at: i
         if terms.support is not None:
             _check_zone(terms.zone if terms.support.zone is None else terms.support.zone)
             _check_response_times(terms.support)
+    if not versions.accepted and not event.built_in_applied:
+        versions.built_in_applied = False
     new = TermsVersion(event.version, event.effective_on, event.terms, len(versions.accepted) + 1)
     _accept(versions, new)
 

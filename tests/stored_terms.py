@@ -14,9 +14,11 @@ TABLE = terms_records_table(MetaData())
 _TIMES = count()  # as on a broker, a record that replaces another has a time of its own
 
 
-def store_terms(engine, terms, version="1", effective_on=date(2000, 1, 1), major=False, at=None):
+def store_terms(
+    engine, terms, version="1", effective_on=date(2000, 1, 1), major=False, at=None, built_in_applied=True
+):
     """Appends a record with `terms`, published at `at` (ms), by default in 1970."""
     at = next(_TIMES) if at is None else at
-    value = encode(terms_event(version, effective_on, major, terms))
+    value = encode(terms_event(version, effective_on, major, terms, built_in_applied))
     with write_transaction(engine) as connection:
         store_records(connection, TABLE, [TermsRecord(len(read_records(connection, TABLE)), at, value)])

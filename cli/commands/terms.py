@@ -187,19 +187,29 @@ def _today(zone_name: str) -> date:
 @click.option(
     "--dry-run", is_flag=True, help="Show what would change and who would be emailed; publish nothing."
 )
-def publish_terms(file: Path, dry_run: bool = False) -> None:
+@click.option(
+    "--built-in-applied",
+    type=click.BOOL,
+    metavar="yes|no",
+    help="For your first terms: did the built-in ones apply before? Default: as the file says, or yes.",
+)
+def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | None = None) -> None:
     """Publish terms from a file like that of `garant terms template`.
 
     The file is JSON or YAML. Old and new terms are shown side by side, with warnings of traps, on standard
     error unless it is a dry run. If `major` is true, every customer with an active subscription gets an
     email. `garant what-if` shows before what the terms would have changed.
     """
+    from msgspec.structs import replace
+
     from cli.commands.terms_preview import format_preview
     from shared.terms_drafts.preview import check_terms, preview_terms, request_body
     from shared.terms_drafts.terms_file import read_terms_document
 
     try:
         draft, document = read_terms_document(file)
+        if built_in_applied is not None:
+            draft = replace(draft, built_in_applied=built_in_applied)
         try:
             check_terms(draft, STATUS)
         except RequestRefused as refusal:

@@ -118,6 +118,14 @@ def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     yield f"Changes (*): {preview.changes or 'none'}. In force from {draft.effective_on}."
     if preview.is_first and isinstance(draft, TermsPublishedV2):
         yield f"As the first terms, they fix the time zone for good: {draft.terms.zone}."
+    if preview.is_first:
+        yield "Did the built-in terms apply before these? The answer cannot be changed after publishing."
+        if draft.built_in_applied:
+            yield "  Yes. If you never promised them, publish with `--built-in-applied no`."
+        else:
+            yield "  No. Their promises are not shown or emailed, and their credits are held for a person."
+            yield "  A month or subscription year that began before these has no uptime target or quota,"
+            yield "  also for customers whom you add later. An earlier `effective_on` covers it."
     if preview.replaces_old:
         yield f"They replace version {preview.old['version']}, which was published for the same date."
     if following := preview.following:

@@ -3995,6 +3995,9 @@ components:
           type: boolean
         terms:
           $ref: '#/components/schemas/TermsV1'
+        built_in_applied:
+          type: boolean
+          default: true
       required:
       - type
       - version
@@ -4021,6 +4024,9 @@ components:
           type: boolean
         terms:
           $ref: '#/components/schemas/Terms'
+        built_in_applied:
+          type: boolean
+          default: true
       required:
       - type
       - version

@@ -7,6 +7,7 @@ from typing import Any, Literal
 
 from sqlalchemy import Connection, Engine, Row, select
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.tables import quota_warnings, values_of
 from shared.codec import Undecodable, decode_emitted_event
 from shared.database import Clock, insert_missing, write_transaction
@@ -42,4 +43,5 @@ def list_warnings(connection: Connection, subscription: str) -> Sequence[Row[Any
     c = quota_warnings.c
     of_subscription = select(quota_warnings).where(c.subscription == subscription)
     in_order = of_subscription.order_by(c.journal_partition, c.journal_offset, c.journal_index)
-    return connection.execute(in_order).all()
+    terms = accepted_terms(connection)
+    return [one for one in connection.execute(in_order) if terms.is_promised_on(one.year_starts_on)]

@@ -25,6 +25,7 @@ from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.errors import Conflict
 from shared.events import TermsPublished
 from shared.http import IdempotencyKey
+from shared.terms import BUILT_IN_VERSION
 from shared.terms_drafts.draft_json import DraftInvalid, read_draft
 from shared.terms_drafts.traps import find_date_traps, find_traps
 from shared.topics import TERMS_EVENTS
@@ -42,6 +43,11 @@ class NewTerms(BaseModel):
     effective_on: date
     major: bool = Field(description="Whether every customer is notified by email")
     terms: dict[str, Any]
+    built_in_applied: bool = Field(
+        default=True,
+        description="Whether the built-in terms applied before the first terms, which decide it for good. "
+        "false: nothing is promised for the time before them",
+    )
 
 
 class TermsResponse(BaseModel):
@@ -105,6 +111,7 @@ def terms_routes(
             verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
             raise Conflict(f"version {event.version} is published already ({verdict}); choose another name")
         _check_date(projection.judged_terms(), event, now)
+        _check_built_in(projection.judged_terms(), event)
         check_against_subscriptions(event)
 
     def check_against_subscriptions(event: TermsPublished) -> None:
@@ -130,7 +137,8 @@ def terms_routes(
             since = min([local_date(now, event.terms.zone), *first_days])
         return [
             TermsWarning(code=one.code, path=list(one.draft_path), plan=one.plan, message=one.message)
-            for one in find_traps(event.terms) + find_date_traps(event.terms, event.effective_on, since)
+            for one in find_traps(event.terms)
+            + find_date_traps(event.terms, event.effective_on, since, event.built_in_applied)
         ]
 
     @routes.post("/terms/check-subscriptions", status_code=204)
@@ -209,6 +217,19 @@ def _check_date(judged: list[JudgedTerms], event: TermsPublished, now: int) -> N
         )
 
 
+def _check_built_in(judged: list[JudgedTerms], event: TermsPublished) -> None:
+    """Raises RequestValidationError where the answer about the built-in terms would have no effect."""
+    first = next((one.event for one in judged if _may_count(one)), event)
+    if first.built_in_applied and not event.built_in_applied:
+        raise _wrong_field(
+            f"only the first terms ({first.version}) could say that the built-in terms did not apply; "
+            "publish these without it",
+            "built_in_applied",
+        )
+    if not first.built_in_applied and event.version == BUILT_IN_VERSION:
+        raise _wrong_field(f"{event.version} is the name of the built-in terms; choose another", "version")
+
+
 def _wrong_field(message: str, *place: str) -> RequestValidationError:
     return RequestValidationError([{"loc": ("body", *place), "msg": message, "type": "value_error"}])
 
@@ -236,9 +257,9 @@ def _read_publications(engine: Engine) -> dict[str, Row[Any]]:
 def _responses(
     judged: list[JudgedTerms], now: int, published: dict[str, Row[Any]]
 ) -> list[tuple[TermsPublished | None, TermsResponse]]:
-    """The answer about each of `judged`, with its event, and about the built-in terms where they ever
-    applied."""
-    versions = accepted_terms(judged)
+    """The answer about each of `judged`, with its event, and about the time before the first: the built-in
+    terms, or a version without any promise."""
+    versions = accepted_terms(judged).as_promised()
     today = local_date(now, versions.zone)
     found: list[tuple[TermsPublished | None, dict[str, Any]]] = []
     if not (first := versions.on(date.min)).number:

@@ -53,5 +53,9 @@ def read_terms(connection: Connection, subscription: str, day: date) -> Terms:
 
 def is_always_promised(versions: TermsVersions, section: Literal["support", "quota"]) -> bool:
     """Whether every plan of every version has this section, so that nobody's plan needs to be looked up."""
-    every = (terms for version in versions.accepted for terms in version.terms.of_all_plans())
+    every = (
+        terms
+        for version in (versions.numbered(0), *versions.accepted)
+        for terms in version.terms.of_all_plans()
+    )
     return all(getattr(terms, section) is not None for terms in every)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
-from msgspec import Struct
+from msgspec import Meta, Struct
 from msgspec.structs import force_setattr
 
 from shared.events.fields import Id, check_year
@@ -15,20 +15,26 @@ from shared.terms import BUILT_IN, Terms
 
 if TYPE_CHECKING:
     _DecodedAsV1 = Terms
+    _TrueUnlessFalse = bool
 else:
     _DecodedAsV1 = TermsV1
+    # Earlier releases ignore the field, so no value of it may get the event rejected.
+    _TrueUnlessFalse = Annotated[Any, Meta(extra_json_schema={"type": "boolean"})]
 
 
-class TermsPublished(Struct, frozen=True, tag=True, tag_field="type"):
+class TermsPublished(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="type"):
     """Terms with every section, for one plan, in Europe/Zurich."""
 
     version: Id
     effective_on: date
     major: bool
     terms: _DecodedAsV1
+    built_in_applied: _TrueUnlessFalse = True
+    """Whether the built-in terms were the vendor's before these. Only the first accepted terms decide it."""
 
     def __post_init__(self) -> None:
         check_year(self.effective_on, least=1)  # "from the beginning" is any date of the past
+        force_setattr(self, "built_in_applied", self.built_in_applied is not False)
         if isinstance(terms := self.terms, TermsV1):
             force_setattr(self, "terms", msgspec.convert(msgspec.to_builtins(terms), Terms))
         elif type(self) is TermsPublished and _as_v1(terms) not in (None, msgspec.to_builtins(terms)):
@@ -42,10 +48,14 @@ class TermsPublishedV2(TermsPublished, frozen=True, tag=True, tag_field="type"):
     terms: Terms
 
 
-def terms_event(version: str, effective_on: date, major: bool, terms: Terms) -> TermsPublished:
+def terms_event(
+    version: str, effective_on: date, major: bool, terms: Terms, built_in_applied: bool = True
+) -> TermsPublished:
     """The event that publishes `terms`: `TermsPublishedV2` only if `TermsPublished` cannot hold them."""
     fits = terms.zone == BUILT_IN.zone and _as_v1(terms) == msgspec.to_builtins(terms)
-    return (TermsPublished if fits else TermsPublishedV2)(version, effective_on, major, terms)
+    return (TermsPublished if fits else TermsPublishedV2)(
+        version, effective_on, major, terms, built_in_applied
+    )
 
 
 def _as_v1(terms: Terms) -> object:

@@ -19,6 +19,16 @@ from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.yaml_document import format_path
 
 
+class Draft(TermsPublishedV2, frozen=True, tag=TermsPublishedV2.__name__):
+    """The fields of a file or a request. Unlike the event, it takes only true or false for an answer."""
+
+    built_in_applied: bool = True
+
+    def as_event(self) -> TermsPublished:
+        """The event of the type that these terms need."""
+        return terms_event(self.version, self.effective_on, self.major, self.terms, self.built_in_applied)
+
+
 class Mistake(msgspec.Struct, frozen=True):
     """`path` leads from the top of the draft. A contradiction has its `finding`, to word it otherwise."""
 
@@ -49,12 +59,12 @@ def read_draft(fields: Mapping[str, Any]) -> TermsPublished:
     if mistakes:
         raise DraftInvalid(mistakes)
     try:
-        draft = _decode(fields, TermsPublishedV2)
+        draft: Draft = _decode(fields, Draft)
     except ValueError as error:
         raise DraftInvalid([_locate(error, fields)]) from None
     if found := find_contradictions(draft.terms):
         raise DraftInvalid(list(map(_as_mistake, found)))
-    return terms_event(draft.version, draft.effective_on, draft.major, draft.terms)
+    return draft.as_event()
 
 
 def _as_mistake(finding: Finding) -> Mistake:
@@ -84,7 +94,7 @@ def _read_path(place: str) -> KeyPath:
 
 @cache
 def _type_of_draft() -> inspect.Type:
-    return inspect.type_info(TermsPublishedV2)
+    return inspect.type_info(Draft)
 
 
 def _find_unknown_keys(written: Any, kind: inspect.Type, at: KeyPath) -> Iterator[Mistake]:

@@ -44,7 +44,8 @@ READERS: dict[str, Callable[[str], Any]] = {
     **dict.fromkeys(("version", "zone"), str),
     "effective_on": values.read_day,
     **dict.fromkeys(
-        ("major", "excluded", "counts_as_up"), lambda text: read_choice(text, _YES_OR_NO) == "true"
+        ("major", "built_in_applied", "excluded", "counts_as_up"),
+        lambda text: read_choice(text, _YES_OR_NO) == "true",
     ),
     **dict.fromkeys(("target_percent", "below_percent", "percent_of_fee"), read_percent),
     **dict.fromkeys(

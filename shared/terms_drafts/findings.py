@@ -71,8 +71,11 @@ TRAPS = {
     "zone_without_summer_time": "{zone} is always {offset} hours from UTC, in summer too; for local time, "
     "name a city, like America/New_York",
     "built_in_terms_apply_before": "until these first terms begin on {effective_on}, the built-in terms "
-    "apply, with their credits for an uptime below {target_percent} %. If these are your terms already, let "
-    "them begin with your oldest subscription, or earlier",
+    "apply, with their credits for an uptime below {target_percent} %, response times and support quota. "
+    "If these are your terms already, let them begin with your oldest subscription, or earlier",
+    "nothing_promised_before": "nothing is promised before {effective_on}: a month or quota year that begins "
+    "earlier has no uptime target or quota until it ends, and an earlier ticket has no deadline. To cover "
+    "those months and years, let these terms begin on {since} or earlier",
     "begins_inside_quarter": "a quarter is judged by the terms of its first day in service, so for running "
     "subscriptions the quarterly target applies from {first_quarter_on}",
 }

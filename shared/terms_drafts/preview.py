@@ -15,6 +15,7 @@ from shared.events import TermsPublished
 from shared.terms import BUILT_IN, Allowances, Interval, Plan, Terms
 from shared.terms_drafts.findings import Finding
 from shared.terms_drafts.traps import find_date_traps, find_traps
+from shared.terms_versions import no_terms
 from shared.user_input.holiday_lines import date_and_hours
 
 _TIMEOUT_S = 10
@@ -102,9 +103,12 @@ def preview_terms(
     versions = [one for one in status.get("/terms") if one["state"] != "replaced"]  # the latest first
     built_in = {"version": "built-in", "effective_on": None, "terms": msgspec.to_builtins(BUILT_IN)}
     old = next((one for one in versions if (one["effective_on"] or "") <= day), built_in)
+    is_first = all(one["effective_on"] is None for one in versions)
+    if is_first and not draft.built_in_applied:
+        nothing = no_terms(draft.terms.zone)
+        old = old | {"version": nothing.version, "terms": msgspec.to_builtins(nothing.terms)}
     old_terms = msgspec.convert(old["terms"], Terms)
     rows, holidays = compare_terms(old_terms, draft.terms)
-    is_first = all(one["effective_on"] is None for one in versions)
     subscriptions = _list_subscriptions(billing) if draft.major or is_first else None
     since = min([today, *(date.fromisoformat(one["starts_on"]) for one in subscriptions or ())])
     years = range(max(draft.effective_on.year, today.year - 10), max(draft.effective_on, today).year + 1)
@@ -118,7 +122,9 @@ def preview_terms(
         years_without_holidays=_years_without_holidays(draft.terms, years),
         customers=_find_customers(today, subscriptions, support) if draft.major else [],
         warnings=find_traps(draft.terms)
-        + find_date_traps(draft.terms, draft.effective_on, since if is_first else None),
+        + find_date_traps(
+            draft.terms, draft.effective_on, since if is_first else None, draft.built_in_applied
+        ),
         is_first=is_first,
     )
 

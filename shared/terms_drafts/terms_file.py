@@ -13,7 +13,7 @@ import msgspec
 import yaml
 from msgspec import UNSET, Struct, UnsetType, structs
 
-from shared.events import TermsPublished, TermsPublishedV2, terms_event
+from shared.events import TermsPublished
 from shared.terms import (
     WEEKDAYS,
     CreditTerms,
@@ -26,6 +26,7 @@ from shared.terms import (
     Tiers,
 )
 from shared.terms_drafts.contradictions import find_contradictions, find_field_contradictions
+from shared.terms_drafts.draft_json import Draft
 from shared.terms_drafts.field_forms import IF_EMPTY, LIMIT, NOTHING, NULLS, OPEN_TIME, READERS, SEVERITIES
 from shared.terms_drafts.not_covered import explain_key
 from shared.user_input import terms_values as values
@@ -61,7 +62,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
     }
     written = as_written(defaults) | written
     reader = _Reader(document)
-    draft = reader.read_struct(written, (TermsPublishedV2, TermsPublished), ())
+    draft = reader.read_struct(written, (Draft, TermsPublished), ())
     if draft is not UNSET:
         found = find_contradictions(draft.terms)
     else:
@@ -72,7 +73,7 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
     for at, reason in () if found else reader.conflicts:
         document.refuse(at, reason)
     document.check()
-    return terms_event(draft.version, draft.effective_on, draft.major, draft.terms), document
+    return draft.as_event(), document
 
 
 def _is_misplaced_section(document: Document, key: str, written: Any) -> bool:

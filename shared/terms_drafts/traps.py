@@ -46,11 +46,16 @@ def find_traps(terms: Terms) -> list[Finding]:
     return [*find_in_all_plans(terms, _check_sections), *_check_unused(terms), *_check_plans(terms)]
 
 
-def find_date_traps(terms: Terms, effective_on: date, since: date | None) -> list[Finding]:
+def find_date_traps(
+    terms: Terms, effective_on: date, since: date | None, built_in_applied: bool = True
+) -> list[Finding]:
     """The warnings about the first day of terms. For the first terms, `since` is the first day that will be
     judged by any terms: that of the oldest subscription, or else today. For later ones it is None."""
     found, path = [], ("effective_on",)
-    if since is not None and effective_on > since and _credit_rules(terms) != _credit_rules(BUILT_IN):
+    leaves_gap = since is not None and effective_on > since
+    if leaves_gap and not built_in_applied:
+        found.append(Finding("nothing_promised_before", path, {"effective_on": effective_on, "since": since}))
+    elif leaves_gap and _promises(terms) != _promises(BUILT_IN):
         values = {"effective_on": effective_on, "target_percent": BUILT_IN_UPTIME.target_percent}
         found.append(Finding("built_in_terms_apply_before", path, values))
     quarter = calendar.quarter_of(effective_on)
@@ -61,8 +66,11 @@ def find_date_traps(terms: Terms, effective_on: date, since: date | None) -> lis
     return found
 
 
-def _credit_rules(terms: Terms) -> set[object]:
-    return {(one.uptime, one.outage, one.credits) for one in terms.of_all_plans()}
+def _promises(terms: Terms) -> set[object]:
+    return {
+        (one.uptime, one.outage, one.credits, one.quota, one.support and one.support.first_response)
+        for one in terms.of_all_plans()
+    }
 
 
 def _check_sections(terms: Terms) -> Iterator[Finding]:

@@ -44,6 +44,7 @@ def test_a_vendor_starts_from_a_shape_and_writes_plans(browser, start_console, t
         expect(page.get_by_label("Multiplier").first).to_be_hidden()
         page.get_by_label("Time zone", exact=True).fill("tokyo")
         page.get_by_label("Effective date").fill("2024-01-01")
+        page.get_by_label("Did the built-in terms apply").select_option("yes")
         page.get_by_role("checkbox", name="Long outages").check()
         page.get_by_text("Plans", exact=True).click()
         page.get_by_label("Name of a new plan").fill("<free>")

@@ -34,6 +34,7 @@ def test_a_vendor_picks_holidays_reviews_and_publishes(browser, start_console, t
 
         page.get_by_label("Uptime commitment").fill("99,9 %")
         page.get_by_label("Effective date").fill("2024-01-01")
+        page.get_by_label("Did the built-in terms apply").select_option("yes")
         page.get_by_label("Email all customers").uncheck()
         press("Review changes")
         changes = page.get_by_role("region", name="10 changes")
@@ -63,3 +64,21 @@ def test_a_vendor_picks_holidays_reviews_and_publishes(browser, start_console, t
         press("Publish")
         expect(page.get_by_text("Terms published")).to_be_visible()
         assert (published[2].version, published[2].terms) == ("2099-01-01-2", first.terms)
+
+
+def test_the_first_terms_ask_whether_the_built_in_ones_applied(browser, start_console, tmp_path):
+    with serve_terms(tmp_path) as published, signed_in(browser, start_console(), "Olga") as page:
+        page.goto("/terms/new?shape=tiers")
+        question = page.get_by_label("Did the built-in terms apply")
+        page.get_by_role("button", name="Review changes").click()
+        expect(question).to_have_attribute("aria-invalid", "true")
+        question.select_option("no")
+        page.get_by_role("button", name="Review changes").click()
+        expect(page.get_by_text("Nothing is promised before")).to_be_visible()
+        page.get_by_role("button", name="Publish").click()
+        expect(page.get_by_text("Terms published")).to_be_visible()
+        expect(page.get_by_role("main")).not_to_contain_text("99.5")
+        assert [one.built_in_applied for one in published] == [False]
+        page.goto("/terms/new")
+        expect(page.get_by_label("Uptime commitment")).to_have_value("99.9")
+        expect(question).to_have_count(0)

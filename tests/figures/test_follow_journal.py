@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from datetime import date
 
 import pytest
+from msgspec import UNSET
 
+from cli.publish import publish_events
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import STATE_VERSION
 from services.sla.sla_snapshots import Snapshot
@@ -15,7 +18,9 @@ from services.status.figures.follow_journal import follow_journal
 from shared.codec import encode_state
 from shared.database import wall_clock
 from shared.errors import Unavailable
+from shared.events import terms_event
 from shared.kafka import service_broker
+from shared.terms import BUILT_IN
 from shared.topics import JOURNAL, SLA_STATE
 from tests.ordered_producer import ordered_producer
 from tests.sla.story import Story, started
@@ -86,3 +91,16 @@ async def test_a_damaged_journal_stops_the_figures_and_nothing_else(topics):
         await until(lambda: "JournalCorrupted" in (replica.problem or ""))
         with pytest.raises(Unavailable, match="see the service's log"), replica.reading():
             pass
+
+
+async def test_the_answer_about_the_built_in_terms_outlives_the_snapshot_of_an_earlier_release(topics):
+    story, first = story_with("A-1"), terms_event("1", date(2027, 1, 1), False, BUILT_IN, False)
+    story.record(first)
+    story.projection.history.terms.built_in_applied = UNSET
+    await publish_events(topics, [first], "test")
+    write_journal(topics, story.entries)
+    await save_snapshot(topics, story)
+    async with following(topics) as (replica, applied):
+        await until(lambda: replica.problem is None)
+        with replica.reading() as histories:
+            assert (applied, histories[0].terms.is_promised_on(date(2026, 12, 31))) == ([], False)

@@ -13,8 +13,8 @@ from services.status.pages.page_folder import PageFolder
 from shared.codec import encode
 from shared.events.terms import terms_event
 from shared.terms import BUILT_IN, Plan
-from shared.topics import TERMS_EVENTS
-from tests.sla.story import instant, terms_with
+from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
+from tests.sla.story import instant, state, terms_with
 from tests.status import sites
 from tests.status.projected_page import SILENT_AFTER
 
@@ -163,3 +163,16 @@ def test_the_built_in_terms_are_not_shown_while_it_is_unknown_whether_others_app
     projection = PageProjection(parse(CONFIG + "sla_page: true", "status.yaml"), now, SILENT_AFTER)
     projection.consumed_until = 0
     assert projection.site(now).sla == ()
+
+
+@pytest.mark.parametrize("applied", [True, False])
+def test_the_pages_name_the_built_in_promise_only_if_it_applied(tmp_path, applied):
+    now = instant("2026-11-28 12:00")
+    projection = PageProjection(parse(CONFIG + "sla_page: true", "status.yaml"), now, SILENT_AFTER)
+    first = replace(version("1", "2027-01-01"), built_in_applied=applied)
+    projection.apply(TERMS_EVENTS, 0, 0, encode(first), (), now)
+    projection.apply(UPTIME_CHANGES, 0, 0, encode(state("2026-11-28 11:30", "up", target="a")), (), now)
+    shown = projection.site(now)
+    naming = {path for path, text in files(tmp_path, shown).items() if "99.5" in text}
+    assert naming > {"en/sla/first/index.html", "en/index.html"} if applied else not naming
+    assert shown.decides_credits == applied

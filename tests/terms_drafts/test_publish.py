@@ -212,3 +212,35 @@ def test_a_plan_with_a_part_of_a_section_is_told_that_it_needs_the_whole(write):
     with Path(file).open("a") as end:
         end.write("  plans: {gold: {uptime: {target_percent: 99.99}}}")
     assert "credit: is missing; a plan's section replaces" in refusal("terms publish", file)
+
+
+def test_first_terms_can_say_that_the_built_in_ones_never_applied(published, write):
+    file = write("tiers --effective-on 2099-01-01")
+    assert "publish with `--built-in-applied no`" in garant("terms publish --dry-run", file)
+    shown = run("terms publish --built-in-applied no", file).stderr
+    assert "nothing is promised before 2099-01-01" in shown
+    assert "99.5" not in shown
+    assert [one.built_in_applied for one in published] == [False]
+    garant("terms publish", write("--effective-on 2099-02-01"))  # later terms do not change the answer
+    before = STATUS.get("/terms")[-1]
+    assert (before["version"], before["state"]) == ("none", "in force")
+    assert set(before["terms"].values()) == {"Europe/Zurich", None}
+    assert "quota: null" in garant("terms show")
+
+
+def test_an_answer_about_the_built_in_terms_is_never_passed_over(published, write):
+    def answering(answer):
+        return write("--effective-on 2099-02-01", "major:", f"built_in_applied: {answer}\nmajor:")
+
+    assert "built_in_applied" in refusal("terms publish", answering("perhaps"))
+    same_name = write("--effective-on 2023-02-02")
+    assert "name of the built-in terms" in refusal("terms publish --built-in-applied no", same_name)
+    garant("terms publish", write("--effective-on 2099-01-01"))
+    assert "only the first terms (2099-01-01)" in refusal("terms publish", answering("no"))
+    assert [b"built_in" in encode(one) for one in published] == [False]
+
+
+def test_first_terms_that_only_drop_the_quota_are_warned_of_the_built_in_one(published):
+    draft = terms_event("1", date(2099, 1, 1), False, replace(BUILT_IN, quota=None))
+    warnings = STATUS.post("/terms/warnings", request_body(draft))
+    assert "built_in_terms_apply_before" in [one["code"] for one in warnings]

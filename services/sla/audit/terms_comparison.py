@@ -15,9 +15,11 @@ from msgspec.structs import replace
 from services.sla.audit.partition_replay import replay_batches, useful_processes
 from services.sla.audit.period_figures import month_of_credit
 from services.sla.audit.worker_processes import run_tasks
+from services.sla.figures.responses import promised_due_at
 from services.sla.projections.history import History
 from services.sla.projections.terms import TermsRejected, TermsVersion, TermsVersions, publish_terms
 from shared.calendar import local_date
+from shared.credit_periods import is_credit_promised
 from shared.errors import OperatorError
 from shared.events import (
     CreditGranted,
@@ -150,10 +152,11 @@ def sum_up_partition(
     if overruling is not None:
         history.terms = OverruledTerms(overruling=overruling)
     figures: FiguresByKey = defaultdict(Figures)
+    credits: dict[str, CreditGranted] = {}
     missed: dict[str, Key] = {}
     for entries, emitted in replay_batches(journal, history):
         for event, _ in emitted:
-            _count(history, event, figures, missed)
+            _count(history, event, credits, missed)
         yield entries
     zone = history.terms.zone  # only now: the first terms may have come after the first subscription
     if overruling is not None and history.subscriptions and overruling.terms.zone != zone:
@@ -161,18 +164,24 @@ def sum_up_partition(
             f"The time zone is {zone} and cannot be changed to {overruling.terms.zone}. Set zone to {zone}; "
             "support.zone can give the opening hours another one."
         )
-    for key in missed.values():
-        figures[key].missed += 1
+    for credit in credits.values():
+        if is_credit_promised(
+            history.terms, credit.period, history.subscriptions[credit.subscription].starts_on
+        ):
+            figures[month_of_credit(credit, zone), credit.account, credit.currency].credits += credit.total
+    for ticket, key in missed.items():
+        figures[key].missed += promised_due_at(history.tickets[ticket], history.terms) is not None
     yield {key: each for key, each in figures.items() if each.credits or each.missed}
 
 
-def _count(history: History, event: EmittedEvent, figures: FiguresByKey, missed: dict[str, Key]) -> None:
-    """Adds a credit to the month that it counts in, and a missed deadline to the month in which the ticket
-    was received."""
+def _count(
+    history: History, event: EmittedEvent, credits: dict[str, CreditGranted], missed: dict[str, Key]
+) -> None:
+    """Notes the last revision of a credit, and a missed deadline with the month in which the ticket was
+    received."""
     match event:
         case CreditGranted():
-            month = month_of_credit(event, history.terms.zone)
-            figures[month, event.account, event.currency].credits += event.amount
+            credits[event.credit] = event
         case ResponseMissed() | ResponseLate():
             currency = history.subscriptions[event.subscription].currency
             received_at = history.tickets[event.ticket].received_at

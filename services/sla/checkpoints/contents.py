@@ -65,7 +65,7 @@ def credit_state(history: History) -> CreditState:
         history.recorded_at,
         history.digest,
         history.sources,
-        history.terms,
+        replace(history.terms, built_in_applied=msgspec.UNSET),  # every release must write the same bytes
     )
     return CreditState(
         encode_state(common),

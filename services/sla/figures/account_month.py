@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
-from services.sla.figures.responses import response_outcome
+from services.sla.figures.responses import promised_due_at, response_outcome
 from services.sla.figures.target_states import present_states
 from services.sla.projections.availability import (
     SubscriptionView,
@@ -94,7 +94,7 @@ def _subscription_month(
     closed = subscription.months.get(month)
     # A closed month shows what its figures and credits were computed from, and nothing that is assumed.
     timelines = history.targets if closed else PresentTimelines(history.targets, now)
-    view = SubscriptionView(subscription, timelines, history.terms)
+    view = SubscriptionView(subscription, timelines, history.terms.as_promised())
     start, end = month_bounds(view, month)
     start, end = max(start, view.window_start), min(end, view.window_end)
     _, since, findings = findings_since(view, start, now)
@@ -203,6 +203,8 @@ def _quotas(history: History, subscription: SubscriptionHistory, month: date) ->
         ends_on = min(year_ends_on, subscription.ends_on or date.max)
         if ends_on <= month or starts_on >= following or not (year.quota_minutes or year.used_minutes):
             continue
+        if not history.terms.is_promised_on(starts_on):
+            continue
         work = []
         for ticket in (name for name, minutes in year.minutes_by_ticket.items() if minutes):
             for name, entry in history.tickets[ticket].work.items():
@@ -228,7 +230,7 @@ def _responses(history: History, tickets: list[str], month: date) -> Iterator[Fi
                 subscription=ticket.subscription or None,
                 severity=ticket.severity,
                 received_at=ticket.received_at,
-                due_at=ticket.due_at if ticket.revision else None,
+                due_at=promised_due_at(ticket, history.terms),
                 responded_at=ticket.response_at,
-                outcome=response_outcome(ticket),
+                outcome=response_outcome(ticket, history.terms),
             )

@@ -18,8 +18,10 @@ from services.sla.projections.periods import has_window, month_name
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import SubscriptionHistory, daily_rate
 from shared import calendar
+from shared.credit_periods import is_credit_promised
 from shared.money import round_half_up
 from shared.promise_rules import excluded_is_up, measured_time
+from shared.terms_versions import TermsVersions
 
 _TICKETS_AT_ONCE = 1_000
 
@@ -42,9 +44,10 @@ def tally_account(replica: JournalReplica, account: str, present: date) -> Month
         for name in subscriptions:
             with replica.reading():
                 subscription = history.subscriptions[name]
-                _add_uptime(months, SubscriptionView(subscription, history.targets, history.terms), present)
+                view = SubscriptionView(subscription, history.targets, history.terms.as_promised())
+                _add_uptime(months, view, present)
                 _add_fees(months, subscription, present)
-                _add_credits(months, subscription, history.terms.zone)
+                _add_credits(months, subscription, history.terms)
                 _add_quota(months, history, subscription)
         for start in range(0, len(tickets), _TICKETS_AT_ONCE):
             with replica.reading():
@@ -102,19 +105,22 @@ def _add_fees(months: Months, subscription: SubscriptionHistory, present: date) 
         counted = total
 
 
-def _add_credits(months: Months, subscription: SubscriptionHistory, zone: str) -> None:
+def _add_credits(months: Months, subscription: SubscriptionHistory, terms: TermsVersions) -> None:
+    zone = terms.zone
     by_period = {
         **{month_name(month): one for month, one in subscription.uptime_credits.items()},
         **{calendar.quarter_name(first): one for first, one in (subscription.quarter_credits or {}).items()},
         **{outage_period(start): one for start, one in subscription.outage_credits.items()},
     }
     for period, credit in by_period.items():
-        if credit.total:
+        if credit.total and is_credit_promised(terms, period, subscription.starts_on):
             add_count(months[month_of_period(period, zone)].credits, subscription.currency, credit.total)
 
 
 def _add_quota(months: Months, history: History, subscription: SubscriptionHistory) -> None:
     for starts_on, year in subscription.quota_years.items():
+        if not history.terms.is_promised_on(starts_on):
+            continue
         ends_on = calendar.term_of(starts_on, subscription.starts_on, 12)[1]
         ends_on = min(ends_on, subscription.ends_on or date.max)
         included = 0
@@ -138,6 +144,6 @@ def _add_quota(months: Months, history: History, subscription: SubscriptionHisto
 def _add_responses(months: Months, history: History, tickets: list[str]) -> None:
     for name in tickets:
         ticket = history.tickets[name]
-        if (outcome := response_outcome(ticket)) in COUNTED_OUTCOMES:
+        if (outcome := response_outcome(ticket, history.terms)) in COUNTED_OUTCOMES:
             month = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
             add_count(months[month].responses, f"{ticket.severity} {outcome}", 1)

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 
 from services.sla.figures.replica import JournalReplica
+from services.sla.figures.responses import promised_due_at
 from services.status.alerts.checkpoints import (
     STALE_MS,
     Checkpoints,
@@ -41,6 +42,7 @@ def _look_up(urgent: UrgentTicket, replica: JournalReplica) -> AlertedTicket | N
     with replica.reading() as histories:
         history = histories.get(urgent.partition)
         ticket = history.tickets.get(urgent.ticket) if history else None
+        due_at = promised_due_at(ticket, history.terms) if history and ticket else None
     if ticket is None or (ticket.account, ticket.severity) != (urgent.account, "down") or ticket.withdrawn:
         return None
     return AlertedTicket(
@@ -48,6 +50,6 @@ def _look_up(urgent: UrgentTicket, replica: JournalReplica) -> AlertedTicket | N
         account=urgent.account,
         at=urgent.at,
         was_raised=urgent.was_raised,
-        due_at=ticket.due_at if ticket.revision else None,
+        due_at=due_at,
         is_answered=ticket.response_at is not None,
     )

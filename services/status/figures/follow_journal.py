@@ -12,6 +12,7 @@ import threading
 
 import structlog
 from aiokafka.errors import KafkaError
+from msgspec import UNSET
 
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import STATE_VERSION, History
@@ -22,6 +23,8 @@ from shared.clock import Clock
 from shared.errors import OperatorError
 from shared.kafka_permissions import permission_missing
 from shared.settings import KafkaSettings
+from shared.stored_terms import judge_records
+from shared.terms_follower import read_published_records
 from shared.topic_reader import follow_partitions, list_partitions
 from shared.topics import JOURNAL, SLA_STATE
 
@@ -88,10 +91,22 @@ async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list
         async with asyncio.timeout(_SNAPSHOTS_TIMEOUT_S):
             stores = [StateStore(kafka, SLA_STATE, STATE_VERSION, each.partition) for each in partitions]
             snapshots = [await store.restore(decode_snapshot) for store in stores]
+            histories = [snapshot.history for snapshot in snapshots if snapshot is not None]
+            await asyncio.to_thread(_restore_built_in_answer, histories, kafka)
     except (KafkaError, OperatorError, OSError, TimeoutError) as error:
         log.warning("status.figures.no-snapshots", why=str(error), next="reads the whole journal")
         return []
-    return [snapshot.history for snapshot in snapshots if snapshot is not None]
+    return histories
+
+
+def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> None:
+    """A snapshot that went through an earlier release does not say whether the built-in terms applied."""
+    if unsure := [
+        one.terms for one in histories if one.terms.accepted and one.terms.built_in_applied is UNSET
+    ]:
+        published = judge_records(read_published_records(kafka))
+        for terms in unsure:
+            terms.built_in_applied = published.built_in_applied
 
 
 async def _apply_journal(

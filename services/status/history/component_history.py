@@ -203,7 +203,9 @@ def _view(
         targets=ByDate([starts_on], [config.targets]),
         deployments=ByDate([], []),
     )
-    return SubscriptionView(subscription, dict(zip(config.targets, timelines, strict=True)), terms, {})
+    return SubscriptionView(
+        subscription, dict(zip(config.targets, timelines, strict=True)), terms.as_promised(), {}
+    )
 
 
 def _first_instant(view: SubscriptionView, timelines: Iterable[Timeline], now: PageTime) -> int:

@@ -379,7 +379,9 @@ class PageProjection:
             tuple(one for one in maintenance if one.ends_at > self._now.shown_from),
             {month: self._changes[month] for month in sorted(self._changes, reverse=True)},
             self._consumed_until(),
-            decides_credits=decides_credits(self.state.terms.on(self._now.today).terms, config.public_plans),
+            decides_credits=decides_credits(
+                self.state.terms.as_promised().on(self._now.today).terms, config.public_plans
+            ),
             sla=self._public_terms(),
         )
 
@@ -388,8 +390,8 @@ class PageProjection:
         versions = list(state.terms.accepted)
         # Before the events are read, the built-in terms would seem to be in force whatever was published.
         is_read = self.consumed_until is None or (bool(state.positions) and not state.partial)
-        if self.config.sla_page and is_read:
-            built_in = state.terms.numbered(0)
+        built_in = state.terms.numbered(0)
+        if self.config.sla_page and is_read and state.terms.is_promised(built_in.version):
             versions.insert(0, replace(built_in, terms=replace(built_in.terms, zone=state.terms.zone)))
         if self.config.sla_page is not False and versions != self._sla_of:
             self._sla, self._sla_of = public_terms(versions, self.config.public_plans), versions

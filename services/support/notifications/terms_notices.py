@@ -85,7 +85,8 @@ def _find_terms(connection: Connection, event: TermsNoticeDue, today: date) -> t
     if any(event.effective_on < day <= today for day in dates):
         raise ObsoleteNotification("newer terms are in force")
     if same:  # of a version that was published again, the last counts, and is news as a whole
-        return same[-1].terms, versions.before(same[0].number).on(event.effective_on).terms
+        before = versions.before(same[0].number).on(event.effective_on)
+        return same[-1].terms, before.terms if versions.is_promised(before.version) else None
     # The journal has accepted terms that are not accepted here, as when their record is gone from the topic.
     published = select(c.document).filter_by(version=event.version, effective_on=event.effective_on)
     if (document := connection.scalar(published)) is None:

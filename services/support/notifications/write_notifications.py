@@ -10,7 +10,7 @@ import structlog
 from sqlalchemy import Connection, Engine, Row, select
 
 from services.support import metrics
-from services.support.accepted_terms import local_zone
+from services.support.accepted_terms import accepted_terms, local_zone
 from services.support.contacts.contacts import Recipient, list_notified_contacts
 from services.support.email.compose_email import HeaderInjection
 from services.support.email.outbox import queue_email
@@ -132,6 +132,8 @@ def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any
             ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
             if ticket is not None and ticket.responded_at is not None:  # the SLA service may not know it yet
                 raise ObsoleteNotification("the ticket was answered")
+            if ticket is not None and ticket.without_support:
+                raise ObsoleteNotification("no response time was promised")
             is_withdrawn = ticket is not None and ticket.status == "withdrawn"
             if is_withdrawn and isinstance(event, events.ResponseAtRisk):
                 raise ObsoleteNotification("the ticket was withdrawn")
@@ -150,6 +152,8 @@ def _find_quota(
 ) -> Values:
     """The quota as it is now. If one entry of work crossed several thresholds, only the highest is notified
     of."""
+    if not accepted_terms(connection).is_promised_on(event.year_starts_on):
+        raise ObsoleteNotification("no quota was promised for that year")
     c = quotas.c
     same_year = (c.subscription == event.subscription) & (c.year_starts_on == event.year_starts_on)
     year = connection.execute(select(quotas).where(same_year)).one()

@@ -10,6 +10,7 @@ from typing import Any
 from msgspec import UNSET
 from sqlalchemy import Connection, Row, select, update
 
+from services.support.accepted_terms import accepted_terms
 from services.support.settings import SupportSettings
 from services.support.tables import plan_changes, quotas, subscriptions, tickets
 from services.support.tickets.acknowledgements import AcknowledgementResult, acknowledge_ticket
@@ -27,6 +28,17 @@ DeadlineEvent = (
 QuotaEvent = (
     events.QuotaOpened | events.QuotaChanged | events.QuotaUsed | events.QuotaWarned | events.QuotaRestored
 )
+
+_WITHOUT_SUPPORT = {
+    "covered": False,
+    "without_support": True,
+    "deadline_revision": 0,
+    "due_at": None,
+    "at_risk_at": None,
+    "response": "waiting",
+    "late_by_ms": None,
+}
+"""The columns of a ticket to which no response time is promised."""
 
 
 def apply_subscription_event(connection: Connection, event: events.SubscriptionEvent) -> None:
@@ -64,6 +76,10 @@ def apply_deadline_event(
     ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
     if ticket is None or ticket.account != event.account:
         return None  # other programs may publish ticket events, too
+    if isinstance(event, events.ResponseDue) and not accepted_terms(connection).is_promised(event.terms):
+        return drop_deadline(connection, settings, event.ticket, clock)
+    if ticket.without_support and not isinstance(event, events.ResponseDue | events.TicketUncovered):
+        return None  # it is about a deadline that was dropped
     values = _ticket_values(event, ticket)
     connection.execute(update(tickets).where(tickets.c.ticket == event.ticket).values(**values))
     match event:
@@ -72,6 +88,16 @@ def apply_deadline_event(
         case events.TicketUncovered():
             return acknowledge_ticket(connection, settings, ticket, None, clock)
     return None
+
+
+def drop_deadline(
+    connection: Connection, settings: SupportSettings, ticket: str, clock: Clock
+) -> AcknowledgementResult | None:
+    """Note that no response time is promised to a ticket, and acknowledge it without one. Returns None where
+    it was acknowledged before."""
+    connection.execute(update(tickets).filter_by(ticket=ticket).values(_WITHOUT_SUPPORT))
+    row = connection.execute(select(tickets).filter_by(ticket=ticket)).one()
+    return None if row.acknowledged else acknowledge_ticket(connection, settings, row, None, clock)
 
 
 def _ticket_values(event: DeadlineEvent, ticket: Row[Any]) -> dict[str, Any]:

@@ -77,6 +77,7 @@ def list_remaining_quotas(
             warned_percent=max((int(percent) for percent in row.warned.split(",") if percent), default=None),
         )
         for row in rows
+        if versions.is_promised_on(row.year_starts_on)
     ]
     if lists_all:
         return found

@@ -13,23 +13,25 @@ from datetime import date
 from typing import Any
 
 import structlog
-from sqlalchemy import Engine, Row, func, select, update
+from sqlalchemy import Engine, Row, func, select
 
 from services.support import metrics
 from services.support.accepted_terms import accepted_terms
 from services.support.plans import is_always_promised, plan_on, read_plans
 from services.support.settings import SupportSettings
-from services.support.tables import plan_changes, subscriptions, ticket_events, tickets
-from services.support.tickets.acknowledgements import acknowledge_ticket
-from services.support.tickets.ticket_events import get_ticket, lock_ticket
-from shared.calendar import local_date
+from services.support.tables import outbox, plan_changes, subscriptions, terms_records, ticket_events, tickets
+from services.support.tickets.apply_events import drop_deadline
+from services.support.tickets.ticket_events import lock_ticket
+from shared.calendar import day_start, local_date
 from shared.database import Clock, WriteWatch, read_transaction, write_transaction
+from shared.terms import BUILT_IN_VERSION
 from shared.terms_versions import TermsVersions
 from shared.time import MINUTE
 
 log = structlog.get_logger()
 
 _LOOK_EVERY_S = 1.0
+_MOST_AT_ONCE = 200
 _SILENCE_MS = 5 * MINUTE
 """The SLA service needs seconds for a deadline."""
 
@@ -45,6 +47,7 @@ async def watch_new_tickets(
         for ticket in await asyncio.to_thread(find_tickets_without_support, engine, clock()):
             await asyncio.to_thread(mark_without_support, engine, settings, ticket, clock)
             progress()
+        await asyncio.to_thread(drop_built_in_deadlines, engine, settings, clock)
         await writes.wait(_LOOK_EVERY_S)
 
 
@@ -97,11 +100,32 @@ def mark_without_support(engine: Engine, settings: SupportSettings, ticket: str,
         row = lock_ticket(connection, ticket)
         if row.covered is not None:
             return
-        connection.execute(
-            update(tickets).where(tickets.c.ticket == ticket).values(covered=False, without_support=True)
-        )
-        if row.acknowledged:
+        if (result := drop_deadline(connection, settings, ticket, clock)) is None:
             return
-        result = acknowledge_ticket(connection, settings, get_ticket(connection, ticket), None, clock)
     metrics.ACKNOWLEDGEMENTS.labels(result).inc()
     log.info("support.acknowledgement", ticket=ticket, result=result)
+
+
+def drop_built_in_deadlines(engine: Engine, settings: SupportSettings, clock: Clock) -> None:
+    """Drop deadlines that were noted before it was known here that the built-in terms never applied: those of
+    tickets that were received before the first terms begin, or reached Kafka before they did."""
+    with read_transaction(engine) as connection:
+        versions = accepted_terms(connection)
+        if versions.is_promised(BUILT_IN_VERSION):
+            return
+        t, e, o = tickets.c, ticket_events.c, outbox.c
+        begin_at = day_start(max(versions.versions[0].effective_on, date(1970, 1, 1)), versions.zone)
+        published_at = connection.execute(select(func.min(terms_records.c.appended_at))).scalar_one()
+        sent = select(e.sequence).where(
+            e.ticket == t.ticket, e.sequence == o.sequence, o.sent_at < published_at
+        )
+        found = connection.scalars(
+            select(t.ticket)
+            .where(t.received_at < max(begin_at, published_at), t.due_at.is_not(None))
+            .where((t.received_at < begin_at) | sent.exists())
+            .limit(_MOST_AT_ONCE)
+        ).all()
+    for ticket in found:
+        with write_transaction(engine) as connection:
+            lock_ticket(connection, ticket)
+            drop_deadline(connection, settings, ticket, clock)

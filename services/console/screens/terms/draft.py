@@ -39,10 +39,12 @@ from shared.api_client import RequestRefused
 from shared.calendar import add_months, local_date, month_of
 from shared.events import TermsPublished
 from shared.money import format_amount
+from shared.terms import BUILT_IN_VERSION
 from shared.terms_drafts.draft_json import DraftInvalid, read_draft
 from shared.terms_drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms_drafts.shapes import SHAPES
 from shared.terms_drafts.zones import list_zones
+from shared.terms_versions import no_terms
 from shared.time import format_instant
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day
@@ -101,10 +103,13 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
     today = local_date(request.now, request.zone)
     if effective_on is not None and effective_on <= today and not _is_first(versions):
         form.refuse("effective_on", "too_early")
+    if _is_first(versions) and "built_in_applied" in form.values and not then.startswith("compare"):
+        form.choice("built_in_applied", ("yes", "no"))  # the form of an older console does not ask
     if form.errors:
         return None
     version = _name_version(every, str(effective_on))
     body = {"version": version, "effective_on": str(effective_on), "major": "major" in form.values}
+    body["built_in_applied"] = form.values.get("built_in_applied") != "no"
     try:
         terms = read_draft(body | {"terms": typed})
         draft = msgspec.json.encode(request_body(terms)).decode()
@@ -153,6 +158,8 @@ def _render(
 ) -> Response:
     versions: list[dict[str, Any]] = request.status.get("/terms")
     in_force = next(one for one in versions if one["state"] == "in force")
+    if in_force["version"] == no_terms(request.zone).version:
+        in_force = versions[0]  # the first terms are still to come, and are the better start
     start = next((one for one in versions if one["version"] == like), in_force)["terms"]
     if shape in SHAPES:
         start = msgspec.to_builtins(SHAPES[shape])
@@ -227,7 +234,7 @@ def _next_quarter(today: date) -> date:
 
 def _name_version(versions: list[dict[str, Any]], day: str) -> str:
     """The date of the terms; with a number where there are terms for that date already."""
-    names = {one["version"] for one in versions}
+    names = {BUILT_IN_VERSION, *(one["version"] for one in versions)}
     candidates = (day if number == 1 else f"{day}-{number}" for number in count(1))
     return next(name for name in candidates if name not in names)
 
