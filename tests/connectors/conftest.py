@@ -30,7 +30,7 @@ TRYTON = [f"{name}=={TRYTON_SERIES}.*" for name in ("trytond", "trytond-account-
 def pytest_itemcollected(item: pytest.Item) -> None:
     fixtures = getattr(item, "fixturenames", ())
     if "stripe_url" in fixtures:
-        item.add_marker(pytest.mark.needs("stripe-mock"))
+        item.add_marker(pytest.mark.needs("stripe-mock", "go"))
     if "tryton_settings" in fixtures:  # whichever runs first installs Tryton and makes its database
         item.add_marker(pytest.mark.slow)
         item.add_marker(pytest.mark.deadline(600))

@@ -3,7 +3,8 @@
 Stripe's own `stripe-mock` checks each call against the description of the API, but keeps nothing. So this
 relay stands in front of it: it passes each call on, and answers the valid ones from `StripeBooks`. It has
 Stripe's pages and permissions, and treats idempotency keys as
-https://docs.stripe.com/api/idempotent_requests describes.
+https://docs.stripe.com/api/idempotent_requests describes. A test fails if it gets an answer that departs from
+Stripe's OpenAPI file.
 """
 
 from __future__ import annotations
@@ -20,8 +21,14 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 from tests.connectors.stripe_books import Refusal, StripeBooks
+from tests.connectors.stripe_openapi import expansions_below, find_departures, read_openapi
 
 _EMBEDDED_LINES = 10
+_ON_REQUEST = {"amount_paid_off_stripe", "invoice_credit_balance"}
+_NEVER_SENT = {
+    "invoiceitem": {"subscription", "tax_behavior", "tax_code"},
+    "line_item": {"customer", "discount", "tax_behavior", "tax_code", "tax_rates"},
+}
 
 
 def _error(kind: str) -> bytes:
@@ -47,6 +54,7 @@ class StripeAccount(StripeBooks):
         super().__init__()
         self._mock_url = mock_url
         self._valid: set[object] = set()
+        self._departures: set[str] = set()
         self.reads = 0
         self.forbidden: set[str] = set()
         """The kinds of objects for which the key has no permission."""
@@ -61,6 +69,7 @@ class StripeAccount(StripeBooks):
     def serving(self) -> Iterator[str]:
         """Yields the address of its API."""
         account = self
+        read_openapi()  # now, or the first call would wait for it
 
         class Handler(BaseHTTPRequestHandler):
             def relay(self) -> None:
@@ -91,6 +100,7 @@ class StripeAccount(StripeBooks):
             server.shutdown()
             thread.join()
             server.server_close()
+        assert not self._departures, sorted(self._departures)
 
     def _answer(
         self, method: str, path: str, body: bytes, headers: dict[str, str]
@@ -124,11 +134,14 @@ class StripeAccount(StripeBooks):
                 return error.code, error.read()
             self._valid.add(call)
         address = urlsplit(path)
+        sent = _nest(body.decode() or address.query)
+        expand = set(sent.pop("expand", {}).values())
         try:
-            answer = self._route(method, address.path, _nest(body.decode() or address.query))
+            answer = _present(self._route(method, address.path, sent), expand)
         except Refusal as refusal:
             return refusal.status, json.dumps({"error": refusal.error}).encode()
-        return 200, json.dumps(answer, default=str).encode()
+        self._departures.update(find_departures(method, address.path, expand, answer))
+        return 200, json.dumps(answer).encode()
 
     def _route(self, method: str, path: str, sent: dict[str, Any]) -> dict[str, Any]:
         _, _, kind, id, part, *_ = [*path.split("/"), None, None]
@@ -139,7 +152,7 @@ class StripeAccount(StripeBooks):
         if sent.get("customer") in self.deleted:
             raise Refusal("No such customer", code="resource_missing", param="customer")
         if method == "DELETE":
-            return self.stored[kind].pop(id)
+            return {"id": id, "object": self.stored[kind].pop(id)["object"], "deleted": True}
         if method == "POST":
             return self.write_item(id, sent) if kind == "invoiceitems" else self.write_credit_note(sent)
         if id == "preview":
@@ -151,24 +164,33 @@ class StripeAccount(StripeBooks):
         if id not in self.stored[kind]:
             raise Refusal(f"No such object: {id}", 404, code="resource_missing")
         found = self.stored[kind][id]
-        return self._page(path, found["lines"]["data"], sent) if part == "lines" else _shorten(found)
+        return self._page(path, found["lines"]["data"], sent) if part == "lines" else found
 
     def _page(self, path: str, objects: list[dict[str, Any]], sent: dict[str, Any]) -> dict[str, Any]:
-        if "customer" in sent:
-            objects = [one for one in objects if one["customer"] == sent["customer"]]
+        for name in sent.keys() - {"subscription", "starting_after", "limit"}:
+            objects = [one for one in objects if one.get(name) == sent[name]]
         if "subscription" in sent:
             parent = {"subscription_details": {"subscription": sent["subscription"]}}
             objects = [one for one in objects if one["parent"] == parent]
         if "starting_after" in sent:
             objects = objects[[one["id"] for one in objects].index(sent["starting_after"]) + 1 :]
         limit = int(sent.get("limit", 10))
-        data = [_shorten(one) for one in objects[:limit]]
-        return {"object": "list", "url": path, "data": data, "has_more": len(objects) > limit}
+        return {"object": "list", "url": path, "data": objects[:limit], "has_more": len(objects) > limit}
 
 
-def _shorten(found: dict[str, Any]) -> dict[str, Any]:
-    """An invoice comes with its first lines only."""
-    if found.get("object") != "invoice":
+def _present(found: Any, expand: set[str]) -> Any:
+    """An entry of the books as the API sends it. An invoice comes with its first lines only."""
+    if isinstance(found, list):
+        return [_present(one, expand) for one in found]
+    if not isinstance(found, dict):
         return found
-    lines = found["lines"]["data"]
-    return {**found, "lines": {"data": lines[:_EMBEDDED_LINES], "has_more": len(lines) > _EMBEDDED_LINES}}
+    kind = found.get("object")
+    hidden = _NEVER_SENT.get(kind, set()) | (_ON_REQUEST - expand)
+    shown = {name: value for name, value in found.items() if name not in hidden}
+    if kind == "invoice":
+        lines = found["lines"]["data"]
+        has_more = len(lines) > _EMBEDDED_LINES
+        shown["lines"] = {"object": "list", "data": lines[:_EMBEDDED_LINES], "has_more": has_more}
+    if kind == "invoiceitem" and found.get("invoice") and not expansions_below("invoice", expand):
+        shown["invoice"] = found["invoice"]["id"]
+    return {name: _present(value, expansions_below(name, expand)) for name, value in shown.items()}

@@ -30,7 +30,7 @@ class StripeBooks:
 
     def __init__(self):
         kinds = ("invoices", "invoiceitems", "credit_notes", "tax_rates", "products", "refunds")
-        self.stored = {kind: {} for kind in kinds}
+        self.stored = {kind: {} for kind in (*kinds, "invoice_payments")}
         self.balances, self.deleted, self.numbers = Counter(), set(), count(1)
         self.now = lambda: 1_700_000_000
         for id, percentage in (
@@ -80,6 +80,7 @@ class StripeBooks:
         now, id = self.now(), f"in_{number}"
         line = {
             "id": f"il_{number}",
+            "object": "line_item",
             "amount": fee,
             "discount": Fraction(discount, 100),
             "tax_rates": self._rates(rates),
@@ -105,6 +106,7 @@ class StripeBooks:
             "customer_tax_exempt": "reverse" if exempt else "none",
             "lines": {"data": [line]},
             "amount_paid": 0,
+            "amount_paid_off_stripe": 0,
             "pre_payment_credit_notes_amount": 0,
             "post_payment_credit_notes_amount": 0,
         }
@@ -158,11 +160,37 @@ class StripeBooks:
         invoice["status_transitions"] = {"finalized_at": self.now()}
         return invoice
 
-    def pay(self, invoice, off_stripe=False):
+    def pay(self, invoice, off_stripe=False, by="payment_intent"):
         paid = invoice["amount_remaining"]
         invoice |= {"status": "paid", "amount_remaining": 0, "amount_paid": paid}
         invoice["amount_paid_off_stripe"] = paid if off_stripe else 0
+        id, by = invoice["id"], "payment_record" if off_stripe else by
+        self.stored["invoice_payments"][id] = {
+            "id": f"inpay_{id}",
+            "object": "invoice_payment",
+            "invoice": id,
+            "status": "paid",
+            "amount_paid": paid,
+            "payment": {"type": by, by: f"pay_{id}"},
+        }
         return invoice
+
+    def refund(self, invoice, amount, status="succeeded", number=None):
+        """Refunds some of an invoice's payment, which the invoice itself does not show."""
+        if self._refunded(invoice) + amount > invoice["amount_paid"] - invoice["amount_paid_off_stripe"]:
+            raise Refusal("more than is left of the charge")
+        id = f"re_{number or next(self.numbers)}"
+        of = {self.stored["invoice_payments"][invoice["id"]]["payment"]["type"]: f"pay_{invoice['id']}"}
+        self.stored["refunds"][id] = {"id": id, "object": "refund", "amount": amount, "status": status, **of}
+        return id
+
+    def _refunded(self, invoice, without=()):
+        return sum(
+            one["amount"]
+            for id, one in self.stored["refunds"].items()
+            if f"pay_{invoice['id']}" in one.values() and id not in without
+            if one["status"] not in ("failed", "canceled")
+        )
 
     def write_item(self, id, sent):
         item = self.stored["invoiceitems"].get(id) or {"id": f"ii_{next(self.numbers)}", "invoice": None}
@@ -171,6 +199,10 @@ class StripeBooks:
             raise Refusal("the invoice is no longer a draft")
         if "tax_behavior" in sent and item.get("tax_behavior", sent["tax_behavior"]) != sent["tax_behavior"]:
             raise Refusal("tax_behavior cannot be changed")
+        if "discountable" in sent:
+            sent["discountable"] = sent["discountable"].lower() == "true"
+        if "period" in sent:
+            sent["period"] = {name: int(at) for name, at in sent["period"].items()}
         if "tax_rates" in sent:
             sent["tax_rates"] = self._usable_rates((sent["tax_rates"] or {}).values())
         item = {**item, **sent, "object": "invoiceitem", "amount": int(sent["amount"]), "invoice": invoice}
@@ -193,8 +225,10 @@ class StripeBooks:
                 raise Refusal("more than the line's amount")
         net, total = self._tax_line(invoice, line, [])
         credited = invoice["pre_payment_credit_notes_amount"] + invoice["post_payment_credit_notes_amount"]
+        linked = [one["refund"] for note in self.stored["credit_notes"].values() for one in note["refunds"]]
+        credited += self._refunded(invoice, without=linked)
         if invoice["status"] not in ("open", "paid") or credited + total > invoice["total"]:
-            raise Refusal("credit notes cannot exceed the invoice's total")
+            raise Refusal("credit notes and refunds cannot exceed the invoice's total")
         before = min(total, invoice["amount_remaining"])
         sums = {"subtotal": line["amount"], "total_excluding_tax": net, "total": total}
         parts = {"pre_payment_amount": before, "post_payment_amount": total - before}
@@ -205,15 +239,13 @@ class StripeBooks:
         refund, to_balance = (int(sent.get(name, 0)) for name in ("refund_amount", "credit_amount"))
         if refund + to_balance != note["post_payment_amount"]:
             raise Refusal("refund and credit must add up to post_payment_amount")
-        if refund > invoice["amount_paid"] - invoice.get("amount_paid_off_stripe", 0):
-            raise Refusal("more than was charged")
         number = next(self.numbers)
         note |= {"id": f"cn_{number}", "number": f"CN-{number}", "status": "issued", "invoice": invoice["id"]}
-        note |= {"metadata": sent.get("metadata"), "customer_balance_transaction": to_balance and "cbtxn_1"}
-        note["created"] = self.now()
+        note |= {"metadata": sent.get("metadata"), "created": self.now(), "refunds": []}
+        note["customer_balance_transaction"] = "cbtxn_1" if to_balance else None
         if refund:
-            self.stored["refunds"][f"re_{number}"] = {"id": f"re_{number}", "status": "pending"}
-            note["refunds"] = [{"refund": f"re_{number}", "amount_refunded": refund}]
+            id = self.refund(invoice, refund, "pending", number)
+            note["refunds"] = [{"refund": id, "amount_refunded": refund}]
         self.balances[invoice["customer"], invoice["currency"]] += to_balance
         invoice["amount_remaining"] -= note["pre_payment_amount"]
         for when in ("pre", "post"):

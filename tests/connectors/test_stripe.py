@@ -22,6 +22,7 @@ from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing
 from tests.billing.test_connectors import transfer
 from tests.connectors.stripe_account import StripeAccount
+from tests.connectors.stripe_openapi import find_departures
 
 RATES = {date(2018, 1, 1): "txr_77", date(2024, 1, 1): "txr_81"}
 
@@ -60,6 +61,25 @@ def account(stripe_url):
     account = StripeAccount(stripe_url)
     with account.serving() as account.url:
         yield account
+
+
+@pytest.mark.needs("go")
+@pytest.mark.parametrize(
+    ("fields", "expand", "departure"),
+    [
+        ({"amount_paid_off_stripe": 0}, set(), ".amount_paid_off_stripe comes only on request"),
+        ({"customer": {"id": "cus_1"}}, set(), ".customer is an object if expanded"),
+        ({"customer": "cus_1"}, {"customer"}, ".customer is an object if expanded"),
+        ({}, {"charge"}, ".charge cannot be expanded"),
+        ({"lines": {"data": [{"tax_rates": []}]}}, set(), ".lines.data.tax_rates is no field"),
+        ({"total": "1"}, set(), ".total cannot be '1'"),
+        ({"status": "refunded"}, set(), ".status cannot be 'refunded'"),
+        ({"default_margins": []}, {"default_margins"}, "Invoice.default_margins is not in version"),
+    ],
+)
+def test_an_answer_that_stripe_would_not_send_is_noticed(fields, expand, departure):
+    (found,) = find_departures("GET", "/v1/invoices/in_1", expand, {"object": "invoice", **fields})
+    assert found.startswith(departure)
 
 
 def amounts(account, line):

@@ -342,6 +342,49 @@ def test_a_credit_beyond_one_invoice_gets_credit_notes_for_several(vendor, accou
     assert (vendor.open(), len(vendor.notes()), vendor.verify()) == ("30.00", 2, [])
 
 
+@pytest.mark.parametrize(
+    ("refunded", "status", "by", "tax", "notes"),
+    [
+        (120_00, "succeeded", "payment_intent", {"rates": ["txr_auto_saas"]}, [("in_1", 24_00)]),
+        (110_00, "pending", "charge", {"stripe_tax": True}, [("in_1", 24_00)]),
+        (120_00, "failed", "payment_intent", {"stripe_tax": True}, [("in_2", 24_00)]),
+    ],
+)
+def test_a_refunded_invoice_is_passed_over(account, refunded, status, by, tax, notes):
+    account.pay(account.issue_invoice("1", **tax))
+    account.refund(account.pay(account.issue_invoice("2", **tax), by=by), refunded, status)
+    connect(account.url, tax_rates={}).issue_credit_note(line("20.00"))
+    assert [(one["invoice"], one["total"]) for one in account.stored["credit_notes"].values()] == notes
+
+
+def test_refunded_money_counts_once_against_what_an_invoice_can_be_credited(account):
+    stripe = connect(account.url, tax_rates={}, refunds=True)
+    account.refund(account.pay(account.issue_invoice("1")), 50_00)
+    stripe.issue_credit_note(line("30.00", reference="a"))
+    stripe.credit_invoice(line("30.00", reference="b"), "in_1")
+    assert [one["amount"] for one in account.stored["refunds"].values()] == [50_00, 30_00, 20_00]
+    assert [one.amount for one in stripe.find(line(reference="b"))] == [20_00]
+    with pytest.raises(CreditWaits, match="no invoice of A-1 that a credit note could be for"):
+        stripe.issue_credit_note(line())
+
+
+def test_only_what_is_left_of_a_charge_is_refunded(account):
+    account.balances["A-1", "chf"] = 60_00
+    account.refund(account.pay(account.issue_invoice("1")), 35_00)
+    connect(account.url, tax_rates={}, refunds=True).issue_credit_note(line("20.00"))
+    assert [one["amount"] for one in account.stored["refunds"].values()] == [35_00, 5_00]
+    assert account.balances.total() == 15_00
+
+
+def test_a_key_that_cannot_read_refunds_credits_what_stripe_accepts(account):
+    account.forbidden, stripe = {"refunds"}, connect(account.url, tax_rates={})
+    account.refund(account.pay(account.issue_invoice("1")), 85_00)
+    stripe.issue_credit_note(line())
+    with pytest.raises(CreditWaits, match="Stripe refuses it"):
+        stripe.issue_credit_note(line(reference="b"))
+    assert findings(account.url).startswith("warning: let GARANT_BILLING_STRIPE_KEY read Refunds")
+
+
 def overdraw_invoice(vendor):
     vendor.grant("150.00")
     vendor.run()

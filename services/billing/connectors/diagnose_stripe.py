@@ -21,7 +21,7 @@ _WITHOUT = {
     "Customers": "a credit that became a customer's balance is not settled",
     "Products": "Stripe Tax taxes credits by the account's preset tax code, not the product's",
     "Tax Rates": "a tax rate that is included in prices holds the credit up, or makes it too small",
-    "Refunds": "a refunded credit is not settled",
+    "Refunds": "a refunded credit is not settled, and a credit note for a refunded invoice may be refused",
 }
 """What goes wrong without each permission that most credits do not need."""
 
@@ -44,7 +44,7 @@ def diagnose(settings: StripeSettings) -> list[Diagnosis]:
         "Customers": partial(v1.customers.list, one),
         "Products": partial(v1.products.list, one),
         "Tax Rates": partial(v1.tax_rates.list, one),
-        **({"Refunds": partial(v1.refunds.list, one)} if settings.refunds else {}),
+        "Refunds": partial(v1.refunds.list, one),
     }
     rates = {id: partial(v1.tax_rates.retrieve, id) for _, _, id in _list_rates(settings)}
     # Twenty at once stay under Stripe's limit of 25 calls a second.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from copy import copy
+from functools import partial
 from itertools import islice
 from typing import Any, Literal
 
@@ -39,6 +40,7 @@ from services.billing.connectors.stripe.placed_credits import (
     read_customer,
     read_item,
 )
+from services.billing.connectors.stripe.refunds import PLAIN_REFUNDS, add_plain_refunds
 from services.billing.connectors.stripe.settings import StripeSettings
 from services.billing.connectors.stripe.taxes import read_tax
 from shared.money import format_amount
@@ -169,7 +171,10 @@ class StripeConnector:
 
     def issue_credit_note(self, credit: CreditLine) -> None:
         invoices = in_currency(explain_errors(lambda: read_invoices(self._client, credit)), credit)
-        self._issue(credit, choose_invoice(invoices, credit), invoices)
+        # Refunds cost reads, so they are read only for the chosen invoice, which may change the choice.
+        while PLAIN_REFUNDS not in (invoice := choose_invoice(invoices, credit)):
+            explain_errors(partial(add_plain_refunds, self._client, invoice))
+        self._issue(credit, invoice, invoices)
 
     def credit_invoice(self, credit: CreditLine, invoice: str) -> None:
         """Issues a credit note for the invoice with this id."""

@@ -12,6 +12,7 @@ from services.billing.connectors.connector import CreditLine, CreditWaits
 from services.billing.connectors.stripe.amounts import from_stripe, round_down, round_up, to_stripe
 from services.billing.connectors.stripe.api import NET, REFERENCE, Json
 from services.billing.connectors.stripe.invoices import has_stripe_tax, invoice_of_service, read_fee_line
+from services.billing.connectors.stripe.refunds import PLAIN_REFUNDS, add_plain_refunds
 from services.billing.connectors.stripe.settings import StripeSettings
 from services.billing.connectors.stripe.taxes import read_tax
 from shared.money import format_amount
@@ -36,7 +37,7 @@ def choose_invoice(invoices: Sequence[Json], credit: CreditLine) -> Json:
 
 def _room(invoice: Json, credit: CreditLine) -> int:
     """How much of the credit a credit note for this invoice can have, in Stripe's unit and without tax: all
-    its credit notes together may not exceed its total."""
+    its credit notes and plain refunds together may not exceed its total."""
     wanted = to_stripe(credit.amount, credit.currency)
     if "total" not in invoice:
         return wanted
@@ -45,9 +46,10 @@ def _room(invoice: Json, credit: CreditLine) -> int:
 
 
 def _share_left(invoice: Json) -> Fraction:
-    """The part of an invoice that no credit note has credited."""
+    """The part of an invoice that was neither credited nor refunded."""
     credited = invoice["pre_payment_credit_notes_amount"] + invoice["post_payment_credit_notes_amount"]
-    return 1 - Fraction(credited, invoice["total"]) if invoice["total"] > 0 else Fraction(0)
+    left = invoice["total"] - credited - invoice.get(PLAIN_REFUNDS, 0)
+    return Fraction(left, invoice["total"]) if left > 0 else Fraction(0)
 
 
 def draft_credit_note(
@@ -56,6 +58,7 @@ def draft_credit_note(
     """The parameters of a credit note for the first of `invoices`; the others say how the service was taxed.
     Raises CreditWaits and Stripe's errors."""
     invoice, currency = invoices[0], credit.currency
+    add_plain_refunds(client, invoice)
     net = _room(invoice, credit)
     if has_stripe_tax(invoice):
         params, net, preview = _credit_fee_line(client, credit, invoice, net)
@@ -75,7 +78,7 @@ def draft_credit_note(
     metadata = {REFERENCE: credit.reference, NET: format_amount(worth)}
     return {
         **params,
-        **_divide_payout(settings, invoice, preview["post_payment_amount"]),
+        **_divide_payout(client, settings, invoice, preview["post_payment_amount"]),
         "metadata": metadata,
     }
 
@@ -107,12 +110,15 @@ def _preview(client: stripe.StripeClient, params: Any) -> Json:
     return client.v1.credit_notes.preview(params).to_dict()
 
 
-def _divide_payout(settings: StripeSettings, invoice: Json, paid_already: int) -> dict[str, int]:
+def _divide_payout(
+    client: stripe.StripeClient, settings: StripeSettings, invoice: Json, paid_already: int
+) -> dict[str, int]:
     """What was paid already is refunded, if that is allowed and as far as the payment went through Stripe.
     The rest becomes the customer's balance."""
     refund = 0
-    if settings.refunds:
-        charged = invoice["amount_paid"] - (invoice.get("amount_paid_off_stripe") or 0)
+    if settings.refunds and paid_already:
+        paid = client.v1.invoices.retrieve(invoice["id"], {"expand": ["amount_paid_off_stripe"]}).to_dict()
+        charged = paid["amount_paid"] - (paid.get("amount_paid_off_stripe") or 0) - invoice[PLAIN_REFUNDS]
         refund = max(min(paid_already, charged - invoice["post_payment_credit_notes_amount"]), 0)
     parts = {"refund_amount": refund, "credit_amount": paid_already - refund}
     return {name: amount for name, amount in parts.items() if amount}
