@@ -8,13 +8,14 @@ import pytest
 from msgspec.structs import replace
 
 from services.sla.checkpoints.contents import credit_state
+from services.sla.figures.budgets import read_account_budgets
 from services.sla.figures.report_months import tally_account
 from shared.codec import decode_event, encode, encode_state
 from shared.events import terms_event
 from shared.terms import BUILT_IN
 from tests.figures.replicas import replica_of
 from tests.figures.test_account_month import read
-from tests.sla.story import HOUR, Story, close_month, started
+from tests.sla.story import HOUR, Story, close_month, instant, observed, started
 from tests.sla.support_story import opened
 
 NOVEMBER, DECEMBER = date(2026, 11, 1), date(2026, 12, 1)
@@ -68,3 +69,11 @@ def test_the_answer_changes_no_conclusion_and_no_checkpoint():
 def test_no_answer_gets_terms_rejected_that_an_earlier_release_accepts(value):
     event = terms_event("own", DECEMBER, False, BUILT_IN)
     assert decode_event(encode(event)[:-1] + b',"built_in_applied":' + value + b"}") == event
+
+
+@pytest.mark.parametrize(("applied", "targets"), [(True, ["99.5"]), (False, [])])
+def test_a_month_has_a_budget_only_if_its_uptime_was_promised(applied, targets):
+    story = moved_in(applied, date(2027, 1, 1))
+    story.record(observed(story.now))
+    budgets = read_account_budgets(replica_of(story), "A-1", instant(story.now))
+    assert [one.target_percent for one in budgets] == targets

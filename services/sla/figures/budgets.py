@@ -73,7 +73,8 @@ class TimeBudget:
         self.threshold_ms: int | None = None
         self.earns_credit_at: int | None = None
         self._credited: list[DownSpan] = []
-        if self.outage and (rule := terms_of_outage(view, self.outage[0][0]).terms.outage):
+        version = terms_of_outage(view, self.outage[0][0]) if self.outage else None
+        if version and view.terms.is_promised(version.version) and (rule := version.terms.outage):
             self.threshold_ms = rule.longer_than_hours * HOUR
             self.earns_credit_at = scenarios.counts_more_at(self.threshold_ms)
             if self.earns_credit_at is not None:
@@ -275,7 +276,8 @@ def _timelines(history: History, subscription: SubscriptionHistory) -> dict[str,
 def _closing_month(view: SubscriptionView, today: date) -> date | None:
     """The month with which the period of `today` closes; None if it never does."""
     first, end = period_of(view, calendar.month_of(today))
-    if view.terms_of(first).terms.uptime is None:
+    version = view.terms_of(first)
+    if version.terms.uptime is None or not view.terms.is_promised(version.version):
         return None
     while (end := calendar.add_months(end, -1)) >= first:
         if has_window(view, end):
