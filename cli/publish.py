@@ -13,6 +13,7 @@ from typing import Any
 import click
 from faststream.kafka import KafkaBroker
 
+from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
@@ -21,10 +22,17 @@ from shared.codec import Undecodable, decode_event, encode
 from shared.errors import OperatorError
 from shared.events import (
     ClockAdvanced,
+    DowntimeCorrected,
     Event,
+    MaintenanceAnnounced,
+    MaintenanceCancelled,
     ProbeResults,
+    SubscriptionChanged,
+    SubscriptionStarted,
     TargetConfigured,
+    TargetDeclared,
     TargetsObserved,
+    TargetStateChanged,
     TermsPublished,
 )
 from shared.kafka import send_record, service_broker
@@ -71,6 +79,7 @@ def publish_lines(lines: Iterable[bytes]) -> None:
         check_against_installation([one for one in events if isinstance(one, TermsPublished)])
     except OperatorError as error:
         raise Unpublishable(f"{error}\nNothing was published.") from None
+    _warn_of_targets(events)
     settings = connect_kafka()
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
@@ -80,6 +89,19 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     except PERMISSION_ERRORS as error:
         raise explain_error(settings, error) from error
     click.echo(f"{count} events published")
+
+
+def _warn_of_targets(events: Iterable[Event]) -> None:
+    """Names the targets that the events refer to, and that neither they nor the installation measure."""
+    covered, named, measured = set[str](), set[str](), set[str]()
+    for event in events:
+        if isinstance(event, SubscriptionStarted | SubscriptionChanged):
+            covered.update(event.targets or ())
+        elif isinstance(event, DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled):
+            named.add(event.target)
+        elif isinstance(event, TargetDeclared | TargetStateChanged):
+            measured.add(event.target)
+    warn_of_unmonitored((covered | named) - measured, UNMONITORED_EFFECT if covered else "")
 
 
 def read_events(lines: Iterable[bytes]) -> list[Event]:

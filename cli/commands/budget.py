@@ -10,7 +10,7 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_json, print_rows
-from cli.commands.target_safeguards import UNMONITORED_EFFECT
+from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from shared.api_client import STATUS, RequestRefused, quote_path
 from shared.errors import OperatorError
 from shared.format_duration import format_downtime
@@ -52,7 +52,9 @@ def budget(
     elif target is None and used_percent is None:
         _print_causes(_read("/budget-causes", {}, shows_all), shows_all)
     else:
-        _print_subscriptions(_read("/budgets", query, shows_all), shows_all)
+        _print_subscriptions(budgets := _read("/budgets", query, shows_all), shows_all)
+        if target and not budgets:
+            warn_of_unmonitored([target])
 
 
 def _read(path: str, query: dict[str, Any], shows_all: bool) -> list[Row]:

@@ -23,7 +23,7 @@ from cli.commands.target_options import (
     name_check,
     probing_options,
 )
-from cli.commands.target_safeguards import confirm_removal, read_host_and_checks
+from cli.commands.target_safeguards import confirm_removal, read_host_and_checks, warn_of_unmonitored
 from cli.outages.options import dry_run_option, yes_option
 from shared.api_client import STATUS, quote_path
 from shared.errors import OperatorError
@@ -275,6 +275,7 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
     from cli.outages.review import review_correction
     from services.sla.audit.outage_import.plan import ObservedSpan
 
+    warn_of_unmonitored([target])
     STATUS.get(f"/targets/{quote_path(target)}")  # nobody is asked about a target that does not exist
     start, end = (parse_instant(correction[name]) for name in ("starts_at", "ends_at"))
     if dry_run and not start < end <= parse_instant(_now()) + MINUTE:

@@ -1,21 +1,23 @@
-"""What keeps `garant target add` and `remove` from a costly slip."""
+"""What keeps the commands that take a target from a costly slip."""
 
 from __future__ import annotations
 
 import sys
+from collections.abc import Collection
 from contextlib import redirect_stdout
 
 import click
 from click.core import ParameterSource
 
-from cli.commands.output import is_interactive, print_rows
-from shared.api_client import BILLING, RequestRefused
+from cli.commands.output import is_interactive, one_line, print_rows
+from shared.api_client import BILLING, STATUS, RequestRefused
 from shared.errors import OperatorError
 from shared.tokens import TokenMissing
 from shared.user_input.errors import UnreadableValue
 
 _NAMED_MOST = 1_000
-_BILLING_TIMEOUT_S = 10
+_MAX_WARNINGS = 20
+_TIMEOUT_S = 10
 
 UNMONITORED_EFFECT = (
     "A subscription with such a target is unmeasured except while another of its targets is down, so its "
@@ -39,10 +41,35 @@ def read_host_and_checks(typed: str, checks: tuple[str, ...]) -> tuple[str, tupl
     return address.host, tuple(dict.fromkeys((own.name, *(() if is_default else checks))))
 
 
+def warn_of_unmonitored(targets: Collection[str], effect: str = "") -> None:
+    """Names the `targets` that nobody measures, and then the `effect` of that. It refuses nothing, since
+    monitoring may begin later."""
+    from shared.user_input.words import nearest
+
+    try:
+        measuring = STATUS._replace(timeout_s=_TIMEOUT_S).get("/measuring") if targets else {}
+    except (RequestRefused, TokenMissing) as error:
+        click.echo(f"warning: the targets were not checked: {error}", err=True)
+        return
+    unmonitored = sorted({one for one in targets if measuring.get(one) != "measured"})
+    for target in unmonitored[:_MAX_WARNINGS]:
+        if target in measuring:
+            reason = "it was removed." if measuring[target] == "removed" else "no location reports on it now."
+        elif close := nearest(target, (one for one, state in measuring.items() if state != "removed")):
+            reason = f"there is no such target. Did you mean {close}?"
+        else:
+            reason = "there is no such target. Add it, or correct the id."
+        click.echo(one_line(f"warning: {target} is not monitored: {reason}"), err=True)
+    if others := unmonitored[_MAX_WARNINGS:]:
+        click.echo(f"warning: more targets that are not monitored: {len(others)}", err=True)
+    if unmonitored and effect:
+        click.echo(effect, err=True)
+
+
 def confirm_removal(target: str, *, is_confirmed: bool) -> None:
     """Names the subscriptions that depend on a target, today or later. Somebody at a terminal is then asked;
     a script goes on."""
-    billing = BILLING._replace(timeout_s=_BILLING_TIMEOUT_S)
+    billing = BILLING._replace(timeout_s=_TIMEOUT_S)
     try:
         (found,) = billing.get("/dependents", target=target, or_later=True, limit=_NAMED_MOST)
     except (RequestRefused, TokenMissing) as error:
@@ -53,6 +80,6 @@ def confirm_removal(target: str, *, is_confirmed: bool) -> None:
         with redirect_stdout(sys.stderr):  # scripts read "removed:" alone from standard output
             click.echo(f"Subscriptions that depend on {target}: {found['count']}")
             print_rows(found["subscriptions"], ("subscription", "account"))
-            click.echo("Once it is removed, its outages are no longer measured or credited.")
+            click.echo(f"Take {target} out of them, since it will not be monitored. {UNMONITORED_EFFECT}")
     if not is_confirmed and is_interactive():
         click.confirm(f"Remove {target}?", abort=True)

@@ -1,13 +1,15 @@
-"""What `garant target add` probes for a pasted address, and what `garant target remove` asks first."""
+"""What `garant target add` probes for a pasted address, and the warnings about unmonitored targets."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from fastapi import FastAPI
 
 from services.billing.api import build_api
+from shared.errors import OperatorError
 from shared.target_address import check_of_address, read_target_address
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, run, serve_api
@@ -53,5 +55,37 @@ def test_somebody_at_a_terminal_is_asked_before_a_target_with_subscriptions_is_r
         garant("target remove shop", typed="y\n")
         confirmed = run("target remove shop --yes")
         assert ("S-1" in confirmed.stderr, confirmed.stdout) == (True, "removed: shop\n")
+        assert "uptime can fall to 0%" in confirmed.stderr
         garant("target remove unused")
     assert removed == ["shop", "shop", "unused"]
+
+
+@pytest.fixture
+def measuring() -> Iterator[None]:
+    status = FastAPI()
+    status.get("/measuring")(lambda: {"shop": "measured", "old": "removed", "db": "silent"})
+    status.get("/budgets")(lambda: list[str]())
+    with serve_api(status, "status"):
+        yield
+
+
+SPAN = "--from 2026-01-01T10:00Z --until 2026-01-01T11:00Z"
+
+
+@pytest.mark.usefixtures("measuring")
+@pytest.mark.parametrize(
+    "command",
+    [
+        f"target maintenance shpo M-1 {SPAN}",
+        "target cancel-maintenance shpo M-1",
+        f"target correct shpo up {SPAN} --reason test --by anna",
+        "budget --target shpo",
+    ],
+)
+def test_a_mistyped_target_is_named(command: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    def stop() -> None:
+        raise OperatorError("no Kafka")
+
+    monkeypatch.setattr("cli.publish.connect_kafka", stop)
+    assert "shpo is not monitored: there is no such target. Did you mean shop?" in run(command).stderr
+    assert "warning" not in run(command.replace("shpo", "shop")).stderr

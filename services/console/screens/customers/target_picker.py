@@ -1,4 +1,4 @@
-"""The field in which a subscription gets its targets. Nobody is credited for a target that nobody probes, so
+"""The field in which a subscription gets its targets. A target that nobody probes leaves it unmeasured, so
 they are picked from a list; what is typed instead must name one, or be confirmed."""
 
 from __future__ import annotations
