@@ -13,7 +13,7 @@ from sqlalchemy import Engine, select
 
 from cli.audit.findings import Difference, Findings, counted, differing_fields
 from cli.audit.topic_source import TopicSource
-from services.billing.credit_balances import PRICE, LedgerEntry, compute_balances
+from services.billing.credit_balances import PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credit_ledger import read_entries
 from services.billing.tables import CREDIT_OUTBOX, credit_events, credit_outbox, ledger_entries
 from shared.cloudevents import ORIGIN, parse_origin
@@ -162,7 +162,7 @@ def _compare_approvals(
             )
         elif balances[0].is_unclaimed:
             detail = "the ledger has no claim of this credit"
-        elif entry is entries[-1] and len(revisions) == len(entries) and compute_balances(entries)[0].held:
+        elif entry is entries[-1] and len(revisions) == len(entries) and _exceeds_limit(balances[0]):
             detail = "the ledger holds this revision"
         else:
             continue
@@ -170,10 +170,15 @@ def _compare_approvals(
     for balance in (one for one in balances if not one.is_unclaimed):
         last = revisions[max(balance.revisions)]
         is_approved = any(one.revision >= max(balance.revisions) for one in events.values())
-        if not (is_approved or balance.held_amount > 0 or balance.incomplete or approved == balance.granted):
+        if not (is_approved or balance.needs_release or balance.incomplete or approved == balance.granted):
             about = f"credit {last.credit}, revision {last.revision}"
             detail = f"{format_amount(approved)} of {format_amount(balance.granted)} is approved"
             yield Difference("unpublished-entry", f"unpublished-entry:ledger/{last.sequence}", about, detail)
+
+
+def _exceeds_limit(balance: CreditBalance) -> bool:
+    """Only a limit rules an approval out: a review may begin after it."""
+    return balance.held and balance.held_amount > 0
 
 
 def _of_outbox(kind: str, number: int, about: str, detail: str = "") -> Difference:

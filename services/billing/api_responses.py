@@ -24,6 +24,7 @@ from shared.time import format_instant
 
 Money = Annotated[str, BeforeValidator(lambda value: value if value is None else format_amount(value))]
 Time = Annotated[str, BeforeValidator(lambda value: value if value is None else format_instant(value))]
+_REVIEW = "Why it is held whatever its amount, such as unmeasured: it rests on gaps in the monitoring"
 
 
 class DependentResponse(BaseModel):
@@ -160,7 +161,7 @@ class CreditResponse(BaseModel):
     number: int = Field(description="Later credits have higher numbers")
     booked_at: Time
     status: CreditStatus = Field(
-        description="held: beyond a daily limit; open: for the next invoice; deducted: nothing is left; "
+        description="held: waits for a release; open: for the next invoice; deducted: nothing is left; "
         "claimable: the customer has to ask for it; expired: its last day for that is over; written-off: "
         "nothing is left, and some of it was forfeited"
     )
@@ -174,7 +175,8 @@ class CreditResponse(BaseModel):
     used: Money
     settled: Money
     open: Money
-    held: bool = Field(description="Beyond a daily limit: not deducted until it is released")
+    held: bool = Field(description="Whether it is not deducted until somebody releases it")
+    review: str | None = Field(default=None, description=_REVIEW)
     incomplete: bool = Field(description="Not deducted, because revisions are missing or do not add up")
     claimable: Money = Field(default="0.00", description="What is not open until it is claimed")
     claim_until: date | None = Field(default=None, description="The last day for the claim, if there is one")
@@ -245,7 +247,7 @@ class DraftResponse(BaseModel):
     vat: list[VatResponse] = Field(description="The VAT of each rate. Lines and VAT add up to the total")
     total: Money
     carried_over: Money = Field(description="Credit that is left for the next invoice")
-    held: Money = Field(description="Credit beyond a daily limit: not deducted until it is released")
+    held: Money = Field(description="Credit on hold: not deducted until it is released")
 
 
 class InvoiceResponse(DraftResponse):
@@ -341,6 +343,7 @@ class HeldCreditResponse(BaseModel):
     granted: Money = Field(description="How much had been granted on that day before")
     day: date = Field(description="The local date of booking")
     held_at: Time
+    review: str | None = Field(default=None, description=f"{_REVIEW}. If no limit is exceeded, `limit` is 0")
 
 
 class QuarantinedCreditResponse(BaseModel):

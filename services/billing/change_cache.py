@@ -14,6 +14,7 @@ from sqlalchemy import Connection, String, cast, column, func, select, table, te
 from services.billing.tables import (
     claims,
     credit_conditions,
+    credit_reviews,
     import_holds,
     invoice_lines,
     invoice_starts,
@@ -37,13 +38,14 @@ COUNTED = (
     *(ledger_entries, limit_checks, releases),
     *(credit_conditions, claims, write_offs),
 )
-"""Append-only tables. A reading that is kept may depend on these, on the dates in `import_holds`, on the
-terms, and on nothing else that is not in its key."""
+"""Append-only tables. A reading that is kept may depend on these, on the dates in `import_holds`, on
+`credit_reviews`, on the terms, and on nothing else that is not in its key."""
 
 _hold = import_holds.c.subscription + cast(import_holds.c.imported_on, String)
 _CONTENTS = select(
     *(select(func.count()).select_from(one).scalar_subquery() for one in COUNTED),
     select(func.aggregate_strings(_hold, " ")).scalar_subquery(),
+    select(func.aggregate_strings(cast(credit_reviews.c.entry, String), " ")).scalar_subquery(),
     select(func.sum(terms_records.c.appended_at)).scalar_subquery(),
 )
 _TRIGGERS = {

@@ -10,12 +10,13 @@ from msgspec import json, structs
 from sqlalchemy import Connection, Engine, Row, or_, select
 
 from services.billing.accepted_terms import accepted_terms
+from services.billing.holds.store import update_reviews
 from services.billing.plans import uptime_promise
 from services.billing.subscriptions import read_subscriptions
 from services.billing.tables import closed_months, positions, values_of
 from shared.calendar import month_of, quarter_name
 from shared.codec import Undecodable, decode_emitted_event
-from shared.database import upsert_all, write_transaction
+from shared.database import Clock, upsert_all, wall_clock, write_transaction
 from shared.events import MonthClosed
 from shared.events.sla import QuarterFigures
 from shared.promise_rules import excluded_is_up, left_out_ms, measured_time
@@ -34,10 +35,15 @@ def decode_closed_month(data: bytes) -> MonthClosed:
 
 
 def store_closed_months(
-    engine: Engine, closed: Iterable[MonthClosed], credits_partition: str, credits_offset: int
+    engine: Engine,
+    closed: Iterable[MonthClosed],
+    credits_partition: str,
+    credits_offset: int,
+    clock: Clock = wall_clock,
 ) -> None:
-    """Stores the latest figures of each month. Its credits are booked once billing has read
-    `credits_partition` up to `credits_offset`."""
+    """Stores the latest figures of each month, which may hold its credit for review or lift that hold. Its
+    credits are booked once billing has read `credits_partition` up to `credits_offset`."""
+    closed = list(closed)
     rows = [
         values_of(event, closed_months)
         | {
@@ -49,8 +55,14 @@ def store_closed_months(
         }
         for event in closed
     ]
+    credits = {
+        f"{event.subscription}/uptime/{quarter_name(row['month']) if event.quarter else event.month}"
+        for event, row in zip(closed, rows, strict=True)
+        if (event.quarter or event).met is False
+    }
     with write_transaction(engine) as connection:
         upsert_all(connection, closed_months, rows, rising="revision")
+        update_reviews(connection, credits, clock)
 
 
 def find_booked_months(

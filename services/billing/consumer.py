@@ -157,7 +157,9 @@ class _Consumer:
         ends = await _read_ends(consumer, list(by_partition)) if by_partition else {}
         for one, closed in by_partition.items():
             name = partition_name(CREDITS.name, one.partition)
-            await asyncio.to_thread(store_closed_months, self._engine, closed, name, ends[one] - 1)
+            await asyncio.to_thread(
+                store_closed_months, self._engine, closed, name, ends[one] - 1, self._clock
+            )
             log.info("billing.months.closed", partition=one.partition, months=len(closed))
 
 

@@ -30,10 +30,15 @@ CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "writ
 
 - claimable: nothing is deducted until the customer asks for it.
 - expired: the same, but its last day is over.
-- held: beyond a daily limit, so nothing is deducted until somebody releases it.
+- held: beyond a daily limit or under review, so nothing is deducted until somebody releases it.
 - open: the next invoice deducts it, or takes it back.
 - deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
 - written-off: nothing is left, and some or all of it was forfeited.
+"""
+ReviewReason = Literal["unmeasured"]
+"""Why a credit is held whatever its amount:
+
+- unmeasured: it would be smaller if the unmeasured time of its period had been up.
 """
 PRICE = "price"
 """The cause of settlements that pay out the difference after a lower price (see price_settlement.py)."""
@@ -73,6 +78,8 @@ class LedgerEntry(Struct, frozen=True):
     forfeits: bool = False
     claimed: bool = False
     """These four are the conditions of this revision, and whether the credit is claimed by now."""
+    review: ReviewReason | None = None
+    """Why this revision needs a review, unless somebody has released it."""
 
 
 class CreditBalance(Struct, frozen=True):
@@ -106,6 +113,8 @@ class CreditBalance(Struct, frozen=True):
     written_off: Amount = Amount(0)
     was_earned: bool = False
     """Whether any revision had a total. Only those have conditions."""
+    review: ReviewReason | None = None
+    """Why its last revision needs a review, unless somebody has released it."""
 
     @property
     def open(self) -> Amount:
@@ -133,10 +142,15 @@ class CreditBalance(Struct, frozen=True):
         return self.revisions != every_revision or self.granted != self.last_total
 
     @property
+    def needs_release(self) -> bool:
+        """Whether a daily limit or a review holds whatever is open of the credit, now or after a claim."""
+        return self.held_amount > 0 or self.review is not None
+
+    @property
     def held(self) -> bool:
         """Whether no invoice may deduct the credit until it is released. A credit is held as a whole. One
         below zero is never held, so that it can be taken back."""
-        return self.held_amount > 0 and self.open > 0
+        return self.needs_release and self.open > 0
 
     @property
     def status(self) -> CreditStatus:
@@ -184,6 +198,7 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
         granted=Amount(before.granted + entry.amount),
         revisions=tuple(sorted((*before.revisions, entry.revision))),
         last_total=entry.total if is_newest else before.last_total,
+        review=entry.review if is_newest else before.review,
         held_amount=Amount(before.held_amount + (entry.amount if entry.held else 0)),
     )
 

@@ -30,16 +30,18 @@ from sqlalchemy import (
 )
 
 from services.billing.claims.coverage import apply_claims
-from services.billing.credit_balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credit_balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
 from services.billing.credit_conditions import read_conditions
 from services.billing.credit_events import publish_all_approved, publish_approved
 from services.billing.credit_limits import CreditLimits, GrantedToday, LimitCheck, check_limits
+from services.billing.holds.reasons import find_review_reasons
 from services.billing.quarantine import quarantine_credit
 from services.billing.restore_tables import unbooked_events
 from services.billing.restored_events import book_restored_events
 from services.billing.tables import (
     claims,
     credit_conditions,
+    credit_reviews,
     ledger_entries,
     limit_checks,
     positions,
@@ -60,7 +62,7 @@ BookingResult = Literal["booked", "held", "repeat", "quarantined"]
 """What became of a credit:
 
 - booked: the ledger has a new entry, also where nobody knows the subscription.
-- held: the same, but a daily limit is exceeded, so no invoice deducts the credit until it is released.
+- held: the same, but it exceeds a daily limit or needs a review, so no invoice deducts the credit yet.
 - repeat: it was booked before, and nothing changes.
 - quarantined: it contradicts the ledger or itself, so it is not booked, and somebody must decide.
 """
@@ -97,6 +99,8 @@ _released_through = (
 )
 IS_HELD = and_(limit_checks.c.hold_reason.is_not(None), ledger_entries.c.sequence > _released_through)
 """The condition for ledger entries that are held, where they are joined with their limit checks."""
+NEEDS_REVIEW = and_(credit_reviews.c.reason.is_not(None), ledger_entries.c.sequence > _released_through)
+"""The condition for ledger entries that wait for a review, where they are joined with `credit_reviews`."""
 CHECK_OF_ENTRY = limit_checks.c.entry == ledger_entries.c.sequence
 
 IS_CLAIMED = (
@@ -111,6 +115,7 @@ IS_CLAIMED = (
 _derived: dict[str, ColumnElement[Any]] = {
     "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
     "held": IS_HELD,
+    "review": case((NEEDS_REVIEW, credit_reviews.c.reason)),
     "needs_claim": func.coalesce(credit_conditions.c.needs_claim, false()),
     "claim_until": credit_conditions.c.claim_until,
     "forfeits": func.coalesce(credit_conditions.c.forfeits, false()),
@@ -125,6 +130,7 @@ _ENTRIES = (
     select(*_entry_columns)
     .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
     .outerjoin(credit_conditions, credit_conditions.c.entry == ledger_entries.c.sequence)
+    .outerjoin(credit_reviews, credit_reviews.c.entry == ledger_entries.c.sequence)
     .outerjoin(write_offs, write_offs.c.entry == ledger_entries.c.sequence)
     .where(ledger_entries.c.subscription.in_(bindparam("ids", expanding=True)))
     .order_by(ledger_entries.c.sequence)
@@ -182,6 +188,9 @@ class ReceivedCredit(Struct, frozen=True):
     @property
     def content(self) -> str:
         return self.record.decode("utf-8", "replace")  # a field that we do not know may hold any bytes
+
+
+_Checked = tuple[ReceivedCredit, LimitCheck, ReviewReason | None]
 
 
 def book_credit(
@@ -255,8 +264,8 @@ def _book(
     to_accounts, to_all = _read_granted(connection, credits, day)
     results: list[BookingResult] = []
     balances: list[CreditBalance] = []
-    new: list[tuple[ReceivedCredit, LimitCheck]] = []
-    for one in received:
+    new: list[_Checked] = []
+    for one, review in zip(received, find_review_reasons(connection, credits), strict=True):
         credit, content, keys = one.credit, one.content, _unique_keys(one.credit)
         earlier = [records[key] for key in keys if key in records]
         of_credit = entries[credit.subscription, credit.credit]
@@ -274,10 +283,10 @@ def _book(
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))
             values = _entry_values(credit, now) | read_conditions(credit)
-            of_credit.append(LedgerEntry(sequence=0, held=is_held, **values))
+            of_credit.append(LedgerEntry(sequence=0, held=is_held, review=review, **values))
             balances += compute_balances(of_credit)
-            new.append((one, check))
-            waits_for_release = is_held and credit.amount > 0 and not balances[-1].is_unclaimed
+            new.append((one, check, review))
+            waits_for_release = (is_held or review) and credit.amount > 0 and not balances[-1].is_unclaimed
             results.append("held" if waits_for_release else "booked")
     _store_credits(connection, new, now, day)
     return results, balances
@@ -377,16 +386,14 @@ def _entry_values(credit: Credit, now: Instant) -> dict[str, Any]:
     return {name: getattr(credit, name) for name in _OF_CREDIT} | {"kind": "credit", "booked_at": now}
 
 
-def _store_credits(
-    connection: Connection, new: Sequence[tuple[ReceivedCredit, LimitCheck]], now: Instant, day: date
-) -> None:
+def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant, day: date) -> None:
     """Stores entries in their order, on which the running totals in their limit checks depend."""
     if not new:
         return
-    at = [_position(one.credit) for one, _ in new]
+    at = [_position(one.credit) for one, *_ in new]
     entries = [
         _entry_values(one.credit, now) | dict(zip(_POSITION, position, strict=True), record=one.content)
-        for (one, _), position in zip(new, at, strict=True)
+        for (one, *_), position in zip(new, at, strict=True)
     ]
     insert_all(connection, ledger_entries, entries)
     sequences = _read_by_key(connection, _SEQUENCES_BY_POSITION, at)
@@ -401,12 +408,14 @@ def _store_credits(
             "granted_to_account": check.granted.account,
             "granted_to_all": check.granted.all_accounts,
         }
-        for (one, check), position in zip(new, at, strict=True)
+        for (one, check, _), position in zip(new, at, strict=True)
     ]
     insert_all(connection, limit_checks, checks)
     conditions = [
         {"entry": sequences[position], **values}
-        for (one, _), position in zip(new, at, strict=True)
+        for (one, *_), position in zip(new, at, strict=True)
         if (values := read_conditions(one.credit))
     ]
     insert_all(connection, credit_conditions, conditions)
+    reviews = [{"entry": sequences[_position(one.credit)], "reason": why} for one, _, why in new if why]
+    insert_all(connection, credit_reviews, reviews)

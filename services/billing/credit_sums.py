@@ -6,11 +6,30 @@ from collections import defaultdict
 from collections.abc import Sequence
 from datetime import date
 
-from sqlalchemy import ColumnElement, Connection, Row, ScalarSelect, and_, case, func, or_, select, text
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Row,
+    ScalarSelect,
+    and_,
+    case,
+    func,
+    null,
+    or_,
+    select,
+    text,
+    union_all,
+)
 
 from services.billing.credit_balances import PRICE, LedgerEntry
-from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_CLAIMED, IS_HELD, read_entries
-from services.billing.tables import credit_conditions, ledger_entries, limit_checks, write_offs
+from services.billing.credit_ledger import CHECK_OF_ENTRY, IS_CLAIMED, IS_HELD, NEEDS_REVIEW, read_entries
+from services.billing.tables import (
+    credit_conditions,
+    credit_reviews,
+    ledger_entries,
+    limit_checks,
+    write_offs,
+)
 
 _entry, _check = ledger_entries.c, limit_checks.c
 
@@ -73,6 +92,7 @@ _beyond_limit = (
     select(
         *(_entry.subscription, _entry.credit),
         func.max(case((_check.credit_limit.is_not(None), _check.entry))).label("entry"),
+        null().label("review"),
     )
     .join_from(limit_checks, ledger_entries, CHECK_OF_ENTRY)
     # SQLite would walk through the whole ledger, because that is in the order of the groups.
@@ -82,16 +102,35 @@ _beyond_limit = (
     )
     .group_by(_entry.subscription, _entry.credit)
     .having(func.sum(_entry.amount) > 0)
+)
+_later_revision = select(_other.sequence).where(
+    _other.subscription == _entry.subscription,
+    _other.credit == _entry.credit,
+    _other.revision > _entry.revision,
+)
+_under_review = (
+    select(_entry.subscription, _entry.credit, credit_reviews.c.entry, credit_reviews.c.reason)
+    .join_from(credit_reviews, ledger_entries)
+    .where(_entry.sequence.in_(select(credit_reviews.c.entry).correlate(None)))
+    .where(NEEDS_REVIEW, ~_later_revision.exists())
+)
+_hold = union_all(_beyond_limit, _under_review).subquery().c
+_holds = (
+    select(
+        *(_hold.subscription, _hold.credit),
+        *(func.min(_hold.entry).label("entry"), func.max(_hold.review).label("review")),
+    )
+    .group_by(_hold.subscription, _hold.credit)
     .subquery()
 )
-_open = sum_open(_beyond_limit.c.subscription, _beyond_limit.c.credit)
+_open = sum_open(_holds.c.subscription, _holds.c.credit)
 HELD_CREDITS = (
-    select(_beyond_limit, _open.label("amount"))
-    .where(_open > 0, _beyond_limit.c.credit.not_in(select(UNCLAIMED_CREDITS.c.credit)))
+    select(_holds, _open.label("amount"))
+    .where(_open > 0, _holds.c.credit.not_in(select(UNCLAIMED_CREDITS.c.credit)))
     .subquery("held")
 )
-"""The credits that are `CreditBalance.held`: `subscription`, `credit`, the open `amount`, and the last ledger
-`entry` that exceeded a limit."""
+"""The credits that are `CreditBalance.held`: `subscription`, `credit`, the open `amount`, the reason for a
+`review`, and the last ledger `entry` that exceeded a limit, or else the one under review."""
 
 
 _sums = (

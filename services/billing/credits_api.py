@@ -267,7 +267,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
 
     @routes.get("/held", responses=PAGED, response_model=list[responses.HeldCreditResponse])
     def held(page: Annotated[PageByNumber, Query()], cut: CutPage) -> list[HeldCredit]:
-        """Lists the credits beyond a daily limit, which no invoice deducts until they are released."""
+        """Lists the credits on hold, which no invoice deducts until they are released."""
         with read_transaction(engine) as connection:
             rest = list_held_credits(connection, page.after, page.limit + 1)
         return list(cut(rest, page, lambda one: one.entry))

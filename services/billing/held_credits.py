@@ -1,4 +1,4 @@
-"""Credits that a daily limit holds: lists and releases them (ADR 0012)."""
+"""Credits that a daily limit or a review holds: lists and releases them (ADR 0012)."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from hashlib import sha256
 
 from msgspec import Struct
 from msgspec.structs import replace
-from sqlalchemy import Connection, Engine, case, cast, insert, select
+from sqlalchemy import Connection, Engine, case, cast, func, insert, select
 
-from services.billing.credit_balances import compute_balances
+from services.billing.credit_balances import ReviewReason, compute_balances
 from services.billing.credit_events import publish_all_approved
 from services.billing.credit_ledger import CHECK_OF_ENTRY, publish_credit, read_entries
 from services.billing.credit_limits import HoldReason
@@ -27,7 +27,7 @@ class HeldCredit(Struct, frozen=True):
     """A credit that waits for its release; `amount` is its open amount.
 
     It exceeded a daily `limit` (`because` says which one) on the date `day`, when `granted` had been granted
-    already.
+    already. A credit that only waits for a `review` counts as beyond an account's limit of 0.
     """
 
     account: str
@@ -42,6 +42,7 @@ class HeldCredit(Struct, frozen=True):
     held_at: Instant
     entry: int
     """The number of its ledger entry."""
+    review: ReviewReason | None = None
 
 
 def list_held_credits(
@@ -50,14 +51,15 @@ def list_held_credits(
     """The first `limit` credits after the entry `after` that wait for their release, the longest held first:
     of all subscriptions, or of one."""
     held, check = HELD_CREDITS.c, limit_checks.c
-    is_of_account = check.hold_reason == "account-day"
+    is_of_all = check.hold_reason == "day"
     query = (
         select(
             *(check.account, held.subscription, held.credit, check.currency, check.day, check.entry),
             cast(held.amount, ledger_entries.c.amount.type).label("amount"),
-            check.hold_reason.label("because"),
-            check.credit_limit.label("limit"),
-            case((is_of_account, check.granted_to_account), else_=check.granted_to_all).label("granted"),
+            held.review,
+            case((is_of_all, "day"), else_="account-day").label("because"),
+            func.coalesce(check.credit_limit, 0).label("limit"),
+            case((is_of_all, check.granted_to_all), else_=check.granted_to_account).label("granted"),
             ledger_entries.c.booked_at.label("held_at"),
         )
         .join_from(HELD_CREDITS, limit_checks, check.entry == held.entry)
@@ -112,7 +114,7 @@ def release_credit(
             insert(releases).values(
                 subscription=subscription,
                 credit=credit,
-                through_entry=max(one.sequence for one in entries if one.held),
+                through_entry=max(one.sequence for one in entries if one.held or one.review),
                 amount=balance.open,
                 release_key=key,
                 author=author,
@@ -141,7 +143,7 @@ def release_credits(
         c, now = releases.c, clock()
         used = set(connection.scalars(select(c.release_key).where(c.subscription.in_(subscriptions))))
         entries = [one for one in read_entries(connection, *subscriptions) if one.credit in amounts]
-        last_held = {one.credit: one.sequence for one in entries if one.held}
+        last_held = {one.credit: one.sequence for one in entries if one.held or one.review}
         released = [
             one
             for one in compute_balances(entries)
@@ -161,7 +163,8 @@ def release_credits(
             for one in released
         ]
         insert_all(connection, releases, rows)
-        publish_all_approved(connection, [replace(one, held_amount=Amount(0)) for one in released], clock)
+        approved = [replace(one, held_amount=Amount(0), review=None) for one in released]
+        publish_all_approved(connection, approved, clock)
     return [one.credit for one in released]
 
 

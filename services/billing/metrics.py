@@ -43,7 +43,7 @@ QUARANTINED = _gauge("garant_billing_quarantined", "Credits in quarantine that w
 QUARANTINE_OLDEST = _gauge(
     "garant_billing_quarantine_oldest_seconds", "How long the oldest of those credits has waited."
 )
-HELD = _gauge("garant_billing_held", "Credits beyond a daily limit that wait for their release.")
+HELD = _gauge("garant_billing_held", "Credits on hold that wait for their release.")
 HELD_OLDEST = _gauge("garant_billing_held_oldest_seconds", "How long the oldest of those credits has waited.")
 HELD_AMOUNT = _gauge("garant_billing_held_hundredths", "The sum of those credits, in hundredths.", "currency")
 CLAIMABLE_AMOUNT = _gauge(

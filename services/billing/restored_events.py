@@ -27,6 +27,7 @@ from services.billing.tables import (
     claims,
     credit_conditions,
     credit_events,
+    credit_reviews,
     credit_transfers,
     ledger_entries,
     limit_checks,
@@ -102,16 +103,20 @@ def _of_credit(subscription: str, credit: str) -> tuple[ColumnElement[bool], ...
 
 
 def _release(connection: Connection, event: CreditApproved, sequence: int, at: Instant) -> None:
-    """Releases the revisions up to the approved one that a limit holds."""
+    """Releases the revisions up to the approved one that a limit or a review holds."""
     c, release = ledger_entries.c, releases.c
     of_credit = release.subscription == event.subscription, release.credit == event.credit
     released = connection.execute(select(func.max(release.through_entry)).where(*of_credit)).scalar() or 0
-    through, amount = connection.execute(
-        select(func.max(c.sequence), func.sum(c.amount))
+    is_reviewed = credit_reviews.c.reason.is_not(None) & (c.revision == event.revision)
+    through, amount, reviews = connection.execute(
+        select(func.max(c.sequence), func.sum(c.amount), func.count().filter(is_reviewed))
         .join_from(ledger_entries, limit_checks, limit_checks.c.entry == c.sequence)
-        .where(*_of_credit(event.subscription, event.credit), limit_checks.c.hold_reason.is_not(None))
+        .outerjoin(credit_reviews, credit_reviews.c.entry == c.sequence)
+        .where(*_of_credit(event.subscription, event.credit))
+        .where(limit_checks.c.hold_reason.is_not(None) | is_reviewed)
         .where(c.sequence > released, c.revision <= event.revision)
     ).one()
+    amount = event.total if reviews else amount
     if through is not None and amount > 0:
         connection.execute(
             insert(releases).values(

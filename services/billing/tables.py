@@ -262,12 +262,13 @@ closed_months = Table(
     Column("credits_offset", BigInteger, nullable=False),
     Column("excluded_ms", BigInteger),
     Column("quarter", Text),
+    Column("unmeasured_ms", BigInteger),
 )
 """The months that the SLA service has closed, with their latest figures. `met`: whether the promise in
 `terms` was kept; NULL, like the uptime, where nothing was measured, and in a quarter that is judged as a
-whole, whose last month has its figures in `quarter`, as JSON. `measured_ms` is without `excluded_ms`, which
-earlier releases did not store. A month's credits are booked once billing has read `credits_partition` up to
-`credits_offset`."""
+whole, whose last month has its figures in `quarter`, as JSON. `measured_ms` is without `excluded_ms` and
+`unmeasured_ms`, which earlier releases did not store. A month's credits are booked once billing has read
+`credits_partition` up to `credits_offset`."""
 
 voids = Table(
     "voids",
@@ -375,6 +376,15 @@ limit_checks = Table(
 )
 """For each credit revision in the ledger: which daily limit holds it, if any, and the running totals of what
 was granted on that day without being held, to its account and to all accounts."""
+
+credit_reviews = Table(
+    "credit_reviews",
+    metadata,
+    Column("entry", ForeignKey("ledger_entries.sequence"), primary_key=True),
+    Column("reason", String(20), nullable=False),
+)
+"""The credit revisions that a person must review, and why. Only a credit's last revision counts. A row is
+deleted when its reason no longer applies."""
 
 releases = Table(
     "releases",

@@ -13,6 +13,7 @@ from aiokafka.errors import RequestTimedOutError
 from msgspec.structs import replace
 from sqlalchemy import select
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.closed_months import store_closed_months
 from services.billing.credit_ledger import ReceivedCredit, book_credits
 from services.billing.credit_limits import CreditLimits
@@ -126,6 +127,7 @@ def test_a_hundred_credits_and_months_take_as_many_statements_as_two(billing):
             store_closed_months(billing.engine, months, "sla.credits/0", numbers[-1])
         return len(statements)
 
+    billing.read(accepted_terms)  # or the first booking would load them
     assert count_statements(range(2)) == count_statements(range(2, 102)) < 25
     assert len(read_rows(billing, credit_outbox)) == len(read_rows(billing, closed_months)) == 102
     assert billing.read(read_offsets, positions) == {"sla.credits/0": 101}

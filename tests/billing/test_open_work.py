@@ -291,4 +291,10 @@ def test_what_is_kept_comes_only_from_tables_whose_changes_are_noticed(billing, 
     assert counted <= set(APPEND_ONLY)
     # Invoices after an end are read with their credit note and email, but only counted.
     assert "import_holds" in read
-    assert read - counted <= {"import_holds", "terms_records", "credit_notes", "invoice_emails"}
+    assert read - counted <= {
+        "import_holds",
+        "credit_reviews",
+        "terms_records",
+        "credit_notes",
+        "invoice_emails",
+    }

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from datetime import date
 from decimal import Decimal
-from operator import itemgetter
 
 from msgspec.structs import replace
 
 from shared import events
 from shared.terms import BUILT_IN, BUILT_IN_UPTIME, Exact, Terms, Tier, Tiers
-from tests.sla.story import Story, observed, started, state
+from tests.sla.story import Story, instant, observed, started, state
 
 
 def uptime(**fields):
@@ -59,7 +58,7 @@ def run_quarter(terms, *outages, before=(), starts_on="2026-10-01", **subscripti
     ]
     reports = [(at, state(at, now)) for at, now in changes]
     reports += [(at, observed(at)) for at in ("2026-11-01 00:00", "2026-12-01 00:00", "2027-01-01 00:00")]
-    for at, report in sorted(reports, key=itemgetter(0)):
+    for at, report in sorted(reports, key=lambda one: instant(one[0])):
         story.at(at).record(report)
     story.pass_time("2027-01-01 06:00")
     return story

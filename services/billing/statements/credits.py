@@ -62,7 +62,7 @@ def is_for_month(period: str, month: date, zone: str) -> bool:
 
 def is_under_review(balance: CreditBalance) -> bool:
     """Whether the amount is not certain yet; that of an unclaimed credit may be held once it is claimed."""
-    return balance.incomplete or balance.held or (balance.held_amount > 0 and balance.claimable > 0)
+    return balance.incomplete or balance.held or (balance.needs_release and balance.claimable > 0)
 
 
 def list_credits(

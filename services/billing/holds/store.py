@@ -1,0 +1,48 @@
+"""Holds booked credits for review, or lifts the hold, when billing learns more about them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+import structlog
+from sqlalchemy import Connection, delete, select
+
+from services.billing.credit_balances import compute_balances
+from services.billing.credit_events import publish_all_approved
+from services.billing.credit_ledger import read_entries
+from services.billing.find_credits import credit_subscription
+from services.billing.holds.reasons import find_review_reasons
+from services.billing.tables import credit_reviews, ledger_entries
+from shared.codec import decode_credit
+from shared.database import Clock, insert_all, lock_names
+
+log = structlog.get_logger()
+
+
+def update_reviews(connection: Connection, credits: Collection[str], clock: Clock) -> None:
+    """Decides again which of the credits with these ids need a review, and approves those that no longer do.
+    Ids that the ledger lacks are passed over. It locks their subscriptions."""
+    if not credits:
+        return
+    c, subscriptions = ledger_entries.c, {credit_subscription(one) for one in credits}
+    lock_names(connection, subscriptions)
+    revisions = (
+        select(c.sequence, c.subscription, c.credit, c.record, credit_reviews.c.reason)
+        .outerjoin_from(ledger_entries, credit_reviews)
+        # With the plain column, SQLite may look every pair of a subscription and a credit up in an index.
+        .where(c.subscription.in_(subscriptions), c.credit.concat("").in_(credits), c.kind == "credit")
+    )
+    last = {row.credit: row for row in connection.execute(revisions.order_by(c.revision))}.values()
+    reasons = find_review_reasons(connection, [decode_credit(row.record.encode()) for row in last])
+    changed = {row: reason for row, reason in zip(last, reasons, strict=True) if reason != row.reason}
+    if not changed:
+        return
+    connection.execute(
+        delete(credit_reviews).where(credit_reviews.c.entry.in_([r.sequence for r in changed]))
+    )
+    held = [{"entry": row.sequence, "reason": reason} for row, reason in changed.items() if reason]
+    insert_all(connection, credit_reviews, held)
+    lifted = {row.credit: row.subscription for row, reason in changed.items() if reason is None}
+    balances = compute_balances(read_entries(connection, *set(lifted.values())))
+    publish_all_approved(connection, [one for one in balances if one.credit in lifted], clock)
+    log.info("billing.reviews.updated", held=len(held), lifted=len(lifted))
