@@ -7,6 +7,7 @@ the permission to read it. While it cannot be read, the service works with the t
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 
 import structlog
 from aiokafka import TopicPartition
@@ -58,13 +59,19 @@ def _copy_topic(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
 class TermsFollower:
     """Follows the topic for one service. `set_zone` is the time zone that its setting fixes, if any.
 
-    `zone` is the time zone that the service works in: that one, or else that of the terms."""
+    `zone` is the time zone that the service works in: that one, or else that of the terms. `on_read` is
+    called, in a thread, whenever the stored terms may have changed."""
 
     def __init__(
-        self, connection: KafkaConnection, engine: Engine, table: Table, set_zone: str | None
+        self,
+        connection: KafkaConnection,
+        engine: Engine,
+        table: Table,
+        set_zone: str | None,
+        on_read: Callable[[], None] = lambda: None,
     ) -> None:
         self._connection, self._engine, self._table = connection, engine, table
-        self._set_zone, self._problem = set_zone, ""
+        self._set_zone, self._problem, self._on_read = set_zone, "", on_read
         self._zone_of_terms: str | None = None
         self._read_zone()
 
@@ -75,7 +82,7 @@ class TermsFollower:
     def catch_up(self) -> None:
         """Like `catch_up_with_terms`. It must have run before the service is connected."""
         catch_up_with_terms(self._connection.kafka, self._engine, self._table)
-        self._read_zone()
+        self._note_terms()
 
     async def run(self) -> None:
         """Stores new records until it is cancelled. Raises the errors of the database."""
@@ -102,15 +109,19 @@ class TermsFollower:
                 raise permission_missing(kafka, f"read {topic}, or there is no such topic")
             stored = await asyncio.to_thread(_read_stored, self._engine, self._table)
             reader.assign({TopicPartition(topic, 0): stored[-1].offset + 1 if stored else 0})
-            await asyncio.to_thread(self._read_zone)  # another instance may have stored the first terms
+            await asyncio.to_thread(self._note_terms)  # another instance may have stored the first terms
             while True:
                 if batch := await reader.fetch(1_000 if self._problem else _WAIT_MS):
                     new = {TermsRecord(one.offset, one.timestamp, one.value or b"") for one in batch}
                     await asyncio.to_thread(_store, self._engine, self._table, new, set())
-                    await asyncio.to_thread(self._read_zone)
+                    await asyncio.to_thread(self._note_terms)
                 if self._problem:
                     log.info(f"{service}.terms.read")
                     self._problem = ""
+
+    def _note_terms(self) -> None:
+        self._read_zone()
+        self._on_read()
 
     def _read_zone(self) -> None:
         with read_transaction(self._engine) as transaction:

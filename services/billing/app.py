@@ -28,6 +28,7 @@ from services.billing.credit_ledger import MAX_IN_QUERY
 from services.billing.credit_notes import issue_credit_notes
 from services.billing.credit_transfers import plan_transfers, transfer_credits
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
+from services.billing.holds.store import review_built_in_credits
 from services.billing.imports.contact_handovers import hand_over_contacts
 from services.billing.invoice_emails import send_invoice_emails
 from services.billing.invoice_schedule import list_pending_invoices
@@ -107,7 +108,9 @@ async def _run(
     sources = Sources(settings.status_url, status_token, support)
     heartbeat, connection = Heartbeat("consumer"), KafkaConnection(kafka, "billing")
     topics = CREDITS_ONLY_TOPICS if settings.rules.credits_only else TOPICS
-    terms = TermsFollower(connection, engine, terms_records, settings.set_zone)
+    terms = TermsFollower(
+        connection, engine, terms_records, settings.set_zone, partial(review_built_in_credits, engine, clock)
+    )
     gate = StartupGate(kafka, engine)
 
     def current() -> BillingSettings:

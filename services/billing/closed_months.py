@@ -99,12 +99,13 @@ def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[
     """The rows of `list_months` with the time that their uptime is a share of, and with their quarters.
 
     An event does not say whether excluded time counts as up, and it may be stored before billing has read its
-    subscription or its terms. So that is looked up here.
+    subscription or its terms. So that is looked up here. Months of terms that were never promised are left
+    out.
     """
     versions = accepted_terms(connection)
     subscriptions = read_subscriptions(connection, list({one.subscription for one in months}))
     described = []
-    for row in months:
+    for row in (one for one in months if versions.is_promised(one.terms)):
         subscription = subscriptions.get(row.subscription)
         promise = None if subscription is None else uptime_promise(subscription, row.month, versions)
         month = {name: value for name, value in row._mapping.items() if name != "quarter"}

@@ -47,7 +47,8 @@ def preview_for_parties(
     """Like `preview_invoice`, for a caller that has found the `parties`."""
     entries = read_entries(connection, subscription.id)
     balances = compute_balances(entries)
-    held = [one.open for one in balances if one.held and (one.account, one.currency) == subscription.payer]
+    promised = (one for one in balances if one.review != "unpromised")  # the invoice names what is held
+    held = [one.open for one in promised if one.held and (one.account, one.currency) == subscription.payer]
     changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
     charged: Sequence[VatRate] = ()
     if isinstance(parties, Parties):

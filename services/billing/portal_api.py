@@ -26,6 +26,7 @@ from services.billing.credit_notes import list_credit_notes
 from services.billing.credits_api import CreditPath
 from services.billing.customers import list_names
 from services.billing.find_credits import find_credits, read_credit, read_last_revisions
+from services.billing.holds.unpromised import find_hidden_credits
 from services.billing.invoice_pdf import render_pdf
 from services.billing.invoices import list_invoices, read_document
 from services.billing.parties import InvoiceBlocked, InvoicingRules
@@ -160,7 +161,10 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
     def list_credits(account: AnyId, page: Annotated[PageByNumber, Query()], cut: CutPage) -> Any:
         """Lists the customer's credits, the newest first."""
         with read_transaction(engine) as connection:
-            found = find_credits(connection, account=account, before=page.after, limit=page.limit + 1)
+            hidden = find_hidden_credits(connection, account)
+            limit = page.limit + 1 + len(hidden)
+            found = find_credits(connection, account=account, before=page.after, limit=limit)
+        found = [one for one in found if one.credit not in hidden]
         return [_credit_fields(one, today()) for one in cut(found, page, lambda one: one.number)]
 
     @routes.get("/credits/{credit:path}", response_model=OwnCreditRecord)
@@ -230,7 +234,7 @@ def _read_own_credit(
 ) -> tuple[CreditBalance, list[LedgerEntry]]:
     with suppress(NotFound):
         balance, entries = read_credit(connection, credit)
-        if balance.account == account:
+        if balance.account == account and credit not in find_hidden_credits(connection, account):
             return balance, entries
     raise NotFound("no such credit")
 

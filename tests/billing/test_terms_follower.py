@@ -13,9 +13,10 @@ from services.billing.tables import BILLING_DATABASE, terms_records
 from shared.database import read_transaction
 from shared.events.terms import terms_event
 from shared.service_runner import KafkaConnection
-from shared.terms import BUILT_IN
+from shared.terms import BUILT_IN, BUILT_IN_VERSION
 from shared.terms_follower import TermsFollower, catch_up_with_terms
-from shared.topics import TERMS_EVENTS
+from shared.topics import CREDITS, TERMS_EVENTS
+from tests.billing.helper import credit
 from tests.billing.service import Service, make_settings, wait_for
 from tests.billing.test_service import SUBSCRIPTION, publish
 from tests.databases import SetClock, migrated_database
@@ -67,7 +68,7 @@ async def test_a_zone_that_is_set_wins_with_a_warning(kafka_settings, tmp_path, 
     assert any("Unset GARANT_BILLING_ZONE" in one.get("problem", "") for one in logs) == warns
 
 
-async def test_the_first_terms_move_the_date_of_invoices_without_a_restart(topics, tmp_path):
+async def test_the_first_terms_move_the_date_of_invoices_and_hold_credits_without_a_restart(topics, tmp_path):
     clock = SetClock("2026-12-31T12:00:00.000Z")
     settings = make_settings(f"sqlite:///{tmp_path}/billing.db", issue_every_s=0.1)
     running, service = asyncio.create_task(serve(settings, topics, tmp_path, clock)), Service(settings.port)
@@ -75,9 +76,13 @@ async def test_the_first_terms_move_the_date_of_invoices_without_a_restart(topic
         await wait_for(service.is_ready)
         await service.request("POST", "/subscriptions", SUBSCRIPTION | {"starts_on": "2027-01-01"})
         assert await service.request("GET", "/drafts") == []
-        publish(topics, TERMS_EVENTS, [FIRST])
+        publish(topics, CREDITS, [replace(credit("10.00", subscription="S-2"), terms=BUILT_IN_VERSION)])
+        await wait_for(lambda: service.request("GET", "/credits?status=open"))
+        publish(topics, TERMS_EVENTS, [replace(FIRST, effective_on=date(2027, 2, 1), built_in_applied=False)])
         (invoice,) = await wait_for(lambda: service.request("GET", "/invoices"))
         assert invoice["issued_on"] == "2027-01-01"
+        (held,) = await wait_for(lambda: service.request("GET", "/held"))
+        assert held["review"] == "unpromised"
     finally:
         running.cancel()
         await asyncio.wait([running])

@@ -12,6 +12,7 @@ from sqlalchemy import Connection, func, select
 
 from services.billing.credit_balances import ReviewReason
 from services.billing.holds.unmeasured import rest_on_gaps
+from services.billing.holds.unpromised import rest_on_built_in_terms
 from services.billing.tables import ledger_entries, releases
 from shared.events import Credit
 
@@ -19,8 +20,9 @@ from shared.events import Credit
 def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> list[ReviewReason | None]:
     """The reason for each revision, or None. A total that a person has released needs no second review, nor
     does a lower one."""
+    found = zip(rest_on_built_in_terms(connection, credits), rest_on_gaps(connection, credits), strict=True)
     reasons: list[ReviewReason | None] = [
-        "unmeasured" if has_gaps else None for has_gaps in rest_on_gaps(connection, credits)
+        "unpromised" if is_built_in else "unmeasured" if has_gaps else None for is_built_in, has_gaps in found
     ]
     released = _read_released_totals(connection, credits) if any(reasons) else {}
     return [

@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection
 
 import structlog
-from sqlalchemy import Connection, delete, select
+from sqlalchemy import Connection, Engine, delete, select
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.credit_balances import compute_balances
 from services.billing.credit_events import publish_all_approved
-from services.billing.credit_ledger import read_entries
+from services.billing.credit_ledger import MAX_IN_QUERY, lock_bookings, read_entries
 from services.billing.find_credits import credit_subscription
 from services.billing.holds.reasons import find_review_reasons
 from services.billing.tables import credit_reviews, ledger_entries
 from shared.codec import decode_credit
-from shared.database import Clock, insert_all, lock_names
+from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
+from shared.terms import BUILT_IN_VERSION
 
 log = structlog.get_logger()
 
@@ -46,3 +48,18 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
     balances = compute_balances(read_entries(connection, *set(lifted.values())))
     publish_all_approved(connection, [one for one in balances if one.credit in lifted], clock)
     log.info("billing.reviews.updated", held=len(held), lifted=len(lifted))
+
+
+def review_built_in_credits(engine: Engine, clock: Clock) -> None:
+    """Holds the credits that were booked before billing learned that the built-in terms never applied."""
+    with read_transaction(engine) as connection:
+        if accepted_terms(connection).is_promised(BUILT_IN_VERSION):
+            return
+    with write_transaction(engine) as connection:
+        lock_bookings(connection)  # waits for a booking that has read the terms before they changed
+    c = ledger_entries.c
+    with read_transaction(engine) as connection:
+        credits = connection.scalars(select(c.credit).where(c.record.contains(BUILT_IN_VERSION))).all()
+    for start in range(0, len(credits), MAX_IN_QUERY):
+        with write_transaction(engine) as connection:
+            update_reviews(connection, credits[start : start + MAX_IN_QUERY], clock)

@@ -16,6 +16,7 @@ from sqlalchemy import Connection, Engine, select
 from services.billing.credit_ledger import read_entries
 from services.billing.customers import read_customer
 from services.billing.find_credits import read_last_revisions
+from services.billing.holds.unpromised import find_hidden_credits
 from services.billing.parties import Customer, InvoiceBlocked, InvoicingRules, Seller
 from services.billing.seller.store import current_seller
 from services.billing.statements.credits import StatementCredit, add_calculations, is_for_month, list_credits
@@ -94,7 +95,8 @@ def _add_ledger(
         _check_same_revisions(known, figures, month)
         ids = {one.id for one in known.subscriptions} | {one.subscription for one in figures.subscriptions}
         entries = [one for one in read_entries(connection, *ids) if one.account == account]
-        credits = list_credits(entries, month, today, zone)
+        hidden = find_hidden_credits(connection, account)
+        credits = list_credits([one for one in entries if one.credit not in hidden], month, today, zone)
         add_calculations(credits, read_last_revisions(connection, [one.credit for one in credits]))
         c = quarantine.c
         unbooked = connection.scalars(select(c.credit).where(c.account == account, c.resolved_at.is_(None)))
