@@ -155,12 +155,14 @@ def _compare_approvals(
         entry = revisions.get(event.revision)
         if entry is None or (entry.account, entry.currency) != (event.account, event.currency):
             detail = "the ledger has no such revision"
+        elif entry.needs_claim and balances[0].was_automatic and event.amount < 0 <= approved == event.total:
+            continue  # the approval was withdrawn, because the credit needed a claim again
         elif not entry.total == event.total == approved:
             detail = (
                 f"total is {format_amount(event.total)}, and {format_amount(approved)} by the approved "
                 f"amounts; by the ledger {format_amount(entry.total or 0)}"
             )
-        elif balances[0].is_unclaimed:
+        elif balances[0].is_unclaimed and not balances[0].was_automatic:
             detail = "the ledger has no claim of this credit"
         elif entry is entries[-1] and len(revisions) == len(entries) and _exceeds_limit(balances[0]):
             detail = "the ledger holds this revision"

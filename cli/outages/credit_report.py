@@ -77,6 +77,7 @@ def credits_as_json(preview: CreditPreview) -> dict[str, Any]:
                 "subscription_ended": each.has_ended,
                 **({"claim": {"until": each.claim_until}} if each.needs_claim else {}),
                 **({"at_end": "forfeited"} if each.forfeits else {}),
+                **({"payable": format_amount(each.payable)} if each.payable else {}),
                 "held": each.held if preview.knows_holds else None,
             }
             for each in preview.changes
@@ -112,6 +113,7 @@ def _table(changes: Sequence[CreditChange]) -> list[str]:
 def _row(change: CreditChange) -> tuple[str, ...]:
     notes = [f"uptime {change.uptime_percent} %"] if change.uptime_percent else []
     notes += ["on hold"] if change.held else []
+    notes += [f"{format_amount(change.payable)} becomes payable"] if change.payable > 0 else []
     if change.is_expired:
         notes.append(f"expired after {change.claim_until}")
     elif change.needs_claim:
@@ -146,13 +148,20 @@ def _summary(preview: CreditPreview) -> list[str]:
             period = "month or quarter" if preview.expects_quarter else "month"
             line += f"; {_signed(total.expected)} expected when the open {period} closes"
         lines.append(f"{line}.")
+        if total.payable:
+            lines.append(
+                f"warning: {total.currency} {format_amount(total.payable)} becomes payable: credits that "
+                "were unclaimed, expired or written off."
+            )
+        if total.unclaimed_again:
+            lines.append(f"{total.currency} {format_amount(total.unclaimed_again)} needs a claim again.")
     if refunded := preview.refunded:
         lines.append(
             f"Credits of subscriptions that have ended: {len(refunded)}. If Garant issues your invoices, it "
             "issues and emails credit notes for these automatically."
         )
     if preview.revisions and not preview.knows_holds:
-        lines.append("Billing could not be asked which of them its daily limits would put on hold.")
+        lines.append("Billing could not be asked which of them would be put on hold, or become payable.")
     if preview.unrecorded:
         lines.append("This includes events that are published, but not recorded in the journal yet.")
     lines += [f"warning: An event would be rejected: {one_line(reason)}" for reason in preview.rejected]

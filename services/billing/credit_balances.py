@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from datetime import date
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -82,6 +82,13 @@ class LedgerEntry(Struct, frozen=True):
     """Why this revision needs a review, unless somebody has released it."""
 
 
+class _Conditions(NamedTuple):
+    revision: int
+    needs_claim: bool
+    claim_until: date | None
+    forfeits: bool
+
+
 class CreditBalance(Struct, frozen=True):
     """The balance of one credit, in hundredths. Its `number` is that of its first ledger entry, so later
     credits have higher ones."""
@@ -115,6 +122,8 @@ class CreditBalance(Struct, frozen=True):
     """Whether any revision had a total. Only those have conditions."""
     review: ReviewReason | None = None
     """Why its last revision needs a review, unless somebody has released it."""
+    conditions: tuple[_Conditions, ...] = ()
+    """Those of the revisions that had a total, in the order of the revisions."""
 
     @property
     def open(self) -> Amount:
@@ -123,12 +132,19 @@ class CreditBalance(Struct, frozen=True):
 
     @property
     def is_unclaimed(self) -> bool:
-        return self.needs_claim and not self.claimed
+        """Whether it waits for a claim. What was deducted while it needed none stays deducted."""
+        gone = self.used + self.settled + self.written_off
+        return self.needs_claim and not self.claimed and (not gone or self.granted > gone)
+
+    @property
+    def was_automatic(self) -> bool:
+        """Whether any revision needed no claim, so that the credit may have been approved without one."""
+        return not all(one.needs_claim for one in self.conditions)
 
     @property
     def claimable(self) -> Amount:
         """What the customer has to ask for before it is open."""
-        return Amount(self.granted - self.used - self.settled if self.is_unclaimed else 0)
+        return Amount(self.granted - self.used - self.settled - self.written_off if self.is_unclaimed else 0)
 
     def is_late(self, day: date) -> bool:
         """Whether a claim on that local date comes after the last day."""
@@ -204,19 +220,19 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
 
 
 def _add_conditions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
-    """Of the conditions of all revisions, those that are best for the customer count, in whatever order they
-    were booked. So a credit that was approved without a claim never waits for one."""
-    needs_claim, until, forfeits = entry.needs_claim, entry.claim_until, entry.forfeits
-    if before.was_earned:
-        needs_claim, forfeits = needs_claim and before.needs_claim, forfeits and before.forfeits
-        until = max(until, before.claim_until) if until and before.claim_until else None
+    """Of the conditions of the first and the last revision, those that are best for the customer count. So a
+    backdated change of plan takes away nothing that a credit was granted with, and can be undone."""
+    added = _Conditions(entry.revision or 0, entry.needs_claim, entry.claim_until, entry.forfeits)
+    conditions = tuple(sorted((*before.conditions, added), key=lambda one: one.revision))
+    first, last = conditions[0], conditions[-1]
     return replace(
         before,
-        needs_claim=needs_claim,
-        claim_until=until,
+        needs_claim=first.needs_claim and last.needs_claim,
+        claim_until=first.claim_until and last.claim_until and max(first.claim_until, last.claim_until),
         claimed=before.claimed or entry.claimed,
-        forfeits=forfeits,
+        forfeits=first.forfeits and last.forfeits,
         was_earned=True,
+        conditions=conditions,
     )
 
 

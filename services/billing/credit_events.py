@@ -1,7 +1,7 @@
 """Publishes on billing.credits what invoices may deduct, and what became of it.
 
 The events are stored in the transaction that changes the ledger, so none is lost. Another billing system
-needs no more than these events: sla.credits also has credits that a daily limit holds, or that nobody has
+needs no more than these events: sla.credits also has credits that are held, or that nobody has
 claimed.
 """
 
@@ -25,7 +25,8 @@ from shared.time import Instant
 
 
 def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:
-    """Publishes what invoices may deduct of a credit, if that has changed and it waits for nobody.
+    """Publishes what invoices may deduct of a credit, if that has changed and it waits for nobody. Where a
+    credit needs a claim again, that is only what they have deducted already.
 
     A restored database books revisions again that were approved before; those publish nothing. The caller
     holds the lock of the subscription.
@@ -36,21 +37,23 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
 def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
     """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
     queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
-    deductible = [one for one in balances if not (one.held or one.incomplete or one.is_unclaimed)]
+    complete = (one for one in balances if not (one.held or one.incomplete))
+    deductible = [one for one in complete if one.was_automatic or not one.is_unclaimed]
     if not deductible:
         return
     approved, events = _read_approved(connection, {one.subscription for one in deductible}), []
     for balance in deductible:
         earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
-        amount = Amount(balance.granted - sum(one.amount for one in earlier))
-        if amount and all(one.revision < revision for one in earlier):
+        before = sum(one.amount for one in earlier)
+        total = min(before, balance.granted - balance.claimable) if balance.is_unclaimed else balance.granted
+        if total != before and all(one.revision <= revision for one in earlier):
             event = CreditApproved(
                 account=balance.account,
                 subscription=balance.subscription,
                 credit=balance.credit,
                 revision=revision,
-                amount=amount,
-                total=balance.granted,
+                amount=Amount(total - before),
+                total=Amount(total),
                 currency=balance.currency,
                 cause=balance.cause,  # type: ignore[arg-type]
                 period=balance.period,

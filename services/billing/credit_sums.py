@@ -42,30 +42,28 @@ def sum_open(subscription: ColumnElement[str], credit: ColumnElement[str]) -> Sc
 
 
 _condition, _other = credit_conditions.c, ledger_entries.alias("other_entry").c
+_earned = _other.subscription == _entry.subscription, _other.credit == _entry.credit, _other.total != 0
+_is_first, _is_last = (
+    ~select(_other.sequence).where(*_earned, beyond).correlate(ledger_entries).exists()
+    for beyond in (_other.revision < _entry.revision, _other.revision > _entry.revision)
+)
 _to_claim = (
     select(
         *(_entry.subscription, _entry.credit),
         func.min(_entry.currency).label("currency"),
-        func.count().label("revisions"),
         case((func.count(_condition.claim_until) == func.count(), func.max(_condition.claim_until))).label(
             "until"
         ),
     )
     .join_from(credit_conditions, ledger_entries)
     .where(_entry.sequence.in_(select(_condition.entry).where(_condition.needs_claim).correlate(None)))
-    .where(~IS_CLAIMED)
+    .where(~IS_CLAIMED, _is_first | _is_last)
     .group_by(_entry.subscription, _entry.credit)
+    .having(func.count().filter(_is_first) == 1, func.count().filter(_is_last) == 1)
     .subquery()
 )
-_earned = select(func.count()).where(
-    _other.subscription == _to_claim.c.subscription, _other.credit == _to_claim.c.credit, _other.total != 0
-)
 _claimable = sum_open(_to_claim.c.subscription, _to_claim.c.credit)
-UNCLAIMED_CREDITS = (
-    select(_to_claim, _claimable.label("amount"))
-    .where(_to_claim.c.revisions == _earned.scalar_subquery(), _claimable != 0)
-    .subquery("unclaimed")
-)
+UNCLAIMED_CREDITS = select(_to_claim, _claimable.label("amount")).where(_claimable > 0).subquery("unclaimed")
 """The credits of which something is `CreditBalance.claimable`: `subscription`, `credit`, `currency`, that
 `amount`, and `until` when."""
 

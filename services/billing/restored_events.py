@@ -137,7 +137,7 @@ def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
     c, claim = ledger_entries.c, claims.c
     of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
     needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
-    needing = needing.where(*of_revision, credit_conditions.c.needs_claim)
+    needing = needing.where(*of_revision, credit_conditions.c.needs_claim, c.total == event.total)
     accepted = select(claim.sequence).where(
         claim.subscription == event.subscription, claim.credit == event.credit, claim.accepted
     )

@@ -209,7 +209,8 @@ def settle_credit(
         balance = next((one for one in balances if one.credit == credit), None)
         if balance is None:
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")
-        if balance.is_unclaimed:
+        # Another system may have deducted it just before it needed a claim again.
+        if balance.is_unclaimed and not (document is not None and balance.was_automatic):
             raise InvalidRequest(
                 f"{credit} is not claimed; first record the claim with `garant credit claim`"
             )

@@ -8,16 +8,20 @@ from types import SimpleNamespace
 
 import pytest
 
+from cli.audit.billing_credits import compare_billing_credits
+from cli.outages.credit_report import print_credits
 from services.billing import metrics
 from services.billing.app import issue_and_update_gauges
 from services.billing.change_cache import ChangeCache
 from services.billing.claims.record import list_claims
 from services.billing.credit_limits import CreditLimits
+from services.billing.credit_transfers import plan_transfers
 from services.billing.find_credits import find_credits, list_statuses
 from services.billing.limit_preview_api import limit_preview_routes
 from services.sla.audit.credit_holds import mark_held
-from services.sla.audit.credit_preview import CreditChange, CreditPreview
+from services.sla.audit.credit_preview import CreditChange, CreditPreview, preview_partition
 from shared.errors import InvalidRequest, NotFound
+from shared.terms import Claim, CreditTerms, Plan
 from shared.time import DAY
 from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit, lines
 from tests.billing.released_database import upgraded_billing
@@ -26,6 +30,8 @@ from tests.billing.test_connectors import spreadsheet, transfer  # noqa: F401
 from tests.billing.test_credits_only import LOW, approved, program  # noqa: F401
 from tests.commands.helper import garant, garant_json
 from tests.databases import SetClock
+from tests.sla.other_terms import promise, run_november
+from tests.sla.story import changed, granted, lasting
 
 TODAY, OVER = {"until": "2026-01-15"}, {"until": "2025-12-30"}
 
@@ -85,7 +91,9 @@ def test_a_claim_is_no_release_and_only_a_claimed_credit_is_held(billing):
         ({"claim": OVER}, {}, "open"),
     ],
 )
-def test_the_best_conditions_of_any_revision_count(billing, http, first, third, status, order):
+def test_the_best_conditions_of_the_first_and_the_last_revision_count(
+    billing, http, first, third, status, order
+):
     revisions = [
         credit("10.00", **first),
         credit("-10.00", total="0.00", revision=2),
@@ -216,6 +224,104 @@ def test_a_connector_gets_a_quarter_once_it_is_claimed(billing, spreadsheet):  #
     ((text, day),) = ((row["text"], row["service_date"]) for row in spreadsheet.rows())
     assert (text.split()[-3:], day) == (["4.", "Quartal", "2025"], "2025-10-01")
     assert billing.open_amounts() == {"S-1/uptime/2025-Q4": "0.00"}
+
+
+def preview_plan(billing, http, story, plan):
+    """Previews a backdated change of plan, and then makes it."""
+    http.app.include_router(limit_preview_routes(billing.engine, billing.limits, billing.clock))
+    client = SimpleNamespace(post=lambda path, body: http.post(path, json=body).json())
+    event = changed("2026-11-01", plan=plan)
+    preview = mark_held(client, preview_partition(story.projection, [event], story.now))
+    for one in preview.revisions:
+        billing.book(one)
+    return preview
+
+
+@pytest.mark.parametrize(("is_claimed", "payable"), [(False, 100_00), (True, 0)])
+def test_a_preview_shows_what_another_plan_makes_payable(billing, http, capsys, is_claimed, payable):
+    terms = promise(credits=CreditTerms(claim=Claim(5)), plans={"gold": Plan(credits=CreditTerms())})
+    story = run_november(terms, lasting("2026-11-10 00:00", DAY))
+    (earned,) = granted(story.emitted)
+    billing.clock.now = story.now
+    billing.book(earned)
+    if is_claimed:
+        billing.claim(earned.credit)
+    preview = preview_plan(billing, http, story, "gold")
+    assert [(one.difference, one.payable) for one in preview.totals] == [(0, payable)]
+    print_credits(preview)
+    assert ("CHF 100.00 becomes payable" in capsys.readouterr().out) == bool(payable)
+    assert [one.unclaimed_again for one in preview_plan(billing, http, story, None).totals] == [payable]
+    assert billing.open_amounts() == {earned.credit: "100.00" if is_claimed else "0.00"}
+
+
+def drop_the_claim(billing):
+    billing.book(credit("150.00", claim=OVER, at_end="forfeited"))
+    billing.book(credit("0.00", total="150.00", revision=2))
+
+
+UNDONE = credit("0.00", total="150.00", revision=3, claim=OVER, at_end="forfeited")
+
+
+@ON_BOTH
+@pytest.mark.parametrize(
+    ("invoiced_until", "deducted", "status"),
+    [
+        ("2025-11-01", "0.00", "expired"),
+        ("2025-12-01", "100.00", "expired"),
+        ("2026-01-01", "150.00", "deducted"),
+    ],
+)
+def test_undoing_a_plan_restores_the_conditions_of_what_is_not_deducted(
+    billing, http, invoiced_until, deducted, status
+):
+    billing.start(term="month", price="100.00", starts_on="2025-12-01")
+    drop_the_claim(billing)
+    billing.issue(invoiced_until)
+    billing.book(UNDONE)
+    (found,) = http.get("/credits", params={"status": status}).json()
+    assert [found[name] for name in ("status", "used", "open", "forfeits")] == [
+        status,
+        deducted,
+        "0.00",
+        True,
+    ]
+    assert approved(billing)[-1][2] == deducted
+
+
+def test_a_deducted_credit_that_an_undone_plan_lowers_is_taken_back(billing, http):
+    billing.start()
+    drop_the_claim(billing)
+    billing.issue("2025-01-01")
+    billing.book(credit("-50.00", total="100.00", revision=3, claim=OVER))
+    assert [one["open"] for one in http.get("/credits?status=open").json()] == ["-50.00"]
+
+
+@pytest.mark.parametrize("is_claimed", [False, True])
+def test_a_withdrawn_approval_survives_a_restore_and_verifies(billing, is_claimed):
+    billing = Restorable(billing.engine, billing.clock)
+    billing.dump()
+    drop_the_claim(billing)
+    billing.book(UNDONE)
+    if is_claimed:
+        billing.claim(reason="goodwill")
+    billing.restore()
+    assert billing.open_amounts() == {CREDIT: "150.00" if is_claimed else "0.00"}
+    events = [(2, "150.00", "150.00"), (3, "-150.00", "0.00"), (3, "150.00", "150.00")]
+    assert approved(billing) == events[: 2 + is_claimed]
+    nothing_published = SimpleNamespace(read_topic=lambda _: (), archived_at=None)
+    assert compare_billing_credits(nothing_published, billing.engine, 0).differences == []
+
+
+@pytest.mark.parametrize("is_too_late", [False, True])
+def test_another_system_gives_up_a_credit_that_needs_a_claim_again(billing, http, program, is_too_late):  # noqa: F811
+    billing.start()
+    drop_the_claim(billing)
+    plan_transfers(billing.engine, billing.clock)
+    billing.book(UNDONE)
+    if is_too_late:
+        garant("credit", "settle", CREDIT, "150.00", "--key", f"{CREDIT}#2", "--document", "INV-1")
+    program.issue_invoice(date(2026, 1, 1))
+    assert (program.lines, statuses(http)) == ({}, {CREDIT: "deducted" if is_too_late else "expired"})
 
 
 def test_a_preview_holds_what_the_ledger_holds(billing, http):

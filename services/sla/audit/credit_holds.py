@@ -1,5 +1,5 @@
-"""What a preview of credits needs from billing: that it has published its subscriptions, and which credits
-its daily limits would hold."""
+"""What a preview of credits needs from billing: that it has published its subscriptions, which credits it
+would hold, and which would become payable."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from services.sla.audit.credit_preview import CreditPreview
 from shared.api_client import ServiceClient
 from shared.errors import OperatorError
-from shared.money import format_amount
+from shared.money import format_amount, parse_amount
 
 _ROUTE = "/credit-limits/preview"
 _WAIT_S = 30.0
@@ -31,15 +31,26 @@ def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> i
 
 
 def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
-    """Returns the preview with the credits marked that billing would hold today. Where billing cannot be
-    asked, `knows_holds` stays False."""
+    """Returns the preview with the credits marked that billing would hold today, and with what would
+    become payable. Where billing cannot be asked, `knows_holds` stays False."""
     revisions = [
         [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions
     ]
+    conditions = {
+        one.credit: [format_amount(one.after), one.needs_claim, one.forfeits]
+        for one in preview.changes
+        if one.kind in ("changed", "temporary") and one.before
+    }
+    body = {"revisions": revisions} | ({"conditions": conditions} if conditions else {})
     try:
-        held = set(billing.post(_ROUTE, {"revisions": revisions})["held"]) if revisions else set()
+        answer = billing.post(_ROUTE, body) if revisions else {"held": ()}
     except OperatorError:
         return preview
-    # A credit that needs a claim uses up the limits when it is booked, but is held only from its claim on.
-    changes = [replace(one, held=one.credit in held and not one.needs_claim) for one in preview.changes]
+    held, changes = set(answer["held"]), []
+    for one in preview.changes:
+        needs_claim = answer.get("unclaimed", {}).get(one.credit, one.needs_claim)
+        payable = int(parse_amount(answer.get("payable", {}).get(one.credit, "0")))
+        # A credit that needs a claim uses up the limits when it is booked, but is held only once claimed.
+        is_held = (one.credit in held or (one.is_due_to_gaps and one.after > 0)) and not needs_claim
+        changes.append(replace(one, held=is_held, needs_claim=needs_claim, payable=payable))
     return replace(preview, changes=changes, knows_holds=True)

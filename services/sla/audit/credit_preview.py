@@ -28,7 +28,7 @@ from services.sla.projections.uptime import left_out_ms, next_close
 from shared import calendar
 from shared.credit_periods import is_quarter, period_dates
 from shared.events import CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
-from shared.promise_rules import reaches_uptime
+from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
@@ -42,11 +42,12 @@ ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 class CreditChange(Struct, frozen=True):
     """A credit's total `before` and `after` the events, and the `highest` between them (hundredths).
 
-    `month` is like "2026-11"; of a quarter, its last. `is_due_to_gaps`: the period would have met its
-    commitment if its unmeasured time were known to be up. `held`: billing would hold it because of a daily
+    `month` is like "2026-11"; of a quarter, its last. `is_due_to_gaps`: it would be smaller if the unmeasured
+    time of its period had been up. `held`: billing would hold it, for that reason or because of a daily
     limit. `has_ended`: its subscription has, so no invoice will deduct it. `needs_claim`: the customer has to
     ask for it, by the local date `claim_until` if there is one; `is_expired`: it is new, and that date is
-    over. `forfeits`: what is left of it at the subscription's end is written off.
+    over. `forfeits`: what is left of it at the subscription's end is written off. `payable`: how much becomes
+    payable because these conditions change; below zero, how much waits for a claim again.
     """
 
     account: str
@@ -68,11 +69,17 @@ class CreditChange(Struct, frozen=True):
     claim_until: str | None = None
     is_expired: bool = False
     forfeits: bool = False
+    payable: int = 0
 
     @property
     def is_automatic(self) -> bool:
         """Whether the customer gets all of it without asking, also after the subscription's end."""
         return not (self.needs_claim or self.forfeits)
+
+    @property
+    def pays_more(self) -> bool:
+        """Whether the customer gets more without asking, also after the subscription's end."""
+        return self.is_automatic and max(self.difference, self.payable) > 0
 
     @property
     def is_written_off(self) -> bool:
@@ -92,6 +99,9 @@ class CurrencyTotal(Struct):
     held: int = 0
     expected: int = 0
     on_claim: int = 0
+    payable: int = 0
+    """What becomes payable of credits that had to be claimed, or were written off."""
+    unclaimed_again: int = 0
 
 
 class CreditPreview(Struct, frozen=True):
@@ -110,7 +120,7 @@ class CreditPreview(Struct, frozen=True):
     @property
     def credited(self) -> set[str]:
         """The subscriptions that would get more credit, which needs no claim and is not forfeited."""
-        return {one.subscription for one in self.changes if one.difference > 0 and one.is_automatic}
+        return {one.subscription for one in self.changes if one.pays_more}
 
     @property
     def totals(self) -> list[CurrencyTotal]:
@@ -124,6 +134,8 @@ class CreditPreview(Struct, frozen=True):
                 total.difference += change.difference
                 total.held += max(change.difference, 0) if change.held else 0
                 total.on_claim += max(change.difference, 0) if change.needs_claim else 0
+                total.payable += max(change.payable, 0)
+                total.unclaimed_again += max(-change.payable, 0)
         return [totals[currency] for currency in sorted(totals)]
 
     @property
@@ -139,11 +151,7 @@ class CreditPreview(Struct, frozen=True):
     @property
     def refunded(self) -> list[CreditChange]:
         """The credits for which billing issues and emails a credit note."""
-        return [
-            change
-            for change in self.changes
-            if change.has_ended and change.is_automatic and change.difference > 0
-        ]
+        return [change for change in self.changes if change.has_ended and change.pays_more]
 
 
 def preview_credits(
@@ -223,11 +231,12 @@ def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: in
 
 
 def _granted_change(history: History, revisions: Sequence[CreditGranted]) -> CreditChange | None:
-    """What the revisions of one credit amount to; None if it ends where it began and never rose."""
+    """What the revisions of one credit amount to; None if it ends where it began, never rose, and keeps its
+    conditions. A revision without an amount is one that changes these."""
     last = revisions[-1]
     before, highest = revisions[0].total - revisions[0].amount, max(each.total for each in revisions)
     kind: ChangeKind = "new" if not before else "changed" if last.total else "withdrawn"
-    if before == last.total:
+    if before == last.total and not (before and any(each.amount == 0 for each in revisions)):
         if highest <= before:
             return None
         kind = "temporary"
@@ -243,9 +252,9 @@ def _change(
     if (dates := period_dates(credit.period)) is not None:
         figures, uptime = period_figures(view, credit.period), view.terms_of(dates[0]).terms.uptime
         percent = figures.uptime_percent
-        if figures.met is False and uptime is not None:
+        if (basis := read_basis(credit)) is not None:
             measurable_ms = figures.window_ms - left_out_ms(figures.excluded_ms, uptime)
-            is_due_to_gaps = reaches_uptime(measurable_ms, figures.down_ms, uptime.target_percent)
+            is_due_to_gaps = not basis.is_earned_by(figures.down_ms, measurable_ms)
     amounts = before, int(credit.total), int(highest)
     change = CreditChange(
         *ids, credit.cause, credit.period, month, credit.currency, *amounts, kind, percent, is_due_to_gaps
