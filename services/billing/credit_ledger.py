@@ -278,7 +278,7 @@ def _book(
             currency, account = credit.currency, (credit.currency, credit.account)
             granted = GrantedToday(to_accounts.get(account, Amount(0)), to_all[currency])
             held_amount = Amount(sum(entry.amount for entry in of_credit if entry.held))
-            check = check_limits(credit.amount, held_amount, granted, limits)
+            check = check_limits(credit.amount, held_amount, granted, limits.for_currency(currency))
             is_held = check.hold_reason is not None
             to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
             records.update(dict.fromkeys(keys, content))

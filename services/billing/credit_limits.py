@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Literal
 
+from babel.numbers import is_currency
 from msgspec import Struct
 
 from shared.money import Amount, parse_amount
@@ -20,6 +21,13 @@ HoldReason = Literal["account-day", "day", "held-credit"]
 - held-credit: an earlier revision of the same credit is held.
 """
 NO_LIMIT = "none"
+_SMALL_UNITS = {
+    10: "CZK EGP MXN NOK PHP RUB SEK THB TRY TWD UAH ZAR",
+    100: "CLP HUF INR ISK JPY KES KZT PKR RSD XAF XOF",
+    1_000: "ARS COP KRW NGN",
+    10_000: "IDR VND",
+}
+"""Currencies of which a euro buys at least so many units. These are orders of magnitude, not rates."""
 
 
 class CreditLimits(Struct, frozen=True):
@@ -29,6 +37,16 @@ class CreditLimits(Struct, frozen=True):
     per_account: Amount | None
     all_accounts: Amount | None
     zone: str
+    per_account_in: dict[str, Amount | None] = {}
+    all_accounts_in: dict[str, Amount | None] = {}
+    """The same two for the currencies that have limits of their own."""
+
+    def for_currency(self, currency: str) -> CreditLimits:
+        return CreditLimits(
+            self.per_account_in.get(currency, self.per_account),
+            self.all_accounts_in.get(currency, self.all_accounts),
+            self.zone,
+        )
 
 
 class GrantedToday(Struct, frozen=True):
@@ -69,6 +87,25 @@ def check_limits(
     if amount > 0 and limits.all_accounts is not None and after.all_accounts > limits.all_accounts:
         return LimitCheck("day", limits.all_accounts, granted)
     return LimitCheck(None, None, after)
+
+
+def parse_limits(text: str, default: Amount) -> tuple[Amount | None, dict[str, Amount | None]]:
+    """Parses a setting like "5000 JPY=800000" into the general limit and those by currency. Without a general
+    limit, `default` applies, multiplied for currencies with a small unit. Raises ValueError."""
+    parts, named = text.split(), dict[str, Amount | None]()
+    general = parts.pop(0) if parts and "=" not in parts[0] else None
+    for part in parts:
+        currency, _, limit = part.partition("=")
+        if not is_currency(currency) or currency in named:
+            raise ValueError(
+                f"{text!r} is not a limit; write the general amount first, and then each currency once, "
+                'like "10000.00 JPY=1500000 USD=none"'
+            )
+        named[currency] = parse_limit(limit)
+    if general is not None:
+        return parse_limit(general), named
+    scaled = {one: Amount(default * times) for times, codes in _SMALL_UNITS.items() for one in codes.split()}
+    return default, {**scaled, **named}
 
 
 def parse_limit(text: str) -> Amount | None:

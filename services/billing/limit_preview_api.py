@@ -119,7 +119,7 @@ def _find_held(
         granted = GrantedToday(
             to_account.get((account, currency), Amount(0)), to_all.get(currency, Amount(0))
         )
-        result = check_limits(amount, Amount(on_hold.get(credit, 0)), granted, limits)
+        result = check_limits(amount, Amount(on_hold.get(credit, 0)), granted, limits.for_currency(currency))
         to_account[account, currency], to_all[currency] = result.granted.account, result.granted.all_accounts
         if result.hold_reason is not None:
             on_hold[credit] = on_hold.get(credit, 0) + amount

@@ -8,8 +8,9 @@ from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
 from services.billing.connectors import InvoicedBy
-from services.billing.credit_limits import CreditLimits, parse_limit
+from services.billing.credit_limits import CreditLimits, parse_limits
 from services.billing.parties import InvoicingRules
+from shared.money import Amount, parse_amount
 from shared.settings import ServiceSettings, ZoneName
 from shared.tokens import Token
 
@@ -46,14 +47,14 @@ class BillingSettings(ServiceSettings):
     """Whether invoices and credit notes are issued without being asked for."""
     credit_limit_per_account_day: str = "10000.00"
     """What an account may be granted on a day without approval; "none" is no limit, and "0" holds every
-    credit."""
+    credit. Currencies may have their own: see `parse_limits`."""
     credit_limit_per_day: str = "100000.00"
     """The same for all accounts together."""
 
     @field_validator("credit_limit_per_account_day", "credit_limit_per_day")
     @classmethod
     def _check_limit(cls, text: str) -> str:
-        parse_limit(text)
+        parse_limits(text, Amount(0))
         return text
 
     @property
@@ -79,9 +80,13 @@ class BillingSettings(ServiceSettings):
 
     @property
     def limits(self) -> CreditLimits:
-        return CreditLimits(
-            parse_limit(self.credit_limit_per_account_day), parse_limit(self.credit_limit_per_day), self.zone
-        )
+        per_account, per_account_in = self._read_limits("credit_limit_per_account_day")
+        all_accounts, all_accounts_in = self._read_limits("credit_limit_per_day")
+        return CreditLimits(per_account, all_accounts, self.zone, per_account_in, all_accounts_in)
+
+    def _read_limits(self, name: str) -> tuple[Amount | None, dict[str, Amount | None]]:
+        text = getattr(self, name) if name in self.model_fields_set else ""
+        return parse_limits(text, parse_amount(BillingSettings.model_fields[name].default))
 
 
 TOKEN = Token("billing", "GARANT_BILLING_TOKEN")

@@ -21,6 +21,7 @@ from services.billing.credit_limits import (
     parse_limit,
 )
 from services.billing.invoices import list_invoices, read_invoice
+from services.billing.limit_preview_api import limit_preview_routes
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE
 from shared.database import open_engine, write_transaction
@@ -331,3 +332,29 @@ def test_a_wrong_limit_is_refused_with_an_example(setting: str) -> None:
 def test_by_default_a_month_of_downtime_is_within_the_limit_for_an_account_that_pays_120_000_a_year() -> None:
     a_month = Amount(12_000_000 * 30 // 365)
     assert check_limits(a_month, Amount(0), GrantedToday(), DEFAULT_LIMITS).hold_reason is None
+
+
+@pytest.mark.parametrize(
+    ("setting", "held"),
+    [
+        (None, {"CHF": "10000.00"}),
+        ("10000.00", {"CHF": "10000.00", "JPY": "10000.00"}),
+        ("CHF=none", {}),
+        ("JPY=15000", {"CHF": "10000.00", "JPY": "15000.00"}),
+        ("500 JPY=20000", {"CHF": "500.00"}),
+    ],
+)
+def test_each_currency_has_its_own_limit(billing, http, setting, held):
+    billing.limits = BillingSettings(**{"credit_limit_per_account_day": setting} if setting else {}).limits
+    http.app.include_router(limit_preview_routes(billing.engine, billing.limits, billing.clock))
+    revisions = [["A-1", currency, currency, "20000.00"] for currency in ("CHF", "JPY")]
+    assert http.post("/credit-limits/preview", json={"revisions": revisions}).json()["held"] == list(held)
+    for currency in ("CHF", "JPY"):
+        billing.book(credit("20000.00", subscription=currency, currency=currency))
+    assert {one["currency"]: one["limit"] for one in http.get("/held").json()} == held
+
+
+@pytest.mark.parametrize("setting", ["JPY=1,000", "JPY=1 000", "10 000", "YEN=5", "JPY=1 JPY=2", "JPY 5"])
+def test_limits_by_currency_are_not_guessed(setting):
+    with pytest.raises(ValueError, match="is not a limit; write"):
+        BillingSettings(credit_limit_per_day=setting)
