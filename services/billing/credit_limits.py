@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from typing import Literal
 
-from babel.numbers import is_currency
 from msgspec import Struct
 
 from shared.money import Amount, parse_amount
@@ -89,14 +88,14 @@ def check_limits(
     return LimitCheck(None, None, after)
 
 
-def parse_limits(text: str, default: Amount) -> tuple[Amount | None, dict[str, Amount | None]]:
+def parse_limits(text: str | None, default: Amount) -> tuple[Amount | None, dict[str, Amount | None]]:
     """Parses a setting like "5000 JPY=800000" into the general limit and those by currency. Without a general
     limit, `default` applies, multiplied for currencies with a small unit. Raises ValueError."""
-    parts, named = text.split(), dict[str, Amount | None]()
+    parts, named = [] if text is None else text.split() or [text], dict[str, Amount | None]()
     general = parts.pop(0) if parts and "=" not in parts[0] else None
     for part in parts:
         currency, _, limit = part.partition("=")
-        if not is_currency(currency) or currency in named:
+        if not limit or currency in named:
             raise ValueError(
                 f"{text!r} is not a limit; write the general amount first, and then each currency once, "
                 'like "10000.00 JPY=1500000 USD=none"'

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from babel.numbers import is_currency
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
@@ -54,7 +55,9 @@ class BillingSettings(ServiceSettings):
     @field_validator("credit_limit_per_account_day", "credit_limit_per_day")
     @classmethod
     def _check_limit(cls, text: str) -> str:
-        parse_limits(text, Amount(0))
+        for currency in parse_limits(text, Amount(0))[1]:
+            if not is_currency(currency):
+                raise ValueError(f"{currency!r} is not a currency; write its ISO code, like JPY")
         return text
 
     @property
@@ -85,7 +88,7 @@ class BillingSettings(ServiceSettings):
         return CreditLimits(per_account, all_accounts, self.zone, per_account_in, all_accounts_in)
 
     def _read_limits(self, name: str) -> tuple[Amount | None, dict[str, Amount | None]]:
-        text = getattr(self, name) if name in self.model_fields_set else ""
+        text = getattr(self, name) if name in self.model_fields_set else None
         return parse_limits(text, parse_amount(BillingSettings.model_fields[name].default))
 
 

@@ -356,5 +356,5 @@ def test_each_currency_has_its_own_limit(billing, http, setting, held):
 
 @pytest.mark.parametrize("setting", ["JPY=1,000", "JPY=1 000", "10 000", "YEN=5", "JPY=1 JPY=2", "JPY 5"])
 def test_limits_by_currency_are_not_guessed(setting):
-    with pytest.raises(ValueError, match="is not a limit; write"):
+    with pytest.raises(SettingsInvalid, match=r"is not a (limit|currency); write"):
         BillingSettings(credit_limit_per_day=setting)
