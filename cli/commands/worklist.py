@@ -49,7 +49,7 @@ def _what_needs_attention(worklist: dict[str, Any]) -> list[str]:
         worked = format_minutes(one["minutes"])
         lines.append(f"! {worked} on {one['ticket']} do not count until the ticket is classified")
     for one in worklist["emails"]:
-        lines.append(f"! email {one['id']} is {one['state']}: {one_line(one['reason'])}")
+        lines.append(f"! email {one['id']} is {one['state']}: {one_line(one['reason'] or 'not sent yet')}")
     if worklist["without_deadline"]:
         oldest = _distance(worklist["without_deadline_since"], now)
         lines.append(

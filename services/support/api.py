@@ -72,7 +72,7 @@ def build_api(
         message_routes(engine, settings, clock),
         quarantine_routes(engine, settings, clock),
         backlog_routes(engine, settings),
-        outbox_routes(engine, clock),
+        outbox_routes(engine, clock, settings.sending_limits().per_day),
         notification_routes(engine, settings, clock),  # before /contacts/{contact}
         statement_routes(engine, settings, clock),
         contact_routes(engine, clock),

@@ -10,6 +10,7 @@ from sqlalchemy import ColumnElement, Connection, Engine, func, select
 
 from services.support import metrics
 from services.support.email.outbox import DeliveryState
+from services.support.email.sending_limits import BULK, NO_LIMITS, SendingLimits
 from services.support.inbox.severity import SEVERITIES
 from services.support.notifications.pending_notifications import PENDING
 from services.support.rejections.rejection import RejectionKind
@@ -26,10 +27,10 @@ from shared.database import read_transaction
 from shared.time import Instant, seconds_since
 
 
-def update_gauges(engine: Engine, now: Instant) -> None:
+def update_gauges(engine: Engine, now: Instant, limits: SendingLimits = NO_LIMITS) -> None:
     """Set the gauges to what holds at `now`."""
     with read_transaction(engine) as connection:
-        _count_emails(connection, now)
+        _count_emails(connection, now, limits)
         _count_tickets(connection)
         _count_quotas(connection, now)
         is_open = rejections.c.resolved_at.is_(None)
@@ -39,7 +40,7 @@ def update_gauges(engine: Engine, now: Instant) -> None:
         metrics.OLDEST_UNPUBLISHED.set(seconds_since(oldest, now))
 
 
-def _count_emails(connection: Connection, now: Instant) -> None:
+def _count_emails(connection: Connection, now: Instant, limits: SendingLimits) -> None:
     quarantined, since = connection.execute(
         select(func.count(), func.min(messages.c.ingested_at)).where(messages.c.state == "quarantined")
     ).one()
@@ -47,9 +48,10 @@ def _count_emails(connection: Connection, now: Instant) -> None:
     metrics.QUARANTINE_OLDEST.set(seconds_since(since, now))
     c = outgoing_emails.c
     _count_rows(connection, metrics.EMAILS, c.state, get_args(DeliveryState))
-    waiting_since = connection.execute(
-        select(func.min(c.created_at)).where(c.state == "waiting")
-    ).scalar_one()
+    oldest = select(func.min(c.created_at)).where(c.state == "waiting")
+    if limits != NO_LIMITS:  # bulk email that only waits for its turn must wake nobody
+        oldest = oldest.where(c.purpose.not_in(BULK) | c.reason.is_not(None))
+    waiting_since = connection.execute(oldest).scalar_one()
     metrics.OLDEST_OUTGOING.set(seconds_since(waiting_since, now))
     _count_rows(connection, metrics.PENDING_NOTIFICATIONS, notifications.c.state, PENDING)
 

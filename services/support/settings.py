@@ -11,8 +11,9 @@ from pydantic_settings import NoDecode, SettingsConfigDict
 
 from services.support.email.delivery import DeliveryOptions
 from services.support.email.imap_folder import Mailbox, Tls
-from services.support.email.mail_providers import PROVIDERS, find_relay_provider
+from services.support.email.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
 from services.support.email.oauth_grant import Login, access_tokens, login_kind
+from services.support.email.sending_limits import SendingLimits
 from services.support.email.smtp_client import SmtpRelay
 from shared.alerts.kinds import parse_kinds
 from shared.email_address import InvalidAddress, domain_of, normalize_address
@@ -155,6 +156,9 @@ class SupportSettings(ServiceSettings):
     smtp_password: SecretStr = SecretStr("")
     smtp_tls: Tls = "auto"
     smtp_ca_file: Path | None = None
+    smtp_daily_limit: int | None = Field(default=None, ge=0)
+    """How many emails the relay takes in 24 hours; bulk email waits before it uses them up. 0: no limit.
+    Empty: the limit of Microsoft's or Google's relay, and none for any other."""
     max_attachment_bytes: int = Field(default=10_000_000, ge=0, le=25_000_000)
     """How large the files in an answer may be in all. On their way they grow by a third: the relay and
     customers' mail servers have to accept that."""
@@ -265,12 +269,22 @@ class SupportSettings(ServiceSettings):
             tokens=access_tokens(self, self.smtp_login(), self.smtp_user),
         )
 
+    def sending_limits(self) -> SendingLimits:
+        """How many emails the relay takes."""
+        provider, per_day = find_relay_provider(self.smtp_host), self.smtp_daily_limit
+        if provider is None or per_day == 0:
+            return SendingLimits(per_day or 0)
+        is_free = self.smtp_user.lower().endswith(("@gmail.com", "@googlemail.com"))
+        return SendingLimits(
+            per_day or (FREE_GMAIL_PER_DAY if is_free else provider.per_day), provider.per_minute
+        )
+
     def delivery(self) -> DeliveryOptions:
         """How emails go out: each with a return address of its own, if bounces reach us."""
         provider = find_relay_provider(self.smtp_host)
         if provider is None and self.smtp_login() not in (None, "password"):
             provider = PROVIDERS.get(self.mail_provider)
-        options = DeliveryOptions(self.address)
+        options = DeliveryOptions(self.address, limits=self.sending_limits())
         if provider is not None:
             options = replace(options, connections=provider.connections)
         if not self.receives_email():

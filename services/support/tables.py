@@ -397,7 +397,8 @@ outgoing_emails = Table(
     CheckConstraint(
         "state IN ('waiting', 'accepted', 'refused', 'bounced', 'cancelled')", name="known_email_state"
     ),
-    Index("outgoing_emails_due", "state", "next_attempt_at"),
+    Index("outgoing_emails_due", "state", "purpose", "next_attempt_at", "id"),
+    Index("outgoing_emails_sent", "sent_at", "purpose"),
     Index("outgoing_emails_by_recipient", "recipient", "created_at"),
 )
 """Every email that we send. `data` is the whole email as it goes to our mail relay. `deferred_at` is when the

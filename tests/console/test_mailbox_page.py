@@ -7,16 +7,35 @@ from click.testing import CliRunner
 from sqlalchemy import insert
 
 from cli.commands.email import app
+from cli.local.ports import HOST, free_port
 from services.support.backlog.choose_emails import mailbox_name
 from services.support.backlog.tables import mailbox_backlog
+from services.support.email.outbox import queue_email
 from services.support.settings import SupportSettings
 from shared.database import write_transaction
-from shared.time import parse_instant
+from shared.time import MINUTE, parse_instant
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock
-from tests.support.helper import TOKEN, serve_api, support_database
+from tests.support.helper import (
+    TOKEN,
+    add_customers,
+    api_client,
+    open_ticket,
+    serve_api,
+    set_deadline,
+    support_database,
+)
+from tests.support.outgoing_emails import outgoing_email
 
 SETTINGS = {"address": "help@vendor.example", "mail_provider": "microsoft", "oauth_client_id": "c"}
+
+
+def use_support_alone(environment, url):
+    environment.setenv("GARANT_SUPPORT_URL", url)
+    environment.setenv("GARANT_SUPPORT_TOKEN", TOKEN)
+    for other in ("SLA", "BILLING", "STATUS"):
+        environment.setenv(f"GARANT_{other}_URL", f"http://{HOST}:{free_port()}")
+        environment.setenv(f"GARANT_{other}_TOKEN", TOKEN)
 
 
 @pytest.fixture
@@ -30,10 +49,7 @@ def support(tmp_path, clean_environment):
             connection.execute(
                 insert(mailbox_backlog), [email | {"uid": n, "state": one} for n, one in states]
             )
-        clean_environment.setenv("GARANT_SUPPORT_URL", url)
-        clean_environment.setenv("GARANT_SUPPORT_TOKEN", TOKEN)
-        for other in ("SLA", "BILLING", "STATUS"):
-            clean_environment.setenv(f"GARANT_{other}_URL", f"{url}/none")
+        use_support_alone(clean_environment, url)
         yield url
 
 
@@ -54,3 +70,27 @@ def test_the_page_names_provider_and_login_and_a_command_that_works(support, tmp
         ["answered", "1"],
         ["read", "2"],
     ]
+
+
+def test_staff_see_a_stuck_reply_and_emails_over_the_budget(tmp_path, clean_environment):
+    settings, clock = SupportSettings(**SETTINGS, smtp_daily_limit=4), SetClock()
+    with support_database("sqlite", tmp_path) as engine, serve_api(engine, clock, settings) as url:
+        use_support_alone(clean_environment, url)
+        add_customers(engine, clock)
+        with api_client(url) as http:
+            ticket = open_ticket(http, contact="C-1")
+            http.post(f"/tickets/{ticket}/response", json={"text": "We are on it."}).raise_for_status()
+        set_deadline(engine, ticket, None, None, response="met")
+        with write_transaction(engine) as connection:
+            for name in "abcde":
+                queue_email(connection, name, "status-change", outgoing_email(name))
+        browser = new_console(tmp_path, clock)
+        sign_in(browser)
+        stuck = "Reply to anna@demo.example hasn’t been sent yet"
+        assert stuck not in browser.get("/today").text
+        clock.now += 5 * MINUTE
+        today = browser.get("/today").text
+        assert stuck in today
+        assert "daily sending limit: 2" in today
+        assert "Waiting now: 2." in browser.get("/system/mailbox").text
+        assert "Reply not delivered yet" in browser.get(f"/tickets/{ticket}").text

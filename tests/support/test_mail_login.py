@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from cli.local.ports import free_port
 from services.support.email.delivery import DeliveryOptions
 from services.support.email.diagnose_mail import diagnose
+from services.support.email.sending_limits import SendingLimits
 from services.support.email.smtp_client import Accepted, Deferred, SmtpConnection
 from services.support.settings import SupportSettings
 from shared.settings import SettingsInvalid
@@ -142,7 +143,9 @@ def test_a_preset_fills_in_what_is_not_set():
     assert (box.host, box.port, box.user) == ("outlook.office365.com", 993, OUR_ADDRESS)
     assert (relay.host, relay.port, relay.user) == ("smtp.office365.com", 587, OUR_ADDRESS)
     assert relay.tokens.grant.token_url.split("/")[2:4] == ["login.microsoftonline.com", "t-1"]
-    assert settings.delivery() == DeliveryOptions(OUR_ADDRESS, connections=3)
+    assert settings.delivery() == DeliveryOptions(
+        OUR_ADDRESS, connections=3, limits=SendingLimits(10_000, 30)
+    )
     assert "SMTP.Send " in SupportSettings(**MICROSOFT, oauth_refresh_token=ANNA).relay().tokens.grant.scope
     assert SupportSettings(**MICROSOFT, smtp_tls="implicit").smtp_port == 465
     assert SupportSettings(**MICROSOFT, smtp_host="").relay() is None

@@ -33,6 +33,8 @@ SCREEN = Screen("today", position=0, shortcut="d")
 _SHOWN_MOST = 30
 """How many tasks of a kind are listed; the others are behind a link."""
 _REJECTIONS_MOST = 10
+_STUCK_MOST = 10
+"""Only the oldest stuck replies are listed, so that they leave room for targets that are down."""
 
 
 @SCREEN.get()
@@ -81,6 +83,9 @@ def show(request: StaffRequest) -> Response:
     troubles = [
         *_open_incidents(request, found["incidents"] or ()),
         *_services_not_well(request, found["health"]),
+        *_undelivered(
+            request, [email for email in undelivered if email["state"] == "waiting"][-_STUCK_MOST:]
+        ),
     ]
     down, down_count = found["targets"] or ((), 0)
     down = down[: max(_SHOWN_MOST - len(urgent) - len(troubles), 0)]  # a wide outage must not hide the rest
@@ -105,7 +110,8 @@ def show(request: StaffRequest) -> Response:
             *_held_credits(request, held),
             *_transfer_problems(request, transfers),
             *_final_invoices(request, finals),
-            *_undelivered(request, undelivered),
+            *_undelivered(request, [email for email in undelivered if email["state"] != "waiting"]),
+            *_emails_over_budget(request, found["setup"] or {}),
             *_emails(request, found["emails"] or ()),
         ],
     }
@@ -260,13 +266,22 @@ def _final_invoices(request: StaffRequest, drafts: Sequence[dict[str, Any]]) -> 
 
 def _undelivered(request: StaffRequest, emails: Sequence[dict[str, Any]]) -> Iterator[Task]:
     for email in emails:
+        is_stuck = email["state"] == "waiting"
         yield Task(
             "email",
-            request.locale.text("email_undelivered", recipient=email["recipient"] or "?"),
+            request.locale.text(
+                "reply_stuck" if is_stuck else "email_undelivered", recipient=email["recipient"] or "?"
+            ),
             f"/tickets/emails/sent/{quote_path(email['id'])}",
             request.customers.name(email["account"]),
             parse_instant(email["bounced_at"] or email["created_at"]),
+            "down" if is_stuck else "",
         )
+
+
+def _emails_over_budget(request: StaffRequest, setup: dict[str, Any]) -> Iterator[Task]:
+    if count := setup.get("over_budget"):
+        yield Task("email", request.locale.text("emails_over_budget", n=count), "/system/mailbox")
 
 
 def _emails(request: StaffRequest, emails: Sequence[dict[str, Any]]) -> Iterator[Task]:

@@ -10,13 +10,14 @@ from sqlalchemy import Engine
 from services.support.api_fields import ID
 from services.support.email import outbox
 from services.support.email.attachments import download_attachment
+from services.support.email.sending_limits import BULK_ORDER, SendingLimits, fit_into_budget
 from shared.database import Clock, read_transaction, write_transaction
 
 EmailId = Annotated[str, Path(max_length=300, pattern=r"^[!-~]+$")]
 
 
-def outbox_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
+def outbox_routes(engine: Engine, clock: Clock, daily_limit: int = 0) -> APIRouter:
+    """The routes. `daily_limit` is the relay's; 0: it has none."""
     routes = APIRouter(tags=["outbox"])
 
     def read_email(email: str) -> outbox.EmailWithText:
@@ -31,7 +32,13 @@ def outbox_routes(engine: Engine, clock: Clock) -> APIRouter:
     ) -> list[outbox.ListedEmail]:
         """Emails that we send, the newest first; those that match everything given."""
         with read_transaction(engine) as connection:
-            return outbox.list_emails(connection, state and [state], account, limit)
+            emails = outbox.list_emails(connection, state and [state], account, limit)
+            limits = SendingLimits(daily_limit)
+            used_up = [one for one in BULK_ORDER if not fit_into_budget(connection, limits, clock(), one, 1)]
+        for email in emails:
+            if email.state == "waiting" and any(email.purpose in purposes for purposes in used_up):
+                email.reason = email.reason or "over the daily budget; see GARANT_SUPPORT_SMTP_DAILY_LIMIT"
+        return emails
 
     @routes.get("/outbox/{email:path}/attachments/{number}", response_class=Response)
     def download(email: EmailId, number: Annotated[int, Path(ge=1, le=1_000)]) -> Response:

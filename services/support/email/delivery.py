@@ -18,6 +18,7 @@ from sqlalchemy import Connection, Engine, update
 
 from services.support.email.outbox import DueEmail, record_result, select_due_emails
 from services.support.email.refresh_tokens import keep_refresh_token
+from services.support.email.sending_limits import NO_LIMITS, SendingLimits
 from services.support.email.smtp_client import (
     Accepted,
     Deferred,
@@ -58,6 +59,7 @@ class DeliveryOptions(Struct, frozen=True):
     own_return_address: str = ""
     poll_s: float = 1.0
     connections: int = 4
+    limits: SendingLimits = NO_LIMITS
 
 
 async def deliver_emails(
@@ -116,7 +118,10 @@ async def _deliver(
             limit = len(idle)
         if limit:
             in_progress = [email for email, _ in sending.values()]
-            for email in await leader.run(select_due_emails, clock(), limit, in_progress):
+            # One connection stays free of bulk email, which a relay may take minutes to accept.
+            bulk_limit = max(1, len(connections) - 1) - len(sending)
+            due = await leader.run(select_due_emails, clock(), limit, in_progress, options.limits, bulk_limit)
+            for email in due:
                 connection = idle.pop()
                 sending[asyncio.create_task(_send(connection, email, options))] = (email.id, connection)
         progress()

@@ -7,7 +7,8 @@ from msgspec import Struct
 
 class MailProvider(Struct, frozen=True):
     """`token_url` may have `{tenant}` in it. `scope` is asked for by an application that logs in as itself,
-    `refresh_scope` with a refresh token. `connections`: how many emails the relay takes at once."""
+    `refresh_scope` with a refresh token. `connections`: how many emails the relay takes at once, and
+    `per_day` and `per_minute` how many from one mailbox; 0: it names no limit."""
 
     imap_host: str
     smtp_host: str
@@ -15,7 +16,11 @@ class MailProvider(Struct, frozen=True):
     scope: str
     refresh_scope: str
     connections: int
+    per_day: int = 0
+    per_minute: int = 0
 
+
+FREE_GMAIL_PER_DAY = 500
 
 PROVIDERS = {
     "microsoft": MailProvider(
@@ -26,6 +31,8 @@ PROVIDERS = {
         "https://outlook.office.com/IMAP.AccessAsUser.All "
         "https://outlook.office.com/SMTP.Send offline_access",
         connections=3,
+        per_day=10_000,
+        per_minute=30,
     ),
     "google": MailProvider(
         "imap.gmail.com",
@@ -34,6 +41,7 @@ PROVIDERS = {
         "https://mail.google.com/",
         "",
         connections=4,
+        per_day=2_000,
     ),
 }
 

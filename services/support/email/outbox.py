@@ -6,7 +6,7 @@ the return address that each email has for itself (VERP): only its recipient's m
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any, Literal
 
 from msgspec import Struct
@@ -18,6 +18,13 @@ from services.support.email.attachments import Attachment, list_attachments
 from services.support.email.bounces import Bounce, new_return_token
 from services.support.email.compose_email import Email, compose_email
 from services.support.email.parse_email import parse_email
+from services.support.email.sending_limits import (
+    BULK,
+    BULK_ORDER,
+    NO_LIMITS,
+    SendingLimits,
+    fit_into_budget,
+)
 from services.support.email.smtp_client import Accepted, Deferred, Refused, SmtpResult
 from services.support.sign_in.secret_values import PURPOSE as SIGN_IN
 from services.support.sign_in.secret_values import hide_link_secrets
@@ -40,7 +47,7 @@ GIVE_UP_MS = 5 * 24 * HOUR
 """An email that the relay does not accept for so long counts as refused."""
 
 _HEAD_START_MS = {SIGN_IN: 24 * HOUR, "alert": 24 * HOUR}
-"""By purpose. These are needed in an outage, when emails to all the page's subscribers are in the queue."""
+"""By purpose. These are needed in an outage, when many acknowledgements may be in the queue."""
 
 
 class ListedEmail(BaseModel):
@@ -142,17 +149,42 @@ def with_text(row: Row[Any]) -> EmailWithText:
 
 
 def select_due_emails(
-    connection: Connection, now: Instant, limit: int, in_progress: Collection[str]
+    connection: Connection,
+    now: Instant,
+    limit: int,
+    in_progress: Collection[str],
+    limits: SendingLimits = NO_LIMITS,
+    bulk_limit: int | None = None,
 ) -> list[DueEmail]:
-    """The next emails to give to the relay, without those that are `in_progress`."""
-    rows = connection.execute(
-        select(*(_columns[name] for name in DueEmail.__struct_fields__))
-        .where(_columns.state == "waiting", _columns.next_attempt_at <= now)
-        .where(_columns.id.not_in(in_progress))
-        .order_by(_columns.next_attempt_at, _columns.id)
+    """The next emails to give to the relay, without those that are `in_progress`. Bulk emails come last: as
+    far as `limits` allow, and only until `bulk_limit` emails are chosen in all."""
+    due = sorted(_find_first_of_each_purpose(connection, now, limit, in_progress))
+    chosen = [row.id for row in due if row.purpose not in BULK][:limit]
+    most = limit if bulk_limit is None else min(limit, bulk_limit)
+    for purposes in BULK_ORDER:
+        ids = [row.id for row in due if row.purpose in purposes][: max(0, most - len(chosen))]
+        chosen += ids[: fit_into_budget(connection, limits, now, purposes, len(ids), [*in_progress, *chosen])]
+    query = select(_columns.state, *(_columns[name] for name in DueEmail.__struct_fields__))
+    rows = connection.execute(query.where(_columns.id.in_(chosen)))
+    emails = [DueEmail(*row[1:]) for row in rows if row.state == "waiting"]  # not if it was erased meanwhile
+    return sorted(emails, key=lambda email: chosen.index(email.id))
+
+
+def _find_first_of_each_purpose(
+    connection: Connection, now: Instant, limit: int, in_progress: Collection[str]
+) -> Iterator[Row[Any]]:
+    """Time, id and purpose of the first due emails of each purpose. It steps through the index from one
+    purpose to the next, so that a long queue takes no longer than a short one."""
+    due = (
+        select(_columns.next_attempt_at, _columns.id, _columns.purpose)
+        .where(_columns.state == "waiting", _columns.next_attempt_at <= now, _columns.id.not_in(in_progress))
+        .order_by(_columns.purpose, _columns.next_attempt_at, _columns.id)
         .limit(limit)
     )
-    return [DueEmail(**row._mapping) for row in rows]
+    purpose = ""
+    while rows := connection.execute(due.where(_columns.purpose > purpose)).all():
+        purpose = rows[0].purpose
+        yield from (row for row in rows if row.purpose == purpose)
 
 
 def record_result(connection: Connection, email: DueEmail, result: SmtpResult, now: Instant) -> None:

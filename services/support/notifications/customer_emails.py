@@ -27,7 +27,7 @@ from shared.money import format_amount
 log = structlog.get_logger()
 
 MOST_WAITING = 50
-"""The outbox is a queue: a warning about a deadline must not wait behind a month's statements."""
+"""News of an outage must not wait behind a month's statements."""
 _BUSY = QueuedEmails(queued=0, is_busy=True)
 
 

@@ -10,6 +10,7 @@ from sqlalchemy import BigInteger, Column, Engine, String, Table, select
 
 from services.support.accepted_terms import accepted_terms
 from services.support.email.oauth_grant import Login
+from services.support.email.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.settings import SupportSettings
 from services.support.tables import metadata
 from shared.author import author_column
@@ -41,6 +42,12 @@ class SetupResponse(BaseModel):
     terms_zone: str | None = Field(
         default=None, description="The time zone of the terms; null until there are any"
     )
+    daily_limit: int = Field(
+        default=0, description="How many emails the relay takes in 24 hours; 0: no limit"
+    )
+    over_budget: int = Field(
+        default=0, description="How many emails to customers and subscribers wait because of that limit"
+    )
 
 
 def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
@@ -53,6 +60,8 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
         with read_transaction(engine) as connection:
             skipped = sorted(connection.execute(select(skipped_steps.c.step)).scalars())
             terms = accepted_terms(connection)
+            daily_limit = settings.sending_limits().per_day
+            over_budget = count_over_budget(connection, daily_limit, clock(), TO_CUSTOMERS + TO_SUBSCRIBERS)
         return SetupResponse(
             address=None if domain_of(settings.address) == DEMO_MAIL_DOMAIN else settings.address,
             sends=bool(settings.smtp_host),
@@ -64,6 +73,8 @@ def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> API
             imap_login=settings.imap_login(),
             smtp_login=settings.smtp_login(),
             terms_zone=terms.zone if terms.accepted else None,
+            daily_limit=daily_limit,
+            over_budget=over_budget,
         )
 
     @routes.put("/skipped/{step}", status_code=204)

@@ -38,7 +38,7 @@ def answer_ticket(
     those in the ticket who get replies.
 
     The response counts from now: the email is in the outbox, and the customer does not wait for a person
-    while our relay is away. An email that is refused or bounces later is on the work list; the response
+    while our relay is away. An email that is stuck, is refused or bounces is on the work list; the response
     stays recorded.
 
     Without a key the same text goes out once: somebody clicked twice. Under a new key it goes out again.

@@ -20,6 +20,7 @@ from services.support.tickets.remaining_quota import (
 )
 from services.support.tickets.ticket_queries import Ticket, ticket_at
 from shared.calendar import local_date
+from shared.time import MINUTE
 
 LIST_LENGTH = 200
 """How many of each kind are listed; the counts beside them are of all."""
@@ -30,6 +31,7 @@ _WITHOUT_DEADLINE = (
     (tickets.c.deadline_revision == 0) & tickets.c.covered.is_(None) & (tickets.c.status != "withdrawn")
 )
 _UNDELIVERED = outgoing_emails.c.state.in_(UNDELIVERED) & outgoing_emails.c.account.is_not(None)
+_STUCK_MS = 5 * MINUTE
 
 
 class UnclassifiedWork(BaseModel):
@@ -87,10 +89,20 @@ def read_open_tickets(connection: Connection, now: int) -> OpenTickets:
     )
 
 
-def read_undelivered(connection: Connection) -> list[ListedEmail]:
-    """Our emails that did not arrive, the newest first. That a reader of the status page has gone is no work
-    for anybody."""
-    query = select(*(outgoing_emails.c[name] for name in ListedEmail.model_fields)).where(_UNDELIVERED)
+def _is_undelivered(now: int) -> ColumnElement[bool]:
+    """A reply counts as a response once it is written, so staff must learn of one that is stuck."""
+    c = outgoing_emails.c
+    return _UNDELIVERED | (
+        (c.state == "waiting") & (c.purpose == "reply") & (c.created_at <= now - _STUCK_MS)
+    )
+
+
+def read_undelivered(connection: Connection, now: int = 0) -> list[ListedEmail]:
+    """Our emails that did not arrive, and replies that are stuck at `now` (ms), the newest first. That a
+    reader of the status page has gone is no work for anybody."""
+    query = select(*(outgoing_emails.c[name] for name in ListedEmail.model_fields)).where(
+        _is_undelivered(now)
+    )
     rows = connection.execute(query.order_by(outgoing_emails.c.created_at.desc()).limit(LIST_LENGTH))
     return [ListedEmail.model_validate(row, from_attributes=True) for row in rows]
 
@@ -115,8 +127,8 @@ def read_worklist(connection: Connection, now: int) -> Worklist:
         quarantined_since=quarantined_since,
         without_deadline=without_deadline,
         without_deadline_since=without_deadline_since,
-        emails=read_undelivered(connection),
-        emails_count=_count(connection, outgoing_emails.c.created_at, _UNDELIVERED)[0],
+        emails=read_undelivered(connection, now),
+        emails_count=_count(connection, outgoing_emails.c.created_at, _is_undelivered(now))[0],
     )
 
 

@@ -36,9 +36,9 @@ def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:
 
     @routes.get("/worklist/emails")
     def undelivered_emails() -> list[ListedEmail]:
-        """Only the emails of the work list: ours that did not arrive."""
+        """Only the emails of the work list: ours that did not arrive, and replies that are stuck."""
         with read_transaction(engine) as connection:
-            return read_undelivered(connection)
+            return read_undelivered(connection, clock())
 
     @routes.get("/worklist")
     def worklist() -> Worklist:

@@ -1,0 +1,82 @@
+"""Which emails go out first, and how much of the relay's limits bulk email may use.
+
+Bulk email is what many get at once, or what anybody can ask for. Everything else, such as replies, sign-in
+links and alerts, has a person waiting for it: it goes first and is never held back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from msgspec import Struct
+from sqlalchemy import Connection, func, select
+
+from services.support.tables import outgoing_emails
+from shared.time import DAY, MINUTE
+
+TO_CUSTOMERS = ("invoice", "credit-note", "terms", "statement", "credit")
+TO_SUBSCRIBERS = ("status-change", "status-incident", "status-maintenance", "status-corrected")
+CONFIRMATIONS = ("status-confirm",)
+BULK_ORDER = (TO_CUSTOMERS, TO_SUBSCRIBERS, CONFIRMATIONS)
+"""The purposes of bulk email, in the order in which they are sent."""
+BULK = TO_CUSTOMERS + TO_SUBSCRIBERS + CONFIRMATIONS
+
+_c = outgoing_emails.c
+
+_BULK_PERCENT = 75
+_CONFIRMATION_PERCENT = 5
+
+
+class SendingLimits(Struct, frozen=True):
+    """How many emails the relay takes in any 24 hours and in any minute; 0: there is no limit."""
+
+    per_day: int = 0
+    per_minute: int = 0
+
+
+NO_LIMITS = SendingLimits()
+
+
+def compute_budget(limit: int, confirmations: int, others: int, *, for_confirmations: bool) -> int:
+    """How many more bulk emails may go out under `limit`, after so many `confirmations` and `others`.
+
+    Confirmations of sign-ups have a share of their own, since anybody can cause them. The rest of the limit
+    is kept for replies, and for what people send from the mailbox themselves.
+    """
+    share, small_share = (
+        max(1, limit * percent // 100) for percent in (_BULK_PERCENT, _CONFIRMATION_PERCENT)
+    )
+    if for_confirmations:
+        return max(0, small_share - confirmations - max(0, others - share))
+    return max(0, share - others)
+
+
+def fit_into_budget(
+    connection: Connection,
+    limits: SendingLimits,
+    now: int,
+    purposes: Sequence[str],
+    wanted: int,
+    in_progress: Collection[str] = (),
+) -> int:
+    """How many of `wanted` bulk emails with these purposes may go out at `now` (ms). The emails whose ids are
+    `in_progress` count as sent."""
+    counts = select(func.count(), func.count().filter(_c.purpose.in_(CONFIRMATIONS)))
+    for period, limit in ((MINUTE, limits.per_minute), (DAY, limits.per_day)):
+        if limit and wanted:
+            # With OR, the database would read each email instead of the index.
+            conditions = (_c.sent_at > now - period, _c.id.in_(in_progress))
+            rows = [connection.execute(counts.where(one)).one() for one in conditions]
+            sent, confirmations = map(sum, zip(*rows, strict=True))
+            left = compute_budget(
+                limit, confirmations, sent - confirmations, for_confirmations=purposes == CONFIRMATIONS
+            )
+            wanted = min(wanted, left)
+    return wanted
+
+
+def count_over_budget(connection: Connection, per_day: int, now: int, purposes: Sequence[str]) -> int:
+    """How many waiting emails with these purposes exceed what is left of the daily budget at `now` (ms)."""
+    query = select(func.count()).where(_c.state == "waiting", _c.purpose.in_(purposes))
+    waiting = connection.execute(query).scalar_one()
+    return waiting - fit_into_budget(connection, SendingLimits(per_day), now, purposes, waiting)
