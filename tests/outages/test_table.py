@@ -58,7 +58,7 @@ def problems(text, **options):
         ),
         (
             "name,status,time,msg,duration\nshop,1,2026-02-01 00:00:00.000,200 - OK,0\n"
-            "shop,0,2026-03-04 09:00:00.000,timeout,60\nshop,1,2026-03-04 10:30:00.000,200 - OK,60",
+            "shop,0.0,2026-03-04 09:00:00.000,timeout,60\nshop,1,2026-03-04 10:30:00.000,200 - OK,60",
             {},
         ),
     ],
@@ -190,6 +190,7 @@ def test_everything_that_is_wrong_is_named_at_once():
         ("target,start,duration\nshop,2026-03-04 09:00,90", {}, "not a duration"),
         ("target,status,start,duration\nshop,1,2026-03-04 09:00,5 min", {}, "is none of up, down"),
         ("start,end\n2026-03-04 09:00,2026-03-04 10:30", {"named": ["shop", "mail"]}, "no column target"),
+        (log_of(["00:00 up", "09:00 ", "10:30 up"]), {}, "line 3: state: "),
         ("target,end\nshop,2026-03-04 10:30", {}, "no column start"),
         ("target,start,end\n", {}, "no rows"),
         ("target,start,end\n", {"named": ["shopp"]}, "did you mean shop?"),

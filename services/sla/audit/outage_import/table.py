@@ -144,7 +144,8 @@ class _Reader:
             if cells["state"] and not self._says_up(cells["state"]):
                 self.problems.append(Problem("no_start", row.line))
             return None
-        state = self._read(row, "state", self._state_of, cells["state"]) if cells["state"] else "down"
+        needs_state = self._is_log and not any(cells[name] for name in _LENGTHS)
+        state = self._read(row, "state", self._state_of, cells["state"] or ("" if needs_state else "down"))
         start = self._read_time(row, "start", cells["date"], cells["start"])
         end = None
         if cells["end"] or cells["end date"]:
@@ -181,8 +182,8 @@ class _Reader:
         return self._targets[typed]
 
     def _state_of(self, text: str) -> State:
-        if self._is_kuma and text in _KUMA_STATES:
-            return _KUMA_STATES[text]
+        if self._is_kuma and (state := _KUMA_STATES.get(text.removesuffix(".0"))):
+            return state
         return read_choice(text, _STATES)
 
     def _says_up(self, text: str) -> bool:
