@@ -131,12 +131,6 @@ USES = {
         "53c2c05a252d",
         "tests/shared/test_topic_reader.py",
     ),
-    "shared/user_input/xlsx_rows.py": Use(
-        "WorkSheetParser _date_formats _get_source _shared_strings _timedelta_formats",
-        ("openpyxl.worksheet._reader", "openpyxl.worksheet._read_only"),
-        "c31054b1cd43",
-        "tests/user_input",
-    ),
 }
 STANDARD_LIBRARY = {"services/probe/web/tls.py": {"_sslobj"}}
 """Python cannot be pinned; tests/probe/web reads real certificate chains."""

@@ -1,66 +1,114 @@
-"""The zip archive of an Excel workbook: what can be told about it before the slow reading of its cells."""
+"""The zip archive of an Excel workbook, whose XML parts are streamed within a budget of work."""
 
 from __future__ import annotations
 
 import io
-import re
-from zipfile import ZIP_DEFLATED, ZipFile
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from xml.parsers.expat import ParserCreate
+from zipfile import ZIP_DEFLATED, ZIP_STORED, ZipFile
 
 from shared.user_input.errors import TableUnreadable
+from shared.user_input.work_budget import WorkBudget
 
 MAX_UNPACKED_BYTES = 60_000_000
 MAX_CELLS = 500_000
 
-_LONGEST_ROW_BYTES = 1_000_000
-"""The library holds a whole row in memory, at some twenty times its size."""
-_FILLED_ROW_END = re.compile(rb"</(?:\w+:)?row>")
-_NEVER_CALCULATED = re.compile(rb'<c (?![^<>]*t="str")[^<>]*><f[^<>]*>[^<]*</f>(?:<v ?/>|<v></v>)?</c>')
-"""A formula that a program wrote without its result. It would read as an empty cell."""
-_USUAL_NAMESPACES = {
-    b"http://purl.oclc.org/ooxml/spreadsheetml/": b"http://schemas.openxmlformats.org/spreadsheetml/2006/",
-    b"http://purl.oclc.org/ooxml/officeDocument/": b"http://schemas.openxmlformats.org/officeDocument/2006/",
-}
-"""In those of Excel's "Strict Open XML", the library finds no sheets."""
+_CHUNK_BYTES = 2**16
+_PART_STEPS = 500
+_KEPT_ELEMENT_STEPS = 4
+_MAX_TAG_BYTES = 1_000_000
+_MAX_NAMES = 1_000
+"""Of different elements and attributes in a part, and of elements that are open at once."""
+
+Attributes = dict[str, str]
 
 
 def open_archive(data: bytes, max_rows: int) -> io.BytesIO:
-    """The workbook as the library reads it. Raises TableUnreadable, and the errors of `zipfile`."""
+    """The workbook, unless a quick look shows it to be too large. Raises TableUnreadable, and the errors of
+    `zipfile`."""
+    WorkBudget(len(data)).spend(data.count(b"PK\1\2") * _PART_STEPS)  # the entries of the zip's directory
     with ZipFile(io.BytesIO(data)) as archive:
-        files = archive.infolist()
-        if sum(file.file_size for file in files) > MAX_UNPACKED_BYTES:
+        if sum(file.file_size for file in archive.infolist()) > MAX_UNPACKED_BYTES:
             most = MAX_UNPACKED_BYTES // 1_000_000
             raise TableUnreadable(f"is larger than {most} MB when unpacked; save the one sheet as CSV")
-        workbook = next((archive.read(one) for one in files if one.filename.endswith("workbook.xml")), None)
-        if workbook is None:
+        if not any(name.endswith("workbook.xml") for name in archive.namelist()):
             raise TableUnreadable("is no Excel workbook; save it as xlsx or CSV")
-        awaits_calculation = b'fullCalcOnLoad="1"' in workbook
-        cells = 0
-        for xml in (archive.read(file) for file in files if "worksheets/" in file.filename):
-            if (cells := cells + xml.count(b"</c>")) > MAX_CELLS:
-                raise TableUnreadable(f"has more than {MAX_CELLS:,} filled cells; save the one sheet as CSV")
-            _check_sheet(xml, max_rows, awaits_calculation)
-        is_strict = any(namespace in workbook for namespace in _USUAL_NAMESPACES)
-        return _with_usual_namespaces(archive) if is_strict else io.BytesIO(data)
-
-
-def _check_sheet(xml: bytes, max_rows: int, awaits_calculation: bool) -> None:
-    start = xml.find(b"sheetData>")
-    for count, end in enumerate(_FILLED_ROW_END.finditer(xml), 1):
-        if count > max_rows:
-            raise TableUnreadable(f"has a sheet with more than {max_rows:,} rows; split it")
-        if end.start() - max(start, xml.rfind(b"<row", start, end.start())) > _LONGEST_ROW_BYTES:
-            raise TableUnreadable("has a row of more than 1 MB; delete the columns that are not needed")
-        start = end.end()
-    # XlsxWriter, and so pandas, stores 0 as the result of every formula.
-    if (awaits_calculation and b"</f><v>0</v>" in xml) or (b"</f>" in xml and _NEVER_CALCULATED.search(xml)):
-        raise TableUnreadable("has formulas without results; open it in a spreadsheet, and save it")
-
-
-def _with_usual_namespaces(archive: ZipFile) -> io.BytesIO:
-    with ZipFile(copy := io.BytesIO(), "w", ZIP_DEFLATED, compresslevel=1) as usual:
+        cells = strings = 0
         for name in set(archive.namelist()):
-            xml = archive.read(name)
-            for strict, namespace in _USUAL_NAMESPACES.items():
-                xml = xml.replace(strict, namespace)
-            usual.writestr(name, xml)
-    return copy
+            rows = 0
+            for xml in _read_chunks(archive, name):
+                rows += xml.count(b"</v></c></row>")
+                cells += xml.count(b"</v></c>") + xml.count(b"</is>")
+                strings += xml.count(b"</si>")
+                check_size(rows, max(cells, strings), max_rows)
+    return io.BytesIO(data)
+
+
+def check_size(rows: int, cells: int, max_rows: int) -> None:
+    """Raises TableUnreadable for too many filled rows or cells."""
+    if rows > max_rows:
+        raise TableUnreadable(f"has a sheet with more than {max_rows:,} rows; split it")
+    if cells > MAX_CELLS:
+        raise TableUnreadable(f"has more than {MAX_CELLS:,} filled cells; save the one sheet as CSV")
+
+
+def _read_chunks(archive: ZipFile, name: str) -> Iterator[bytes]:
+    if archive.getinfo(name).compress_type not in (ZIP_STORED, ZIP_DEFLATED):
+        raise ValueError("zipfile unpacks other methods without a limit, and Excel does not use them")
+    with archive.open(name) as part:
+        while chunk := part.read(_CHUNK_BYTES):
+            yield chunk
+
+
+class XmlPart:
+    """A part of the archive. Creating it pays for parsing it once, at `steps` for each element."""
+
+    def __init__(self, archive: ZipFile, name: str, budget: WorkBudget, steps: int = 1) -> None:
+        self._archive, self._name = archive, name
+        budget.spend(_PART_STEPS)
+        for xml in _read_chunks(archive, name):
+            budget.spend(steps * (xml.count(b"<") - xml.count(b"</") + len(xml) // 64))
+
+    def parse(self, handlers: dict[str, Callable[[str, Attributes, str], None]]) -> None:
+        """At the end of each element, calls the handler for its name with its parent's name, its attributes
+        and its text. Names have no prefix, whichever the namespace. Raises ValueError and ExpatError."""
+        path: list[tuple[str, Attributes]] = [("", {})]
+        texts: list[str] = []
+        names: dict[str, str] = {}
+
+        def start(name: str, attributes: Attributes) -> None:
+            path.append((name.partition(":")[2] if ":" in name else name, attributes))
+            texts.clear()
+
+        def end(_: str) -> None:
+            name, attributes = path.pop()
+            if name in handlers:
+                handlers[name](path[-1][0], attributes, "".join(texts))
+            texts.clear()
+
+        def refuse_doctype(*_: object) -> None:
+            raise ValueError("entities would expand beyond what was paid for")
+
+        parser, size = ParserCreate(intern=names), 0
+        parser.buffer_text = True
+        parser.StartElementHandler, parser.EndElementHandler = start, end
+        parser.CharacterDataHandler, parser.StartDoctypeDeclHandler = texts.append, refuse_doctype
+        for xml in _read_chunks(self._archive, self._name):
+            parser.Parse(xml)
+            size += len(xml)
+            if len(path) + len(names) > _MAX_NAMES or size - parser.CurrentByteIndex > _MAX_TAG_BYTES:
+                raise ValueError("the parser has to hold more than any spreadsheet writes")
+        parser.Parse(b"", True)
+
+
+def read_elements(archive: ZipFile, name: str, budget: WorkBudget, *paths: str) -> list[list[Attributes]]:
+    """The attributes of the elements at each of `paths`, like "sheets/sheet", in the part `name`."""
+    found: dict[tuple[str, ...], list[Attributes]] = defaultdict(list)
+    wanted = [tuple(path.split("/")) for path in paths]
+
+    def keep(element: str) -> Callable[[str, Attributes, str], None]:
+        return lambda parent, attributes, _: found[parent, element].append(attributes)
+
+    XmlPart(archive, name, budget, _KEPT_ELEMENT_STEPS).parse({one: keep(one) for _, one in wanted})
+    return [found[path] for path in wanted]

@@ -246,9 +246,6 @@ FILES = {
     "without results; open": lambda: repacked(
         as_xlsx(Data=[HEADER, ["S-1", "", "=1+1"]]), lambda xml: re.sub(rb"<v ?/>|<v></v>", b"<v>0</v>", xml)
     ),
-    "row of more than 1 MB": lambda: repacked(
-        as_xlsx(Data=[HEADER]), lambda xml: xml.replace(b"</row>", b"<c/>" * 300_000 + b"</row>")
-    ),
     "50,000 rows; split": lambda: b"id,price" + b"\n" * 9_000_000,
     "is empty": lambda: b"",
     "has no header": lambda: b"S-1,5\n",
@@ -258,7 +255,9 @@ FILES = {
     "unknown encoding on line 2": lambda: "id,price,name\n1,2,Магазин".encode("cp1251"),
     "cut off or damaged": lambda: "id,price".encode("utf-16")[:-1],
     "old or encrypted Excel workbook": lambda: b"\xd0\xcf\x11\xe0\xa1\xb1",
-    "500,000 filled cells": lambda: repacked(as_xlsx(Data=[HEADER]), lambda xml: xml + b"<c></c>" * 500_000),
+    "500,000 filled cells": lambda: repacked(
+        as_xlsx(Data=[HEADER]), lambda xml: xml + b"<c><v>1</v></c>" * 501_000
+    ),
     "is damaged": lambda: as_xlsx(Data=[HEADER])[:-200],
     r"several sheets \(Swiss, Abroad\)": lambda: as_xlsx(Swiss=[HEADER, ROWS[0]], Abroad=[HEADER, ROWS[1]]),
     "formulas without results": lambda: as_xlsx(Data=[HEADER, ["S-1", "", "=1+1"]]),
