@@ -8,8 +8,8 @@ from typing import Any, BinaryIO
 import click
 
 from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
-from cli.commands.output import print_json, print_rows
-from cli.commands.typed_values import AMOUNT, DATE
+from cli.commands.output import is_interactive, print_json, print_rows
+from cli.commands.typed_values import AMOUNT, CURRENCY, DATE
 from shared.api_client import BILLING, STATUS, SUPPORT, quote_path
 from shared.plan_names import fetch_plans, promises_uptime
 
@@ -62,7 +62,9 @@ def show_subscription(subscription: str, as_json: bool) -> None:
 )
 @click.option("--deployment", type=DEPLOYMENTS, default="cloud", show_default=True)
 @click.option("--plan", help="A plan of the terms. Without it, their base applies.")
-@click.option("--currency", default="CHF", show_default=True)
+@click.option(
+    "--currency", help="Such as EUR. Default: your installation's, or you are asked. Scripts should give it."
+)
 @click.option("--term", type=click.Choice(["year", "month"]), default="year", show_default=True)
 @click.option(
     "--language", type=LANGUAGES, default="fr", show_default=True, help="The language of its invoices."
@@ -78,7 +80,27 @@ def start_subscription(**subscription: Any) -> None:
     plan, starts_on = subscription.get("plan"), subscription["starts_on"]
     if not subscription["targets"] and promises_uptime(BILLING, plan, starts_on):
         raise click.UsageError("Missing option '--target': this subscription has a promise of uptime.")
-    _print(BILLING.post("/subscriptions", subscription))
+    if not subscription.get("currency") and is_interactive():
+        subscription["currency"] = _choose_currency()
+    started = BILLING.post("/subscriptions", subscription)
+    _print(started)
+    if not subscription.get("currency"):
+        click.echo(f"warning: without --currency, the price is in {started['currency']}", err=True)
+
+
+def _choose_currency(*, may_be_swiss: bool = True) -> str:
+    """The installation's currency, or else the one that the person types. A script cannot be asked: it keeps
+    the CHF that it has always got, unless that is evidently wrong."""
+    found = BILLING.get("/seller/currencies")
+    if found["currency"]:
+        return str(found["currency"])
+    if is_interactive():
+        return str(
+            click.prompt("Currency (such as EUR; it cannot be changed later)", type=CURRENCY, err=True)
+        )
+    if "CHF" in found["in_use"] or (may_be_swiss and not found["in_use"]):
+        return "CHF"
+    raise click.UsageError("Which currency are the prices in? Give --currency, such as --currency EUR.")
 
 
 @app.command("import")
@@ -88,6 +110,9 @@ def start_subscription(**subscription: Any) -> None:
 )
 @click.option("--all-or-nothing", is_flag=True, help="Import no row if any is refused.")
 @click.option("--known-targets", is_flag=True, help="Refuse a row that names a target that is not monitored.")
+@click.option(
+    "--currency", type=CURRENCY, help="Of new subscriptions that name none. Default: your installation's."
+)
 @json_option
 def import_subscriptions(
     file: BinaryIO,
@@ -95,6 +120,7 @@ def import_subscriptions(
     all_or_nothing: bool = False,
     known_targets: bool = False,
     as_json: bool = False,
+    currency: str | None = None,
 ) -> None:
     """Import subscriptions, addresses and contacts from CSV or xlsx.
 
@@ -108,6 +134,7 @@ def import_subscriptions(
     unless invoice_from says otherwise. If a row is refused, the others are imported; the exit status is 1.
     """
     from cli.commands import import_report  # only this command needs these
+    from shared.customer_import.currency import fill_currency, find_rows_without_currency, is_from_abroad
     from shared.customer_import.run_import import Services, apply_import, preview_import
     from shared.customer_import.sheet import read_sheet
     from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
@@ -116,6 +143,9 @@ def import_subscriptions(
         sheet = read_sheet(file.read(MAX_TABLE_BYTES + 1), lambda: bool(fetch_plans(BILLING)))
     except TableUnreadable as error:
         raise click.ClickException(f"{getattr(file, 'name', 'the file')} {error}") from None
+    if rows := find_rows_without_currency(sheet, BILLING):
+        currency = currency or _choose_currency(may_be_swiss=not is_from_abroad(rows))
+        sheet = fill_currency(sheet, rows, currency)
     services = Services(BILLING, SUPPORT, STATUS)
     with import_report.show_progress() as progress:
         run = preview_import if dry_run else partial(apply_import, all_or_nothing=all_or_nothing)

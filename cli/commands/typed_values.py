@@ -92,6 +92,12 @@ def _duration_in(unit: str, unit_ms: int) -> TypedValue:
     return TypedValue(unit, read, is_usage_error=True)
 
 
+def _read_currency(text: str) -> str:
+    from shared.user_input.numbers import read_currency
+
+    return read_currency(text)
+
+
 def _read_country(text: str) -> str:
     from shared.user_input.countries import read_country
 
@@ -134,6 +140,8 @@ INSTANT = TypedValue("instant", _read_instant)
 """Gives RFC 3339 in UTC."""
 MINUTES, SECONDS = _duration_in("minutes", MINUTE), _duration_in("seconds", SECOND)
 """Give a whole number of their unit, in which a bare number counts."""
+CURRENCY = TypedValue("currency", _read_currency)
+"""Gives "EUR"."""
 COUNTRY = TypedValue("country", _read_country)
 """Gives "CH"."""
 ADDRESS = TypedValue("address", _read_address)

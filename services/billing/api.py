@@ -47,6 +47,7 @@ from services.billing.portal_api import portal_routes
 from services.billing.price_waivers import list_waivers, waive_price_rises
 from services.billing.restore_api import restore_routes
 from services.billing.seller.api import seller_routes
+from services.billing.seller.currencies import find_default_currencies
 from services.billing.settings import TOKEN
 from services.billing.statements.emails.api import customer_email_routes
 from services.billing.subscription_state import apply_event
@@ -166,7 +167,10 @@ def _subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         key: IdempotencyKey = None,
     ) -> responses.SubscriptionResponse:
         """Starts a subscription. The same request again changes nothing (200); other values for its id are a
-        409."""
+        409. Without `currency` it is in that of the seller's only bank account, or else in CHF."""
+        if "currency" not in body.model_fields_set:
+            with read_transaction(engine) as connection:
+                (body.currency,) = find_default_currencies(connection, rules, [body.subscription]).values()
         return record(body.to_event(), key, response, body.invoice_from)
 
     @routes.put("/subscriptions/{subscription}/invoice-from", status_code=204)

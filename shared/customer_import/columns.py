@@ -29,6 +29,8 @@ COLUMNS = {
     "term": _words(
         "billing period, billing cycle, billing interval, Abrechnungsperiode, Abrechnungszeitraum, "
         "Zahlungsintervall, période de facturation, périodicité, periodo di fatturazione, periodicità, "
+        "billing frequency, payment frequency, billing term, Abrechnungsintervall, Abrechnungszyklus, "
+        "Zahlungsrhythmus, fréquence de facturation, frequenza di fatturazione, "
         "interval, Intervall, Abrechnung, period, Periode, periodo, Laufzeit, durée, durata"
     ),
     "starts_on": _words(
@@ -72,6 +74,9 @@ COLUMNS = {
     "contacts": _words("contact, Kontakte, Kontakt, contatti, contatto, support contacts, contact email"),
 }
 """Each column with its other headers. Where a file has two of them, the earlier one here is read."""
+
+LENGTH_HEADERS = ("term", "Laufzeit", "durée", "durata")
+"""Headers of the billing period that also mean how long a contract runs."""
 
 PLAN_COLUMN = {
     "plan": _words(

@@ -15,6 +15,10 @@ MESSAGES = {
     "duplicate": "{subscription} is also in line {line}, with other values; keep one of the rows",
     "account_disagrees": "line {line} has another {column} for account {account}; make the rows agree",
     "currency_disagrees": "the price is in {price_currency}, but the currency is {currency}; correct one",
+    "columns_disagree": (
+        "{column} can be {first!r} (column {chosen!r}) or {second!r} (column {header!r}); rename the column "
+        "that means something else"
+    ),
     "cannot_change": (
         "the {column} of {subscription} is {current} and cannot change to {wanted}; correct the row, or "
         "end this subscription and start one with a new ID"
@@ -54,6 +58,19 @@ MESSAGES = {
     # Warnings about the file
     "ignored_column": "the column {header!r} is unknown, and is not imported",
     "misspelled_column": "the column {header!r} is unknown, and is not imported; did you mean {nearest!r}?",
+    "second_column": (
+        "{column} is read from the column {chosen!r}, so {header!r} is not imported; rename one if that is "
+        "wrong"
+    ),
+    "contract_length": (
+        "the column {header!r} is the length of a contract, and is not imported; the period that a price is "
+        "for belongs in a column 'billing period'"
+    ),
+    "length_as_period": (
+        "{typed!r} in the column {header!r} is read as the period that the price is for, not as the length "
+        "of the contract"
+    ),
+    "currency_assumed": "new subscriptions without a currency are in {currency}: {count}",
     "no_plans": "the column {header!r} is not imported, because the terms have no plans",
     "targets_unchecked": "the targets were not checked: {reason}",
     "country_assumed": "billing addresses without a country are taken to be in Switzerland: {count}",

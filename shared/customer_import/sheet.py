@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
 from msgspec import Struct, structs
 
-from shared.customer_import.columns import COLUMNS, DEPLOYMENTS, PLAN_COLUMN, TERMS
+from shared.customer_import.columns import COLUMNS, DEPLOYMENTS, LENGTH_HEADERS, PLAN_COLUMN, TERMS
 from shared.customer_import.findings import Finding, finding
 from shared.events.subscriptions import MAX_PLAN
 from shared.money import format_amount
@@ -27,13 +27,19 @@ from shared.user_input.numbers import (
     read_currency,
 )
 from shared.user_input.tables import Row, Table, read_table
-from shared.user_input.words import nearest, read_choice, read_language
+from shared.user_input.words import fold_text, nearest, read_choice, read_language
 
 MAX_CONTACTS = 100
 """In one row."""
 
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}")
 _DATE_COLUMNS = ("starts_on", "ends_on", "invoice_from")
+_INVOICED_COLUMNS = ("price", "currency", "term", *_DATE_COLUMNS)
+"""These decide what a customer pays, so a warning is not enough where two headers could mean one."""
+_LENGTH = re.compile(
+    r"(?!1 ?m)\d|unbe(frist|stimmt)|unlimited|indefinite|open.ended|ind[eé]termin|illimit", re.IGNORECASE
+)
+"""How "12 months" or "unbefristet" begins. A contract of one month can only be billed monthly."""
 _MAX_PRICE = 10**14
 _MAX_TEXT = 300
 
@@ -62,26 +68,52 @@ def read_sheet(data: bytes, has_plans: Callable[[], bool] = lambda: False) -> Sh
     """Reads a CSV or xlsx file. A column for the plan is read only if the terms have any, which `has_plans`
     is asked only then. Raises TableUnreadable."""
     table = read_table(data, COLUMNS, required=("subscription",))
-    plan_headers = KnownColumns(PLAN_COLUMN)
-    if plan_headers.count(table.ignored_columns) and has_plans():
-        table = read_table(data, COLUMNS | PLAN_COLUMN, required=("subscription",))
+    plan = PLAN_COLUMN if KnownColumns(PLAN_COLUMN).count(table.ignored_columns) and has_plans() else {}
+    lengths = _find_contract_lengths(table)
+    if plan or lengths:
+        table = read_table(data, COLUMNS | plan, required=("subscription",), skip=lengths)
     readers = _choose_readers(table)
-    rows = _mark_duplicates([_read_row(row, readers) for row in table.rows])
+    rows = _mark_duplicates([_read_row(row, table, readers) for row in table.rows])
+    return Sheet(rows, list(_warn_of_columns(table, lengths)))
+
+
+def _find_contract_lengths(table: Table) -> list[str]:
+    """The headers that look like the billing period's, but have values such as "12 months" below them."""
+    headers = table.headers.get("term", ())
+    # "term" is our own name for the billing period. It is that, unless another column is.
+    if not headers or list(map(fold_text, headers)) == ["term"]:
+        return []
+    known = KnownColumns({"term": LENGTH_HEADERS})
+    rows = [(row.cells["term"], *row.alternatives.get("term", ())) for row in table.rows if not row.problem]
+    return [
+        header
+        for place, header in enumerate(headers)
+        if known.count([header]) and any(_LENGTH.match(cells[place]) for cells in rows)
+    ]
+
+
+def _warn_of_columns(table: Table, lengths: list[str]) -> Iterator[Finding]:
+    plan_headers = KnownColumns(PLAN_COLUMN)
+    passed_over = {header: name for name, headers in table.headers.items() for header in headers[1:]}
     absent = {
         word: name
         for name in COLUMNS
         if name not in table.columns
         for word in (name, *(one for one in COLUMNS[name] if len(one) > 5))  # short words resemble anything
     }
-    warnings = [
-        finding("no_plans", header=header)
-        if "plan" not in table.columns and plan_headers.count([header])
-        else finding("misspelled_column", header=header, nearest=absent[close])
-        if (close := nearest(header, absent))
-        else finding("ignored_column", header=header)
-        for header in table.ignored_columns
-    ]
-    return Sheet(rows, warnings)
+    for header in table.ignored_columns:
+        if header in lengths:
+            yield finding("contract_length", header=header)
+        elif name := passed_over.get(header):
+            yield finding("second_column", name, header=header, chosen=table.headers[name][0])
+        elif "plan" not in table.columns and plan_headers.count([header]):
+            yield finding("no_plans", header=header)
+        elif close := nearest(header, absent):
+            yield finding("misspelled_column", header=header, nearest=absent[close])
+        else:
+            yield finding("ignored_column", header=header)
+    if typed := next(filter(_LENGTH.match, table.column("term")), None):
+        yield finding("length_as_period", header=table.headers["term"][0], typed=typed)
 
 
 def read_id(text: str) -> str:
@@ -126,7 +158,7 @@ def _choose_readers(table: Table) -> dict[str, Callable[[str], Any]]:
     }
 
 
-def _read_row(row: Row, readers: dict[str, Callable[[str], Any]]) -> SheetRow:
+def _read_row(row: Row, table: Table, readers: dict[str, Callable[[str], Any]]) -> SheetRow:
     subscription = str(row.cells["subscription"])
     if row.problem is not None:
         return SheetRow(row.line, subscription, {}, problems=(finding("malformed_row", reason=row.problem),))
@@ -139,6 +171,13 @@ def _read_row(row: Row, readers: dict[str, Callable[[str], Any]]) -> SheetRow:
                 problems.append(finding("empty_cell", name))
         except UnreadableValue as error:
             problems.append(describe_error(name, error))
+    for name in filter(row.alternatives.get, _INVOICED_COLUMNS):
+        (chosen, *headers), first = table.headers[name], row.cells[name]
+        problems += [
+            finding("columns_disagree", name, chosen=chosen, first=first, header=header, second=second)
+            for header, second in zip(headers, row.alternatives[name], strict=True)
+            if second and not _mean_the_same(first, second, readers[name])
+        ]
     if "subscription" in row.missing:
         problems.append(finding("missing_column", "subscription"))
     named = find_currency(row.cells["price"]) if "price" in values else None
@@ -148,6 +187,13 @@ def _read_row(row: Row, readers: dict[str, Callable[[str], Any]]) -> SheetRow:
         )
     empty = frozenset(name for name, text in row.cells.items() if not text) - row.missing
     return SheetRow(row.line, subscription, values, empty, tuple(problems))
+
+
+def _mean_the_same(first: str, second: str, read: Callable[[str], object]) -> bool:
+    try:
+        return first == second or read(first) == read(second)
+    except UnreadableValue:
+        return False
 
 
 def _read_text(text: str, most: int = _MAX_TEXT) -> str:

@@ -40,11 +40,16 @@ class KnownColumns:
 
     def find(self, header: Sequence[str]) -> dict[str, Column]:
         """Our columns by name. Raises TableUnreadable where one is there twice."""
-        found: dict[str, Column] = {}
+        return {name: columns[0] for name, columns in self.find_all(header).items()}
+
+    def find_all(self, header: Sequence[str]) -> dict[str, list[Column]]:
+        """Like `find`, with every header that could mean a column, the likeliest first."""
+        found: dict[str, list[Column]] = {}
         for column in sorted(self._match_all(header), key=lambda one: one.rank):
-            if (first := found.setdefault(column.name, column)) != column and first.rank == column.rank:
+            if column.name in found and found[column.name][0].rank == column.rank:
                 raise TableUnreadable(f"has 2 columns {column.name}; give one of them another name")
-        return dict(sorted(found.items(), key=lambda item: item[1].place))
+            found.setdefault(column.name, []).append(column)
+        return dict(sorted(found.items(), key=lambda item: item[1][0].place))
 
     def _match_all(self, header: Sequence[str]) -> list[Column]:
         matched = (self._match(cell, place) for place, cell in enumerate(header) if 0 < len(cell) <= _LONGEST)

@@ -37,6 +37,7 @@ _LOST_DIGITS = re.compile(r"\d(?:[.,]\d+)?E\+0?[1-9]\d")
 _SPLIT_NUMBER = re.compile(r"(?<![\w.-])(?:\d{1,3},\d{3}(?:\.\d+)?|\d+(?:\.\d{3})*,\d\d?)$")
 _SPREADSHEET_ERROR = re.compile(r"#(?:N/[AD]|NV|[A-Z]+(?:/0)?[!?])|#{3,}|Err:\d{3}")
 _CONTROL = re.compile("[\0-\x08\x0e-\x1f\x7f-\x9f\ufffd]")
+_Found = Mapping[str, Sequence[Column]]
 
 
 class Row(Struct, frozen=True):
@@ -47,6 +48,8 @@ class Row(Struct, frozen=True):
     cells: dict[str, str]
     problem: str | None = None
     missing: frozenset[str] = frozenset()
+    alternatives: dict[str, tuple[str, ...]] = {}
+    """For a column that several headers could mean, the cells under those that are not read."""
 
 
 class Table(Struct, frozen=True):
@@ -55,6 +58,8 @@ class Table(Struct, frozen=True):
     columns: tuple[str, ...]
     ignored_columns: tuple[str, ...]
     rows: Sequence[Row]
+    headers: dict[str, tuple[str, ...]] = {}
+    """The file's headers that could mean each of the `columns`. The first is the one that is read."""
 
     def column(self, name: str) -> list[str]:
         """The cells of a column that are not empty, from the rows without a problem."""
@@ -69,10 +74,17 @@ class _Grid(NamedTuple):
     delimiter: str | None = None
 
 
-def read_table(data: bytes, columns: Mapping[str, Sequence[str]], *, required: Collection[str] = ()) -> Table:
+def read_table(
+    data: bytes,
+    columns: Mapping[str, Sequence[str]],
+    *,
+    required: Collection[str] = (),
+    skip: Collection[str] = (),
+) -> Table:
     """The table in a file. `columns` has the other headers by which each of our columns goes.
 
-    Titles, empty rows, a repeated header and a last row of totals are left out. Raises TableUnreadable.
+    Titles, empty rows, a repeated header and a last row of totals are left out, as are the columns with a
+    header in `skip`. Raises TableUnreadable.
     """
     if len(data) > MAX_TABLE_BYTES:
         raise TableUnreadable(f"is larger than {MAX_TABLE_BYTES // 1_000_000} MB; split it")
@@ -84,16 +96,18 @@ def read_table(data: bytes, columns: Mapping[str, Sequence[str]], *, required: C
         names = ", ".join(required or columns)
         raise TableUnreadable(f"has no header; name the columns in a row above the data: {names}")
     header = [_clean_cell(cell) for cell in grid.header]
-    found = known.find(header)
+    names = [" ".join(name.split()) for name in header]
+    found = known.find_all(["" if name in skip else name for name in names])
     rows, filled = _read_rows(grid, header, found)
-    ignored = _find_ignored(header, found, filled)
+    ignored = _find_ignored(names, found, filled)
     for name in required:
         if name not in found:
             close = nearest(name, ignored)
             raise TableUnreadable(
                 f"has no column {name}; " + (f"is it {close!r}? Rename it" if close else "add it")
             )
-    return Table(tuple(found), ignored, rows)
+    headers = {name: tuple(names[column.place] for column in found[name]) for name in found}
+    return Table(tuple(found), ignored, rows, headers)
 
 
 def _read_csv(data: bytes, known: KnownColumns) -> _Grid | None:
@@ -144,7 +158,7 @@ def _read_xlsx(data: bytes, known: KnownColumns, required: Collection[str]) -> _
     return best
 
 
-def _read_rows(grid: _Grid, header: Sequence[str], found: Mapping[str, Column]) -> tuple[list[Row], set[int]]:
+def _read_rows(grid: _Grid, header: Sequence[str], found: _Found) -> tuple[list[Row], set[int]]:
     """The rows, and the places in which one of them has something. Only our columns are kept in memory."""
     rows: list[Row] = []
     filled: set[int] = set()
@@ -171,17 +185,20 @@ def _clean_cell(cell: str) -> str:
 
 
 def _read_row(
-    line: int, cells: Sequence[str], header: Sequence[str], found: Mapping[str, Column], delimiter: str | None
+    line: int, cells: Sequence[str], header: Sequence[str], found: _Found, delimiter: str | None
 ) -> Row:
-    values = {
-        name: _with_unit(cells[column.place], column.unit) if column.place < len(cells) else ""
-        for name, column in found.items()
+    def read(column: Column) -> str:
+        return _with_unit(cells[column.place], column.unit) if column.place < len(cells) else ""
+
+    values = {name: read(columns[0]) for name, columns in found.items()}
+    alternatives = {
+        name: tuple(map(read, columns[1:])) for name, columns in found.items() if len(columns) > 1
     }
-    missing = frozenset(name for name, column in found.items() if delimiter and column.place >= len(cells))
+    missing = frozenset(name for name in found if delimiter and found[name][0].place >= len(cells))
     problem = _find_moved_cells(cells, header, delimiter) if delimiter else None
     for name, value in values.items():
         problem = problem or _find_cell_problem(name, value)
-    return Row(line, values, problem, missing)
+    return Row(line, values, problem, missing, alternatives)
 
 
 def _find_cell_problem(name: str, cell: str) -> str | None:
@@ -235,8 +252,8 @@ def _is_total(cells: Sequence[str], row: Row) -> bool:
     return bool(_TOTALS.fullmatch(fold_text(label).rstrip(": "))) and has_only_figures and has_gaps
 
 
-def _find_ignored(header: Sequence[str], found: Mapping[str, Column], filled: set[int]) -> tuple[str, ...]:
+def _find_ignored(header: Sequence[str], found: _Found, filled: set[int]) -> tuple[str, ...]:
     names = {place: f"column {place + 1}" for place in filled}
-    names |= {place: " ".join(name.split()) for place, name in enumerate(header) if name}
-    used = {column.place for column in found.values()}
+    names |= {place: name for place, name in enumerate(header) if name}
+    used = {columns[0].place for columns in found.values()}
     return tuple(names[place] for place in sorted(names.keys() - used))

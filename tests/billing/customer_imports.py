@@ -68,7 +68,9 @@ class Vendor:
 @contextmanager
 def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     rules, status = rules_with_seller(folder), FastAPI()
-    status.get("/targets")(lambda: [{"target": id, "name": name} for id, name in TARGETS.items()])
+    status.get("/targets")(
+        lambda: [{"target": id, "name": name, "source": "api"} for id, name in TARGETS.items()]
+    )
     with (
         support_database(kind, folder) as support,
         serve_api(build_api(billing.engine, rules, TOKEN, billing.clock, list, list), "billing"),

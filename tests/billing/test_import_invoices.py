@@ -179,7 +179,8 @@ def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics, tmp_
         ("S-1/outage/2025-05-10T00:00:00.000Z", "20.00")
     ]
     result = vendor.run(sheet, "--dry-run")
-    assert ("Total: CHF +20.00" in result.stdout, result.stderr) == (True, "")
+    assert "Total: CHF +20.00" in result.stdout
+    assert result.stderr == "warning: new subscriptions without a currency are in CHF: 2\n"
     ended = sheet.replace("targets", "targets,ends_on").replace("shop", "shop,2025-09-01")
     warnings = json.loads(vendor.run(ended, "--dry-run", "--json").stdout)["warnings"]
     assert [(one["code"], one["values"]) for one in warnings] == [("credit_notes_follow", {"count": "1"})]

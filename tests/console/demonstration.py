@@ -83,6 +83,6 @@ def _check_import_preview(address):
     starts_on = BILLING.get(f"/subscriptions/{held['subscription']}")["starts_on"]
     file = f"subscription,account,price,term,starts_on,target\nS-1,A-1,365,year,{starts_on},walser-dispo"
     with signed_in_client(address, "bruno", "en") as client:
-        sent = {"form": form_token(client.get(page).text)}
+        sent = {"form": form_token(client.get(page).text), "currency": "CHF"}
         preview = client.post(page, data=sent, files={"file": ("customers.csv", file)}).text
     assert "Outage on" in preview.partition('id="credit-preview"')[2]

@@ -78,6 +78,7 @@ def test_a_customer_is_added_and_changed_by_mouse(page: Page) -> None:
     page.get_by_label("Customer").fill(id)
     page.get_by_label("Subscription").fill(f"{id}-shop")
     page.get_by_label("Price").fill("a lot")
+    page.get_by_label("Currency").select_option("CHF")
     page.get_by_role("button", name="Create subscription").click()
     expect(page.get_by_text("An amount such as 1234.50")).to_be_visible()
     expect(page.get_by_label("Subscription")).to_have_value(f"{id}-shop")
@@ -279,6 +280,7 @@ def fill_new_customer(page: Page, price: str = "1200") -> str:
     page.goto("/customers/subscriptions/new")
     for name, typed in (("account", id), ("subscription", id), ("price", price)):
         page.locator(f"#field-{name}").fill(typed)
+    page.locator("#field-currency").select_option("CHF")
     return id
 
 

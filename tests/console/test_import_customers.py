@@ -47,6 +47,7 @@ def bruno(vendor, tmp_path):
 
 
 def send(console, file=SHEET, **values):
+    values.setdefault("currency", "CHF")
     values["form"] = form_token(console.get(PAGE).text)
     return console.post(PAGE, data=values, files={"file": ("customers.csv", file)})
 
@@ -80,6 +81,10 @@ def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
 
     file.write_bytes(SHEET.encode("cp1252"))
     field.set_input_files(file)
+    currency = page.get_by_label("Currency of the prices")
+    expect(currency).to_have_value("")  # the seller has accounts in two
+    currency.fill("chf")
+    currency.press("Enter")
     expect(page.locator("#refused tbody tr")).to_contain_text(["5S-4price: ‘much’ is not a valid amount"])
     expect(page.locator("#started")).to_contain_text("CHF 1,200.00")
     expect(page.locator("#started")).to_contain_text("<b>Bäckerei</b>")
@@ -177,3 +182,14 @@ def test_every_finding_is_translated_with_the_values_that_it_has(language):
         finding = Finding(code, "price", dict.fromkeys(fields(message) - {"column"}, "x"))
         assert f"finding_{code}" in locale.translations
         assert "{" not in explain_finding(locale, finding)
+
+
+def test_only_the_currency_that_was_previewed_is_imported_and_then_offered(vendor, bruno):
+    vendor.rules.seller_file.unlink()
+    assert '<option value="" selected>' in bruno.get("/customers/subscriptions/new").text
+    assert 'name="seen"' not in send(bruno, currency="money").text
+    again = send(bruno, currency="SEK", seen=read_seen(send(bruno, currency="EUR")))
+    assert subscriptions() == []
+    send(bruno, currency="SEK", seen=read_seen(again))
+    assert {one["currency"] for one in BILLING.get_all("/subscriptions")} == {"SEK"}
+    assert '<option value="SEK" selected>' in bruno.get("/customers/subscriptions/new").text

@@ -24,6 +24,7 @@ from services.billing.imports.waiting_terms import (
     sum_waiting,
 )
 from services.billing.parties import InvoicingRules
+from services.billing.seller.currencies import find_default_currencies
 from shared.calendar import local_date
 from shared.codec import encode
 from shared.database import Clock, read_transaction, write_transaction
@@ -35,9 +36,16 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     """The routes for imports. `partitions` is how many subscription.events has."""
     routes = APIRouter(tags=["imports"])
 
+    def fill_currencies(body: messages.ImportRows) -> None:
+        if rows := {row.subscription: row for row in body.rows if row.currency is None}:
+            with read_transaction(engine) as connection:
+                for id, currency in find_default_currencies(connection, rules, list(rows)).items():
+                    rows[id].currency = currency
+
     @routes.post("/imports/check", response_model=messages.CheckedResponse)
     def check(body: messages.ImportRows) -> dict[str, Any]:
         """Shows what would become of each row. Changes nothing."""
+        fill_currencies(body)
         with read_transaction(engine) as connection:
             plan = plan_import(connection, body.rows, local_date(clock(), rules.zone))
         return {"rows": to_builtins(plan.results)}
@@ -45,6 +53,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     @routes.post("/imports/preview", response_model=messages.PreviewResponse)
     def preview(body: messages.ImportRows) -> dict[str, Any]:
         """Shows what would become of each row, and the invoices that would follow. Changes nothing."""
+        fill_currencies(body)
         plan, invoices = preview_import(engine, body.rows, rules, clock)
         events = [encode(event).decode() for row in plan.rows for event in row.events]
         return {"rows": to_builtins(plan.results), "invoices": to_builtins(invoices), "events": events}
@@ -53,6 +62,7 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     def apply(body: messages.ImportRows) -> dict[str, Any]:
         """Starts, changes and ends subscriptions, and stores billing details, in one transaction. A row is
         applied wholly or not at all. The same request again changes nothing."""
+        fill_currencies(body)
         with write_transaction(engine) as connection:
             plan = import_rows(connection, body.rows, local_date(clock(), rules.zone), clock, partitions)
             contacts = list_contacts(plan)

@@ -12,8 +12,10 @@ from sqlalchemy import Connection, Engine
 from stdnum import iban
 
 from services.billing.parties import SELLER_SETTING, InvoiceBlocked, InvoicingRules, Seller
+from services.billing.seller.currencies import choose_currency, list_account_currencies
 from services.billing.seller.preview import SellerPreview, preview_seller
 from services.billing.seller.store import LATEST, current_seller, has_seller, store_seller
+from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict
@@ -37,6 +39,11 @@ class SellerPreviewResponse(BaseModel):
     blocked: int = Field(description="How many subscriptions still get no invoice")
 
 
+class CurrenciesResponse(BaseModel):
+    currency: str | None = Field(description="The installation's; null: there is none yet, or several")
+    in_use: list[str] = Field(description="Those of the subscriptions and of the seller's bank accounts")
+
+
 def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
     """The routes."""
     routes = APIRouter(prefix="/seller", tags=["invoices"])
@@ -51,6 +58,15 @@ def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
         """Shows who sends the invoices."""
         with read_transaction(engine) as connection:
             return _describe(connection, rules)
+
+    @routes.get("/currencies")
+    def currencies() -> CurrenciesResponse:
+        """Shows the currency to offer for a new subscription."""
+        with read_transaction(engine) as connection:
+            accounts = list_account_currencies(connection, rules)
+            pages = read_subscription_pages(connection, list_subscription_ids(connection))
+            sold = {one.started.currency for page in pages for one in page.values()}
+        return CurrenciesResponse(currency=choose_currency(sold, accounts), in_use=sorted({*sold, *accounts}))
 
     @routes.post("/preview", response_model=SellerPreviewResponse)
     def preview(body: Seller) -> SellerPreview:

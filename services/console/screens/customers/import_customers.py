@@ -23,12 +23,14 @@ from services.console.screens.customers.screen import SCREEN
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import RequestRefused, ServiceAway
 from shared.customer_import.columns import COLUMNS, PLAN_COLUMN
+from shared.customer_import.currency import fill_currency, find_rows_without_currency
 from shared.customer_import.report import Report
 from shared.customer_import.run_import import PreviewOutdated, Services, apply_import, preview_import
 from shared.customer_import.sheet import read_sheet
 from shared.customer_import.sla_preview import add_sla_preview
 from shared.errors import OperatorError
 from shared.plan_names import fetch_plans
+from shared.user_input.numbers import read_currency
 from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
 
 log = structlog.get_logger()
@@ -81,7 +83,13 @@ def _answer(request: RequestContext, data: bytes, progress: Progress) -> Respons
 def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) -> Response:
     sheet = read_sheet(data, lambda: bool(fetch_plans(request.billing)))
     services = Services(request.billing, request.support, request.status)
-    file_digest = sha256(data).hexdigest()
+    currency = None
+    if rows := find_rows_without_currency(sheet, request.billing):
+        currency = _choose_currency(request)
+        if not currency:
+            return _render(request, currency="")
+        sheet = fill_currency(sheet, rows, currency)
+    file_digest = sha256(data).hexdigest() + (currency or "")
     seen_file, _, seen_report = request.form.values.get("seen", "").partition(" ")
     if seen_file == file_digest and seen_report:
         try:
@@ -100,7 +108,16 @@ def _preview_or_apply(request: RequestContext, data: bytes, progress: Progress) 
         **_describe_with_credits(request, report),
         seen=f"{file_digest} {report.digest}",
         is_outdated=bool(seen_file),
+        currency=currency,
     )
+
+
+def _choose_currency(request: RequestContext) -> str | None:
+    """The currency that was typed, or at first the installation's. None: the person has to be asked."""
+    if "currency" in request.form.values:
+        return request.form.read("currency", read_currency)
+    currency: str | None = request.billing.get("/seller/currencies")["currency"]
+    return currency
 
 
 def _describe_with_credits(request: RequestContext, report: Report) -> dict[str, Any]:

@@ -21,6 +21,7 @@ from shared.codec import decode_event, encode
 from shared.locale import LANGUAGES
 from shared.money import parse_amount
 from shared.plan_names import fetch_plans
+from shared.user_input.numbers import read_currency
 
 _DEPLOYMENTS = ("cloud", "on-premises")
 _TERMS = ("year", "month")
@@ -39,6 +40,8 @@ def new(request: StaffRequest, account: str = "") -> Response:
 
 def _render_start(request: RequestContext, account: str, picker: TargetPicker, owner: str = "") -> Response:
     """`owner` is the customer who has the id that was typed for a new one."""
+    found = request.billing.get("/seller/currencies")
+    currencies = [(one, one) for one in dict.fromkeys((*found["in_use"], *_CURRENCIES))]
     return request.render(
         "start.html",
         account=account or request.form.values.get("account", ""),
@@ -46,7 +49,8 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
         today=local_date(request.now, request.zone),
         deployments=_name_deployments(request),
         terms=[(one, request.locale.text(f"term_{one}")) for one in _TERMS],
-        currencies=[(one, one) for one in _CURRENCIES],
+        currencies=currencies if found["currency"] else [("", "–"), *currencies],
+        currency=found["currency"] or "",
         plans=_name_plans(request),
         language_choices=LANGUAGE_CHOICES,
         picker=picker,
@@ -60,7 +64,7 @@ def start(request: StaffRequest, account: str = "") -> Response:
     form, picker = request.form, TargetPicker(request)
     if joined := form.values.get("join"):  # the customer who has the id was meant
         account, form.values = joined, {**form.values, "account": joined}
-    currency = form.choice("currency", _CURRENCIES)
+    currency = form.read("currency", read_currency)
     body: dict[str, Any] = {
         "account": form.id("account"),
         "subscription": form.id("subscription"),
