@@ -15,6 +15,11 @@ from shared.api_client import BILLING, quote_path
 from shared.errors import OperatorError
 from shared.money import format_amount, parse_amount
 
+_REVIEWS = {
+    "unmeasured": "the credit would be smaller had the unmeasured time been up. `garant explain CREDIT` "
+    "shows the gaps; correct them with `garant target correct` or `garant subscription change`.",
+    "unpromised": "the credit follows from the built-in terms, which never applied to your customers.",
+}
 _RELEASED_AT_ONCE = 500
 """The most that billing takes in one request."""
 
@@ -113,12 +118,25 @@ def list_claims(subscription: str, as_json: bool) -> None:
 @app.command("held")
 @json_option
 def list_held_credits(as_json: bool) -> None:
-    """List credits that are on hold for exceeding a limit.
+    """List credits that are on hold, and why.
 
     No invoice deducts them until they are released.
     """
     columns = ("account", "credit", "amount", "currency", "because", "limit", "granted", "day", "held_at")
-    print_rows(BILLING.get_all("/held"), columns, as_json)
+    held = BILLING.get_all("/held")
+    if not as_json:
+        held = [
+            row | {"because": row["review"], "limit": "", "granted": ""} if row.get("review") else row
+            for row in held
+        ]
+        _explain_reviews(held)
+    print_rows(held, columns, as_json)
+
+
+def _explain_reviews(held: list[dict[str, Any]]) -> None:
+    for reason, advice in _REVIEWS.items():
+        if count := sum(row.get("review") == reason for row in held):
+            click.echo(f"warning: {count} held as {reason}: {advice}", err=True)
 
 
 @app.command("release")
@@ -157,6 +175,7 @@ def release_all_credits(
     if not held:
         click.echo("nothing to release; see `garant credit held`")
         return
+    _explain_reviews(held)
     currencies = sorted({row["currency"] for row in held})
     if len(currencies) > 1:
         raise OperatorError(f"credits in {', '.join(currencies)} are held; choose one with --currency")

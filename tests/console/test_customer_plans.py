@@ -1,5 +1,6 @@
 """A customer's plan, and quarters, in the console."""
 
+import asyncio
 import re
 from datetime import date
 
@@ -7,17 +8,20 @@ import pytest
 from fastapi import FastAPI
 from msgspec.structs import replace
 
+from cli.publish import publish_events
 from services.billing.api import build_api
 from services.billing.closed_months import store_closed_months
 from services.billing.subscriptions import record_event
+from services.sla.audit.credit_preview import preview_credits
 from shared.api_client import BILLING
 from shared.events.sla import QuarterFigures
 from tests.billing.helper import RULES, Billing, billing_database, month_closed, started
 from tests.billing.short_outage import publish_short_outage
-from tests.commands.helper import TOKEN, serve_api
+from tests.commands.helper import TOKEN, garant, serve_api
 from tests.console.console import form_token, new_console, sign_in
 from tests.databases import SetClock
 from tests.plans import NO_UPTIME, QUARTERLY, with_plans
+from tests.sla.story import changed
 from tests.stored_terms import store_terms
 
 NEW, CHANGE = "/customers/subscriptions/new", "/customers/subscriptions/S-1/change"
@@ -94,6 +98,23 @@ def test_the_credits_of_a_backdated_plan_are_previewed_without_changing_it(billi
     assert all(text in page for text in ('id="credit-preview"', "3.29", '<option value="gold" selected>'))
     assert "have this plan" in send(console, CHANGE, effective_on="2025-11-01", plan="tin", preview="1").text
     assert plan_on("2025-11-01") is None
+
+
+def test_a_credit_that_rests_on_an_unknown_target_leads_to_its_correction(billing, topics, console):
+    billing.start()
+    publish_short_outage(topics, with_plans())
+    typo = changed("2025-11-03", targets=("T-1", "<shpo>"))
+    preview = preview_credits(topics, [typo])
+    (credit,) = preview.revisions
+    assert [one.credit for one in preview.due_to_gaps] == [credit.credit]
+    billing.book(credit)
+    asyncio.run(publish_events(topics, [typo], "/garant/test"))
+    assert "Gaps in monitoring" in console.get("/credits?status=held").text
+    page = console.get(f"/credits/{credit.credit}/gaps").text
+    for text in ("&lt;shpo&gt;", "No such target", "for 28 days", f"{CHANGE}?on=2025-11-03"):
+        assert text in " ".join(page.split())
+    assert 'value="2025-11-03"' in console.get(f"{CHANGE}?on=2025-11-03").text
+    assert "unmeasured" in garant("credit", "held")
 
 
 @pytest.mark.parametrize("plan", ["none", None])

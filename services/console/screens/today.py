@@ -216,11 +216,16 @@ def _services_not_well(request: StaffRequest, services: list[ServiceHealth]) -> 
 def _held_credits(request: StaffRequest, credits: Sequence[dict[str, Any]]) -> Iterator[Task]:
     for credit in credits:
         amount = request.locale.money(credit["amount"], credit["currency"])
+        url, details = f"/credits/{quote_path(credit['credit'])}", [request.customers.name(credit["account"])]
+        if review := credit.get("review"):
+            details.append(request.locale.text(f"review_{review}"))
         yield Task(
             "credits",
-            request.locale.text("credit_held", amount=amount),
-            f"/credits/{quote_path(credit['credit'])}",
-            request.customers.name(credit["account"]),
+            request.locale.text(
+                "credit_held_gaps" if review == "unmeasured" else "credit_held", amount=amount
+            ),
+            f"{url}/gaps" if review == "unmeasured" else url,
+            " · ".join(details),
             parse_instant(credit["held_at"]),
         )
 

@@ -12,6 +12,7 @@ from services.console.people import Role
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
 from services.console.screens.credits.explanation import add_explanation
+from services.console.screens.credits.gaps import describe_gaps
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
 from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import quote_path
@@ -42,6 +43,13 @@ def download_evidence(request: StaffRequest, credit: str) -> Response:
     if not task.problem:
         response.headers["Refresh"] = "0"
     return response
+
+
+@SCREEN.get("/{credit:path}/gaps")
+def show_gaps(request: StaffRequest, credit: str) -> Response:
+    """The unmeasured time of the credit's period, and how to correct it."""
+    record = request.billing.get(address_of(credit))
+    return request.render("gaps.html", record=record, **describe_gaps(request, record))
 
 
 @SCREEN.get("/{credit:path}")

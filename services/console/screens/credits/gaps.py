@@ -1,0 +1,44 @@
+"""The gaps in monitoring that a credit rests on, each with the way to correct it."""
+
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import urlencode
+
+from services.console.staff_request import RequestContext
+from services.sla.audit.monitoring_gaps import find_gaps
+from services.sla.audit.outage_import.plan import ObservedSpan
+from shared.api_client import quote_path
+from shared.calendar import local_date
+from shared.credit_periods import period_dates
+from shared.errors import OperatorError
+from shared.time import format_instant
+
+_SHOWN_MOST = 20
+
+
+def describe_gaps(request: RequestContext, credit: dict[str, Any]) -> dict[str, Any]:
+    """For `gaps.html`: the longest `gaps` and how many `more` there are, or the `problem` that hides them."""
+    kafka, dates = request.request.app.state.kafka, period_dates(credit["period"])
+    try:
+        gaps = (
+            find_gaps(kafka, credit["account"], credit["subscription"], dates, request.now) if dates else []
+        )
+    except OperatorError as error:
+        return {"problem": str(error)}
+    shown, measuring = gaps[:_SHOWN_MOST], request.status.get("/measuring")
+    rows = [
+        _describe(request, credit["subscription"], one, measuring.get(one.target, "unknown")) for one in shown
+    ]
+    return {"gaps": rows, "more": len(gaps) - len(shown)}
+
+
+def _describe(request: RequestContext, subscription: str, gap: ObservedSpan, status: str) -> dict[str, Any]:
+    times = urlencode({"start": format_instant(gap.starts_at), "end": format_instant(gap.ends_at)})
+    day = local_date(gap.starts_at, request.zone)
+    return {
+        "span": gap,
+        "status": status,
+        "correct": f"/targets/{quote_path(gap.target)}/correct?{times}",
+        "change": f"/customers/subscriptions/{quote_path(subscription)}/change?on={day}",
+    }

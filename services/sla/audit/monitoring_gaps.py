@@ -1,0 +1,38 @@
+"""When the targets of a subscription were not measured, by the history as it is now."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from services.sla.audit.outage_import.plan import ObservedSpan
+from services.sla.audit.present_history import open_histories
+from services.sla.projections.availability import SubscriptionView, target_periods
+from services.sla.projections.timeline import Timeline, TimelineState, spans_between
+from shared.calendar import day_start
+from shared.errors import OperatorError
+from shared.settings import KafkaSettings
+
+
+def find_gaps(
+    kafka: KafkaSettings, account: str, subscription: str, dates: tuple[date, date], now: int
+) -> list[ObservedSpan]:
+    """The gaps from the first of the local `dates` up to the second, the longest first. Raises an
+    OperatorError where the journal cannot be read, or lacks the subscription."""
+    with open_histories(kafka) as histories:
+        history = histories.read(histories.partition_of(account), now)[0].history
+    if subscription not in history.subscriptions:
+        raise OperatorError(f"The journal has no subscription {subscription}; run `garant verify`.")
+    view = SubscriptionView(history.subscriptions[subscription], history.targets, history.terms)
+    first, last = (day_start(day, view.zone) for day in dates)
+    gaps = [
+        ObservedSpan(target, begins, ends, "unmeasured")
+        for start, end, targets in target_periods(
+            view, max(first, view.window_start), min(last, view.window_end)
+        )
+        for target in targets
+        for begins, ends, state in spans_between(
+            view.targets.get(target) or Timeline(), start, end, view.bridge_ms
+        )
+        if state not in (TimelineState.UP, TimelineState.DOWN)
+    ]
+    return sorted(gaps, key=lambda gap: gap.starts_at - gap.ends_at)
