@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -13,12 +14,14 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from shared.api_client import BILLING, quote_path
+from shared.calendar import add_months, day_start, month_of
 from shared.codec import encode
 from shared.events import Check, CheckOutcome, DowntimeCorrected, Event, ProbeResults, TargetDeclared
 from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
 from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.garant_up import garant_in
+from tests.sla.story import corrected
 from tests.waiting import eventually
 
 GrantCredit = Callable[..., dict[str, Any]]
@@ -101,6 +104,35 @@ def test_a_held_credit_is_understood_and_released_by_mouse(page: Page, grant_cre
     expect(page.get_by_text("The data centre had no power.")).to_be_visible()
     (release,) = BILLING.get(f"/credits/{credit['credit']}")["releases"]
     assert release["author"] == "bruno"
+
+
+def test_today_leads_from_a_credit_for_a_mistyped_target_to_its_correction(page, installation, tmp_path):
+    account, month = f"typo-{time.time_ns()}", add_months(month_of(datetime.now(UTC).date()), -2)
+    start, end = (day_start(day, "Europe/Zurich") for day in (month, add_months(month, 1)))
+    history = [
+        corrected(start, end, "up", at=end, target=account),
+        corrected(start + DAY, start + DAY + 120_000, "down", at=end, target=account),
+    ]
+    (tmp_path / "history.jsonl").write_bytes(b"\n".join(map(encode, history)))
+    garant_in(installation)("publish", str(tmp_path / "history.jsonl"))
+    sold = {
+        "deployment": "cloud",
+        "price": "1200.00",
+        "term": "year",
+        "starts_on": str(month),
+        "language": "en",
+    }
+    ids = {"account": account, "subscription": account, "targets": [account, "shpo"]}
+    BILLING.post("/subscriptions", sold | ids)
+    eventually(lambda: BILLING.get("/credits", account=account, status="held"))
+    page.reload()
+    page.locator("li", has_text=f"{account} · Gaps in monitoring").get_by_role("link").click()
+    expect(page.get_by_role("heading", name="shpo No such target")).to_be_visible()
+    assert find_accessibility_problems(page) == []
+    page.get_by_role("link", name="Change the subscription").click()
+    page.get_by_role("checkbox", name="shpo").uncheck()
+    page.get_by_role("button", name="Save").click()
+    eventually(lambda: [one["granted"] for one in BILLING.get("/credits", account=account)] == ["0.00"])
 
 
 def test_staff_download_the_evidence_and_see_which_time_was_corrected(
