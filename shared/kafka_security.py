@@ -62,7 +62,7 @@ def aiokafka_arguments(settings: KafkaSettings) -> dict[str, Any]:
     protocol = settings.security_protocol
     arguments: dict[str, Any] = {
         "security_protocol": protocol,
-        "ssl_context": _tls(settings) if protocol.endswith("SSL") else None,
+        "ssl_context": tls_context(settings) if protocol.endswith("SSL") else None,
     }
     if settings.sasl_mechanism == "OAUTHBEARER":
         from shared.kafka_oauth import kafka_tokens  # its libraries are slow to load
@@ -122,35 +122,48 @@ def _password(settings: KafkaSettings) -> str:
 
 
 class _TlsContext(ssl.SSLContext):
-    """Reads our certificate again for each connection, because it is renewed while services run."""
+    """Reads the authorities and our certificate again for each connection, because they are renewed while
+    services run. Earlier authorities stay trusted: brokers change to a new one only as they restart."""
 
     certificate: tuple[Path, Path | None] | None = None
     """Its file, and that of its key."""
+    ca_file: Path | None = None
+    authorities = ""
+    """The text of `ca_file` when it was last loaded."""
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
         """Begins a connection of asyncio's."""
-        self._read_certificate()
+        self._read_files()
         return super().wrap_bio(*arguments, **options)
 
     def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
         """Begins a blocking connection."""
-        self._read_certificate()
+        self._read_files()
         return super().wrap_socket(*arguments, **options)
 
-    def _read_certificate(self) -> None:
+    def _read_files(self) -> None:
+        if self.ca_file is not None:
+            with suppress(
+                OSError, UnicodeError
+            ):  # it is being replaced: the known authorities serve meanwhile
+                if (text := self.ca_file.read_text("utf-8")) != self.authorities:
+                    self.load_verify_locations(self.ca_file)
+                    self.authorities = text
         if self.certificate is not None:
             with suppress(OSError):  # half of it is new: the broker refuses it, and the client tries again
                 self.load_cert_chain(*self.certificate, password="")
 
 
-def _tls(settings: KafkaSettings) -> ssl.SSLContext:
+def tls_context(settings: KafkaSettings) -> ssl.SSLContext:
+    """The TLS context for connections to brokers. Raises SecretUnusable."""
     ca = None if settings.ca_file is None else _read(settings.ca_file, "GARANT_KAFKA_CA_FILE")
     context = _TlsContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
         if ca is None:
             context.load_default_certs()
         else:
-            context.load_verify_locations(cadata=ca)
+            context.load_verify_locations(settings.ca_file)
+            context.ca_file, context.authorities = settings.ca_file, ca
     except (ssl.SSLError, ValueError):
         raise SecretUnusable(
             f"GARANT_KAFKA_CA_FILE: {settings.ca_file} holds no certificates (PEM)."

@@ -19,6 +19,7 @@ from shared.kafka_permissions import ACCESSES, Grant
 from shared.settings import KafkaSettings
 from shared.topic_admin import topic_config
 from shared.topics import MAX_RECORD_BYTES, TOPICS
+from tests.chart.test_chart_schemas import mistakes
 from tests.platform.running import run
 
 SCHEMAS = Path(__file__).resolve().parents[1] / "schemas" / "strimzi"
@@ -174,3 +175,15 @@ def test_an_overlay_has_every_file_with_a_resource() -> None:
     found = deployed()
     (base,) = found.pop("kustomization.yaml")
     assert sorted(base["resources"]) == sorted(found)
+
+
+def test_the_sync_copies_the_cluster_s_authority_and_can_read_nothing_else() -> None:
+    sync = {
+        one["kind"]: one for one in yaml.safe_load_all((STRIMZI.parent / "strimzi-ca-sync.yaml").read_text())
+    }
+    (cluster,) = resources(deployed(), "Kafka")
+    secret = f"{cluster['metadata']['name']}-cluster-ca-cert"
+
+    assert mistakes("1.34", sync["ExternalSecret"]) == []
+    assert [one["remoteRef"]["key"] for one in sync["ExternalSecret"]["spec"]["data"]] == [secret]
+    assert [(rule["resourceNames"], rule["verbs"]) for rule in sync["Role"]["rules"]] == [([secret], ["get"])]
