@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from contextlib import AbstractContextManager
 from importlib import import_module
 from importlib.metadata import version
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -77,7 +79,22 @@ def _add_service(service: str, what: str, package: str = "") -> None:
         settings = settings_class() if port is None else settings_class(port=port)
         _identify(service, getattr(settings, "instance", ""), traced=service not in ("console", "portal"))
         home = [] if service == "sla" else [HomeSettings().home]  # the SLA service keeps everything in Kafka
-        asyncio.run(serve(settings, KafkaSettings(), *home))
+        kafka = KafkaSettings()
+        with _watch_certificates(service, settings, kafka):
+            asyncio.run(serve(settings, kafka, *home))
+
+
+def _watch_certificates(service: str, settings: Any, kafka: KafkaSettings) -> AbstractContextManager[None]:
+    from shared.security.certificate_sources import list_common_sources
+    from shared.security.certificate_watch import watch_certificates
+
+    database = settings.database_url.get_secret_value() if hasattr(settings, "database_url") else ""
+    sources = list_common_sources(service, kafka, database)
+    if service == "support":
+        from services.support.email.server_certificates import list_mail_servers
+
+        sources += list_mail_servers(settings)
+    return watch_certificates(lambda: sources)
 
 
 for _service, _what in {

@@ -11,7 +11,7 @@ from fastapi.exceptions import RequestValidationError
 from fastapi.responses import JSONResponse, PlainTextResponse
 from fastapi.security import HTTPAuthorizationCredentials, HTTPBearer
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
-from pydantic import BaseModel, StringConstraints
+from pydantic import BaseModel, Field, StringConstraints
 from starlette.datastructures import Headers
 from starlette.types import Scope
 
@@ -19,6 +19,7 @@ from shared.api_document import describe_errors
 from shared.author import set_author
 from shared.errors import Conflict, InvalidRequest, NotFound, Unavailable
 from shared.http_limits import limit_bodies
+from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.tokens import PORTAL_TOKEN, Token, TokenMissing, environment_token
 
@@ -151,6 +152,9 @@ class Health(BaseModel):
 
     ok: bool
     wrong: list[str]
+    expiring_certificates: dict[str, str] = Field(
+        default={}, description="In /ready: when each expires, by its setting"
+    )
 
 
 _HEALTH: dict[int | str, dict[str, Any]] = {
@@ -162,8 +166,8 @@ _HEALTH: dict[int | str, dict[str, Any]] = {
 def add_health(api: FastAPI, live: Check, ready: Check, registry: CollectorRegistry) -> None:
     """Adds GET /live and /ready (200 or 503, with what is wrong), and /metrics."""
 
-    def respond(wrong: list[str]) -> JSONResponse:
-        return JSONResponse({"ok": not wrong, "wrong": wrong}, 503 if wrong else 200)
+    def respond(wrong: list[str], **more: object) -> JSONResponse:
+        return JSONResponse({"ok": not wrong, "wrong": wrong, **more}, 503 if wrong else 200)
 
     @api.get("/live", tags=["health"], responses=_HEALTH)
     async def is_live() -> Response:
@@ -171,9 +175,9 @@ def add_health(api: FastAPI, live: Check, ready: Check, registry: CollectorRegis
         return respond(live())
 
     @api.get("/ready", tags=["health"], responses=_HEALTH)
-    async def is_ready() -> Response:
+    async def is_ready(request: Request) -> Response:
         """Whether the service does its work."""
-        return respond(ready())
+        return respond(ready(), **report_expiring(request.scope))
 
     @api.get("/metrics", tags=["health"], response_class=PlainTextResponse)
     async def metrics(request: Request) -> Response:

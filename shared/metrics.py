@@ -20,6 +20,7 @@ from prometheus_client import (
     disable_created_metrics,
 )
 
+from shared.security.certificate_watch import ENDS_AT, EXPIRING
 from shared.settings import HomeSettings, KafkaSettings
 from shared.topics import Topic
 
@@ -31,14 +32,16 @@ disable_created_metrics()  # type: ignore[no-untyped-call]
 
 
 def register_process_metrics(registry: CollectorRegistry, component: str, **labels: str) -> None:
-    """Adds `garant_build_info`, `garant_disk_used_ratio`, and the memory, CPU time and open files of this
-    process to `registry`."""
+    """Adds `garant_build_info`, `garant_disk_used_ratio`, the certificates' expiry, and the memory, CPU time
+    and open files of this process to `registry`."""
     build = Info("garant_build", "Which service this is, and of which version.", registry=registry)
     build.info({"component": component, "version": version("garant"), **labels})
     disk = Gauge(
         "garant_disk_used_ratio", "Used share of the disk that GARANT_HOME is on.", registry=registry
     )
     disk.set_function(_disk_used)
+    registry.register(ENDS_AT)
+    registry.register(EXPIRING)
     if registry is not REGISTRY:  # the library's own registry has them already
         ProcessCollector(registry=registry)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import click
@@ -12,7 +13,8 @@ from sqlalchemy import URL, Connection, inspect, make_url, text
 from sqlalchemy.exc import ArgumentError, DBAPIError
 
 from cli.local.find_broker import report_waiting
-from cli.platform.check_outside import configured_systems, try_systems
+from cli.platform.check_certificates import diagnose_certificates
+from cli.platform.check_outside import OutsideSystem, configured_systems, try_systems
 from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
 from services.probe.config import load
 from shared.database import (
@@ -87,7 +89,11 @@ def check(
     kafka_mistakes = check_kafka(inputs, topics_follow)
     check_databases(inputs)
     outside = [] if no_outside else list(configured_systems(inputs, Secrets(secrets), archive, location))
-    found = try_systems(outside)
+    certificates = [
+        OutsideSystem(one.service, "certificate", partial(diagnose_certificates, one, no_outside))
+        for one in inputs
+    ]
+    found = try_systems([*outside, *certificates])
     refused = {system.user for system, one in found if one.level == "error"}
     for one in inputs:
         for line in one.mistakes:

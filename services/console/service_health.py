@@ -11,18 +11,20 @@ from prometheus_client.parser import text_string_to_metric_families
 from services.console.budgets import TIGHT
 from shared.api_client import BILLING, SLA, STATUS, SUPPORT, ServiceClient, send_request
 from shared.errors import OperatorError
-from shared.time import MINUTE
+from shared.time import MINUTE, parse_instant
 
 SERVICES = (SLA, BILLING, SUPPORT, STATUS)
 _TIMEOUT_S = 3.0
 
 
 class ServiceHealth(Struct, frozen=True):
-    """`state`: ready, not-ready or away. `problems`: what the service says is wrong."""
+    """`state`: ready, not-ready or away. `problems`: what the service says is wrong. `certificates`: the
+    name and expiry (ms) of each that is due for renewal."""
 
     name: str
     state: str
     problems: tuple[str, ...] = ()
+    certificates: tuple[tuple[str, int], ...] = ()
 
 
 class Metric(Struct, frozen=True):
@@ -39,9 +41,13 @@ def read_health(service: ServiceClient) -> ServiceHealth:
         response = send_request("GET", f"{service.url}/ready", timeout_s=_TIMEOUT_S)
         body: Any = response.json()
         problems = tuple(map(str, body.get("wrong", ())))
+        expiring = body.get("expiring_certificates", {})
+        certificates = tuple((name, parse_instant(at)) for name, at in expiring.items())
     except (OSError, ValueError, AttributeError):
         return ServiceHealth(service.name, "away")
-    return ServiceHealth(service.name, "ready" if response.status == 200 else "not-ready", problems)
+    return ServiceHealth(
+        service.name, "ready" if response.status == 200 else "not-ready", problems, certificates
+    )
 
 
 def read_metrics(service: ServiceClient) -> list[Metric]:

@@ -25,9 +25,12 @@ from services.probe.outbox import Outbox
 from services.probe.publisher import Publisher, encode_record
 from services.probe.schedule import SlotClock
 from services.probe.spool import Spool, has_unconverted_records
+from services.probe.web.authorities import list_authorities
 from shared.errors import OperatorError
 from shared.events import TargetConfigured
 from shared.private_files import make_private_folder
+from shared.security.certificate_sources import CertificateSource, list_common_sources
+from shared.security.certificate_watch import watch_certificates
 from shared.settings import HomeSettings, KafkaSettings
 from shared.stop_signal import on_stop_signal
 from shared.yaml_files import ConfigurationInvalid
@@ -74,7 +77,9 @@ async def _serve_agent(path: Path, location: str, host: str, port: int, stop: as
                 f"--agent-folder OLD NEW` with the renamed folder as OLD and {home} as NEW"
             )
         with _listening(host, port) as listening:
-            await _AgentProcess(configuration, path, location, home).run(listening, stop)
+            process = _AgentProcess(configuration, path, location, home)
+            with watch_certificates(process.list_certificates):
+                await process.run(listening, stop)
     finally:
         stop.set()
         if lock is not None:
@@ -138,6 +143,10 @@ class _AgentProcess:
         for task in (agent, outbox, serving, watching, reading):
             if not task.cancelled():
                 task.result()
+
+    def list_certificates(self) -> list[CertificateSource]:
+        """The certificates that the agent depends on with its present targets."""
+        return [*list_common_sources("probe", KafkaSettings()), *list_authorities(self._agent.configuration)]
 
     def _declare(self, configuration: Configuration, location: str) -> None:
         """Publishes the declarations that are due, after the results that there are."""

@@ -29,6 +29,7 @@ from shared.api_wrapper import wrap_api
 from shared.kafka import reach_broker, service_broker
 from shared.kafka_permissions import ACCESS
 from shared.kafka_security import watch_connection
+from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.settings import KafkaSettings
 from shared.time import format_instant
@@ -54,8 +55,8 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
         last_progress = min(uptime.ownership.last_progress, sla.ownership.last_progress)
         return _respond(time.monotonic() - last_progress < _STUCK_AFTER_S)
 
-    async def ready(_: Request) -> Response:
-        return _respond(uptime.ownership.assigned and sla.ready)
+    async def ready(request: Request) -> Response:
+        return _respond(uptime.ownership.assigned and sla.ready, **report_expiring(request.scope))
 
     async def metrics(request: Request) -> Response:
         if refusal := refuse_public(request.scope):
@@ -110,8 +111,8 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
     return app
 
 
-def _respond(ok: bool) -> Response:
-    return JSONResponse({"ok": ok}, 200 if ok else 503)
+def _respond(ok: bool, **more: object) -> Response:
+    return JSONResponse({"ok": ok, **more}, 200 if ok else 503)
 
 
 def target_states(uptime: UptimeWorker, only: str | None = None) -> list[dict[str, Any]]:

@@ -26,6 +26,7 @@ from services.support.email.placeholder_sender import replace_placeholder_sender
 from services.support.gauges import update_gauges
 from services.support.inbox.smtp_server import start_smtp_servers
 from services.support.inbox.watch_mailbox import mailbox_problems, watch_mailbox
+from services.support.notifications.certificate_alerts import alert_of_certificates
 from services.support.notifications.pending_notifications import ensure_notifications_start
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_notifications
@@ -114,6 +115,7 @@ async def _run(
         "notices": notices.run(),
         "new tickets": watch_new_tickets(engine, settings, clock, beat("new tickets")),
         "rejections": follow_rejections(connection, engine, clock),
+        "certificates": alert_of_certificates(engine, settings, clock),
         "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges")),
     }
     if settings.imap_host:

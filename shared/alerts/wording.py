@@ -76,6 +76,12 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
     return AlertText(title, list(rows), path, writer.text("console"))
 
 
+def describe_expiry(certificate: str, at: int, now: int, zone: str, language: Language) -> str:
+    """Says that the certificate of a setting expires, or has expired, at `at` (ms)."""
+    locale, key = alert_locale(language), "certificate_expires" if at > now else "certificate_expired"
+    return locale.text(key, name=certificate, at=locale.instant(at, zone))
+
+
 def _page(screen: str, id: str) -> str:
     return f"/{screen}/{quote(id, safe='')}"
 

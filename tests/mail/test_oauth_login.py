@@ -11,8 +11,10 @@ from structlog.testing import capture_logs
 from services.support.email.delivery import deliver_emails
 from services.support.email.diagnose_mail import diagnose
 from services.support.email.refresh_tokens import refresh_tokens
+from services.support.email.server_certificates import list_mail_servers
 from services.support.email.smtp_client import Accepted, Deferred, SmtpConnection
 from shared.database import wall_clock, write_transaction
+from shared.security.certificate_watch import read_expiries
 from tests.mail.oauth_server import OAuthServer
 from tests.support.helper import support_database, support_settings
 from tests.support.outgoing_emails import queue, read_states
@@ -168,3 +170,12 @@ def test_the_check_tries_tokens_and_says_what_to_change(server, tmp_path, monkey
     (text,) = said("error", address="staff@garant.example", imap_user=server.tokens.user)
     assert "let it send as GARANT_SUPPORT_ADDRESS" in text
     assert ["was not tried" in text for text in said("warning", **REFRESH)] == [True, True]
+
+
+def test_the_certificates_of_both_servers_are_watched_if_they_are_trusted(server) -> None:
+    def watched(**more: object) -> list[str]:
+        servers = list(list_mail_servers(settings_for(server, **more)))
+        return [one.name for one in read_expiries(servers, 0, {})]
+
+    assert watched() == ["GARANT_SUPPORT_IMAP_HOST", "GARANT_SUPPORT_SMTP_HOST"]
+    assert watched(imap_ca_file=None, smtp_ca_file=None) == []

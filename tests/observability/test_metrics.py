@@ -18,6 +18,7 @@ import services.sla.metrics
 import services.status.metrics
 import services.status.public.health
 import services.support.metrics
+import shared.security.certificate_watch
 from services.probe.metrics import Metrics
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -31,6 +32,7 @@ MODULES = (
     services.support.metrics,
     services.status.metrics,
     services.status.public.health,
+    shared.security.certificate_watch,
 )
 EXTERNAL_LABELS = {"job", "namespace", "instance", "persistentvolumeclaim", "le"}
 """Labels that Prometheus or Kubernetes adds."""

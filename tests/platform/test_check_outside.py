@@ -4,11 +4,13 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+import trustme
 from click.testing import CliRunner
 
 from cli.local.ports import free_port
 from cli.main import app
 from cli.platform import check
+from tests.certificates import authority_pem
 
 KEY = "whsec_c3dvcmRmaXNo"
 
@@ -191,3 +193,10 @@ def test_an_agents_machine_is_tried_with_its_file(tried, tmp_path):
         1,
         ["error: probe: network: the agents' file has no location 'there'; use one of here"],
     )
+
+
+def test_an_authority_that_expires_soon_is_a_warning(tried, tmp_path):
+    (ca := tmp_path / "ca.pem").write_bytes(authority_pem(trustme.CA(), 9))
+    status, (line,) = tried("support", "--no-outside", GARANT_SUPPORT_SMTP_CA_FILE=str(ca))
+    assert status == 0
+    assert line.startswith("warning: support: certificate: GARANT_SUPPORT_SMTP_CA_FILE expires at ")

@@ -610,6 +610,19 @@ tests:
         eval_time: 12m
         exp_samples: [{labels: '{alertname="GarantServiceDown",namespace="bad"}', value: 1}]
 
+  - name: GarantDependencyCertificateExpires
+    interval: 1m
+    input_series:
+      - {series: 'garant_certificate_ends_timestamp_seconds{namespace="bad",certificate="GARANT_KAFKA_CA_FILE"}', values: '86400x30'}
+      - {series: 'garant_certificate_expiring{namespace="bad",certificate="GARANT_KAFKA_CA_FILE"}', values: '1x30'}
+      - {series: 'garant_certificate_ends_timestamp_seconds{namespace="good",certificate="GARANT_KAFKA_CA_FILE"}', values: '86400x30'}
+      - {series: 'garant_certificate_expiring{namespace="good",certificate="GARANT_KAFKA_CA_FILE"}', values: '0x30'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="GarantDependencyCertificateExpires",namespace="bad"}', value: 1}]
+
   - name: GarantVolumeFilling
     interval: 1m
     input_series:

@@ -405,6 +405,17 @@ groups:
           summary: No instance of {{ $labels.component }} is left.
           description: There was one within the last day, and nobody does its work now.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantServiceDown.md
+      - alert: GarantDependencyCertificateExpires
+        expr: >-
+          min by (namespace, certificate)
+          (garant_certificate_ends_timestamp_seconds and garant_certificate_expiring == 1)
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: The certificate of {{ $labels.certificate }} is valid only until {{ $value | humanizeTimestamp }}.
+          description: After that, services can open no new connection that depends on it.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantDependencyCertificateExpires.md
+
       - alert: GarantVolumeFilling
         expr: >-
           kubelet_volume_stats_available_bytes{persistentvolumeclaim=~".*garant.*"}

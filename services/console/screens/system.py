@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
 from fastapi.responses import Response
@@ -14,6 +14,9 @@ from services.console.screen import Match, Screen
 from services.console.seller_page import save_seller, show_seller
 from services.console.service_health import SERVICES, Metric, ServiceHealth, read_health, read_metrics
 from services.console.staff_request import RequestContext, StaffRequest
+from services.console.task import Task
+from shared.alerts.wording import describe_expiry
+from shared.security.certificate_watch import ALERT, list_expiring
 from shared.time import SECOND
 from shared.user_input.words import matches
 
@@ -109,12 +112,15 @@ def show(request: StaffRequest) -> Response:
         if metric.name == "garant_sla_silent_targets"
     ]
     wrong = [one for one in services if one.problems or one.health.state != "ready"]
-    is_well = not wrong and not any(one.silent_targets for one in agents)
+    certificates = list(certificate_tasks(request, health.values()))
+    is_well = not wrong and not certificates and not any(one.silent_targets for one in agents)
     return request.render(
         "system.html",
         services=services,
         agents=sorted(agents, key=lambda one: one.location),
         is_well=is_well,
+        certificates=certificates,
+        certificate_runbook=ALERT,
         emails=None if health["billing"].state == "away" else read_switches(request),
         runbooks=_RUNBOOKS,
         dashboards=request.console.settings.dashboards_url,
@@ -143,6 +149,19 @@ def show_mailbox(request: StaffRequest) -> Response:
         skipped=skipped,
         guide=_MAILBOX_GUIDE,
     )
+
+
+def certificate_tasks(request: RequestContext, services: Iterable[ServiceHealth]) -> Iterator[Task]:
+    """A line for each expiring certificate of the services and of the console, naming who uses it."""
+    users: dict[tuple[int, str], list[str]] = {(one.at, one.name): [] for one in list_expiring()}
+    for service in services:
+        for name, at in service.certificates:
+            users.setdefault((at, name), []).append(service.name)
+    for number, ((at, name), names) in enumerate(sorted(users.items())):
+        title = describe_expiry(name, at, request.now, request.zone, request.locale.language)
+        detail = request.name_services(names) if names else ""
+        tone = "warn" if at > request.now else "down"
+        yield Task("system", title, "/system", detail, at, tone, f"certificate-{number}")
 
 
 def _service(request: RequestContext, health: ServiceHealth, metrics: Sequence[Metric]) -> Service:

@@ -12,6 +12,7 @@ from services.console.budgets import TIGHT, BudgetWording, address_of_cause, rea
 from services.console.rejections import ROLES, read_rejections
 from services.console.screen import Screen
 from services.console.screens.status_page.screen import pick
+from services.console.screens.system import certificate_tasks
 from services.console.service_health import SERVICES, ServiceHealth, read_health
 from services.console.setup_steps import SKIPPING_ROLES, has_demo_terms, list_steps
 from services.console.staff_request import StaffRequest
@@ -83,6 +84,7 @@ def show(request: StaffRequest) -> Response:
     troubles = [
         *_open_incidents(request, found["incidents"] or ()),
         *_services_not_well(request, found["health"]),
+        *certificate_tasks(request, found["health"]),
         *_undelivered(
             request, [email for email in undelivered if email["state"] == "waiting"][-_STUCK_MOST:]
         ),

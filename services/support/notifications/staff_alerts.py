@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import structlog
+from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
 from services.support.contacts.contacts import Recipient
@@ -14,7 +15,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from shared.alerts.kinds import parse_kinds
 from shared.alerts.messages import AlertReceipt, StaffAlert, UrgentTickets
-from shared.alerts.wording import alert_locale, describe_alert
+from shared.alerts.wording import AlertText, alert_locale, describe_alert
 from shared.database import Clock, lock_name
 
 log = structlog.get_logger()
@@ -28,24 +29,39 @@ def queue_alert(
     """Queue an email to each recipient in the caller's transaction, unless the outbox has it."""
     if not alert.is_among(parse_kinds(settings.alert_kinds)):
         return AlertReceipt(state="off")
-    if not (addresses := dict.fromkeys(one.lower() for one in settings.alert_to or settings.staff)):
-        return AlertReceipt(state="no recipient")
-    language = settings.staff_language
-    text, locale = describe_alert(alert, language), alert_locale(language)
+    text, locale = describe_alert(alert, settings.staff_language), alert_locale(settings.staff_language)
     subject, contact = _find_subject(connection, alert)
+    if subject:
+        text = replace(text, rows=[*text.rows, (locale.text("subject"), subject)])
+    ids = email_staff(connection, settings, alert.alert, alert.about.type, text, clock, contact)
+    return AlertReceipt(state="queued" if ids else "no recipient", emails=ids)
+
+
+def email_staff(
+    connection: Connection,
+    settings: SupportSettings,
+    alert: str,
+    kind: str,
+    text: AlertText,
+    clock: Clock,
+    contact: str | None = None,
+) -> list[str]:
+    """Queue `text` for each recipient of alerts, once for the id `alert`. Returns the ids of the emails."""
+    addresses = dict.fromkeys(one.lower() for one in settings.alert_to or settings.staff)
+    language, locale = settings.staff_language, alert_locale(settings.staff_language)
     values = {
         "title": text.title,
-        "rows": [*text.rows, *([(locale.text("subject"), subject)] if subject else [])],
+        "rows": list(text.rows),
         "link_label": text.link_label + locale.text("colon"),
         "url": settings.console_url and settings.console_url + text.path,
     }
     rendered = render_email("alert", language, values, _LONGEST_VALUE)
-    ids = [make_id("alert", alert.alert, f"staff:{address}") for address in addresses]
+    ids = [make_id("alert", alert, f"staff:{address}") for address in addresses]
     for id, address in zip(ids, addresses, strict=True):
         email = write_email(settings, "alert", id, Recipient(address, "", language), rendered, clock())
         if queue_email(connection, id, "alert", email, contact=contact):
-            log.info("alert.queued", email=id, type=alert.about.type)
-    return AlertReceipt(state="queued", emails=ids)
+            log.info("alert.queued", email=id, type=kind)
+    return ids
 
 
 def _find_subject(connection: Connection, alert: StaffAlert) -> tuple[str, str | None]:

@@ -1,0 +1,50 @@
+"""Emails staff about the expiring certificates that support depends on, among them Kafka's."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+import structlog
+from sqlalchemy import Engine
+from sqlalchemy.exc import DBAPIError
+
+from services.support.accepted_terms import local_zone
+from services.support.notifications.staff_alerts import email_staff
+from services.support.settings import SupportSettings
+from shared.alerts.kinds import parse_kinds
+from shared.alerts.wording import AlertText, alert_locale, describe_expiry
+from shared.database import Clock, write_transaction
+from shared.security.certificate_watch import RUNBOOK, Expiry, list_expiring
+from shared.time import DAY
+
+log = structlog.get_logger()
+
+_CHECK_EVERY_S = 10.0
+_REMINDERS_MS = (7 * DAY, DAY, 0)
+"""How long before the expiry the email is repeated."""
+
+
+async def alert_of_certificates(engine: Engine, settings: SupportSettings, clock: Clock) -> None:
+    """Runs until it is cancelled."""
+    while True:
+        if (expiring := list_expiring()) and parse_kinds(settings.alert_kinds):
+            try:
+                await asyncio.to_thread(queue_certificate_alerts, engine, settings, expiring, clock)
+            except DBAPIError as error:
+                log.warning("support.certificate-alerts.waiting", kind=type(error).__name__)
+        await asyncio.sleep(_CHECK_EVERY_S)
+
+
+def queue_certificate_alerts(
+    engine: Engine, settings: SupportSettings, expiring: Sequence[Expiry], clock: Clock
+) -> None:
+    """Queues the first email about each certificate, or the due reminder, unless the outbox has it."""
+    locale, now = alert_locale(settings.staff_language), clock()
+    rows = [(locale.text("certificate_advice"), RUNBOOK)]
+    with write_transaction(engine) as connection:
+        for one in expiring:
+            title = describe_expiry(one.name, one.at, now, local_zone(connection, settings), locale.language)
+            reminder = sum(one.at - now <= left for left in _REMINDERS_MS)
+            text = AlertText(title, rows, "/system", locale.text("console"))
+            email_staff(connection, settings, f"{one.name} {one.at} {reminder}", "certificate", text, clock)

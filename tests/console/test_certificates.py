@@ -1,0 +1,34 @@
+"""The console shows the expiring certificates that services report."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from fastapi import FastAPI
+from fastapi.responses import Response
+
+from cli.local.ports import HOST, free_port
+from shared.time import DAY, format_instant
+from tests.commands.helper import serve_api
+from tests.console.console import new_console, sign_in
+from tests.status.helper import clock as clock_at
+
+
+@pytest.mark.parametrize("screen", ["today", "system"])
+def test_a_certificate_of_two_services_is_one_line(
+    screen: str, tmp_path: Path, clean_environment: pytest.MonkeyPatch
+) -> None:
+    for name in ("BILLING", "SUPPORT"):
+        clean_environment.setenv(f"GARANT_{name}_URL", f"http://{HOST}:{free_port()}")
+        clean_environment.setenv(f"GARANT_{name}_TOKEN", "none")
+    clock, service = clock_at(), FastAPI()
+    expiring = {"GARANT_KAFKA_CA_FILE": format_instant(clock() + 9 * DAY)}
+    service.add_api_route("/ready", lambda: {"expiring_certificates": expiring})
+    service.add_api_route("/{other:path}", lambda: Response(status_code=503))
+    browser = new_console(tmp_path, clock)
+    sign_in(browser)
+    with serve_api(service, "sla"), serve_api(service, "status"):
+        page = browser.get(f"/{screen}").text
+
+    assert page.count("The certificate of GARANT_KAFKA_CA_FILE expires on") == 1
