@@ -7,6 +7,14 @@ import re
 from fractions import Fraction
 
 _AMOUNT = re.compile(r"(-?)(\d{1,16})(?:\.(\d{1,2}))?\Z", re.ASCII)
+_SMALL_UNITS = {
+    10: "CZK EGP MXN NOK PHP RUB SEK THB TRY TWD UAH ZAR",
+    100: "CLP HUF INR ISK JPY KES KZT PKR RSD XAF XOF",
+    1_000: "ARS COP KRW NGN",
+    10_000: "IDR VND",
+}
+UNITS_PER_EURO = {one: units for units, codes in _SMALL_UNITS.items() for one in codes.split()}
+"""Currencies of which a euro buys at least so many units. These are orders of magnitude, not rates."""
 
 
 class Amount(int):

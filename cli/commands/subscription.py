@@ -9,8 +9,9 @@ import click
 
 from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
 from cli.commands.output import is_interactive, print_json, print_rows
+from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from cli.commands.typed_values import AMOUNT, CURRENCY, DATE
-from shared.api_client import BILLING, STATUS, SUPPORT, quote_path
+from shared.api_client import BILLING, STATUS, SUPPORT, RequestRefused, quote_path
 from shared.plan_names import fetch_plans, promises_uptime
 
 app = click.Group(help="Start, change and end subscriptions.")
@@ -84,6 +85,7 @@ def start_subscription(**subscription: Any) -> None:
         subscription["currency"] = _choose_currency()
     started = BILLING.post("/subscriptions", subscription)
     _print(started)
+    _warn_of_entry(started["subscription"], subscription, starts_on)
     if not subscription.get("currency"):
         click.echo(f"warning: without --currency, the price is in {started['currency']}", err=True)
 
@@ -211,6 +213,22 @@ def change_subscription(
         _print_credits(BILLING.post(f"{path}/check", body))
     else:
         _print(BILLING.post(path, body, key))
+    _warn_of_entry(subscription, body, effective_on)
+
+
+def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None:
+    """Warns of values that are valid but probably not meant. A check that fails must not fail the command,
+    which has done its work by now."""
+    from shared.terms_drafts.quota_currency import QUOTA_WARNING, fetch_quota_mismatch
+
+    warn_of_unmonitored(entered["targets"] or (), UNMONITORED_EFFECT)
+    if priced := {name: entered[name] for name in ("price", "plan") if entered.get(name) is not None}:
+        try:
+            stored = BILLING.get(f"/subscriptions/{quote_path(subscription)}", on=day)
+            if mismatch := fetch_quota_mismatch(BILLING, stored | priced, day):
+                click.echo(f"warning: {QUOTA_WARNING.format(**mismatch)}.", err=True)
+        except RequestRefused as error:
+            click.echo(f"warning: the support hours were not checked: {error}", err=True)
 
 
 def _print_credits(event: dict[str, Any]) -> None:

@@ -29,6 +29,7 @@ from services.billing.credits_api import credit_routes, ledger_routes, review_ro
 from services.billing.customer_api import customer_routes
 from services.billing.final_invoices import find_final_invoice
 from services.billing.imports.api import import_routes, waiting_invoice_routes
+from services.billing.imports.quota_check import quota_check_routes
 from services.billing.invoice_draft import InvoiceDraft
 from services.billing.invoice_email_api import invoice_email_routes
 from services.billing.invoice_preview import preview_invoice
@@ -121,6 +122,7 @@ def build_api(
         review_routes(engine, clock, credits_only=rules.credits_only),
         restore_routes(engine, rules, clock),
         import_routes(engine, rules, clock, partitions),
+        quota_check_routes(engine, rules, clock),
         waiting_invoice_routes(engine, rules, clock),
         seller_routes(engine, rules, clock),
         overview_routes(engine, rules, clock),

@@ -11,7 +11,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from shared.money import Amount, parse_amount
+from shared.money import UNITS_PER_EURO, Amount, parse_amount
 
 HoldReason = Literal["account-day", "day", "held-credit"]
 """Why a revision is held:
@@ -20,13 +20,6 @@ HoldReason = Literal["account-day", "day", "held-credit"]
 - held-credit: an earlier revision of the same credit is held.
 """
 NO_LIMIT = "none"
-_SMALL_UNITS = {
-    10: "CZK EGP MXN NOK PHP RUB SEK THB TRY TWD UAH ZAR",
-    100: "CLP HUF INR ISK JPY KES KZT PKR RSD XAF XOF",
-    1_000: "ARS COP KRW NGN",
-    10_000: "IDR VND",
-}
-"""Currencies of which a euro buys at least so many units. These are orders of magnitude, not rates."""
 
 
 class CreditLimits(Struct, frozen=True):
@@ -103,7 +96,7 @@ def parse_limits(text: str | None, default: Amount) -> tuple[Amount | None, dict
         named[currency] = parse_limit(limit)
     if general is not None:
         return parse_limit(general), named
-    scaled = {one: Amount(default * times) for times, codes in _SMALL_UNITS.items() for one in codes.split()}
+    scaled = {one: Amount(default * times) for one, times in UNITS_PER_EURO.items()}
     return default, {**scaled, **named}
 
 

@@ -96,7 +96,9 @@ class _Import:
         if not rows:
             return
         try:
-            names = {one["target"]: one["name"] for one in self._services.status.get_all("/targets")}
+            listed = self._services.status.get_all("/targets")
+            names = {one["target"]: one["name"] for one in listed}
+            removed = {one["target"] for one in listed if not one.get("source", True)}
         except (RequestRefused, TokenMissing) as error:
             if must_be_known:
                 raise
@@ -111,6 +113,11 @@ class _Import:
             row.result.problems += problems
             if names is not None:
                 (row.result.problems if must_be_known else row.result.warnings).extend(unknown)
+                row.result.warnings += [
+                    finding("unknown_target", "targets", target=one)
+                    for one in found[text].ids
+                    if one in removed
+                ]
 
     def _find_accounts(self) -> None:
         """A row need not name the account of a subscription that billing has."""

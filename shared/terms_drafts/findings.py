@@ -10,6 +10,7 @@ from msgspec import UNSET, Struct
 from msgspec.structs import replace
 
 from shared.terms import Terms
+from shared.terms_drafts.quota_currency import QUOTA_WARNING
 from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 
@@ -76,6 +77,8 @@ TRAPS = {
     "nothing_promised_before": "nothing is promised before {effective_on}: a month or quota year that begins "
     "earlier has no uptime target or quota until it ends, and an earlier ticket has no deadline. To cover "
     "those months and years, let these terms begin on {since} or earlier",
+    "quota_in_other_currency": "subscriptions in {currency}: {count}, such as {subscription}. "
+    + QUOTA_WARNING,
     "begins_inside_quarter": "a quarter is judged by the terms of its first day in service, so for running "
     "subscriptions the quarterly target applies from {first_quarter_on}",
 }

@@ -14,7 +14,7 @@ from shared.errors import OperatorError
 from shared.events import TermsPublished
 from shared.terms import BUILT_IN, Allowances, Interval, Plan, Terms
 from shared.terms_drafts.findings import Finding
-from shared.terms_drafts.traps import find_date_traps, find_traps
+from shared.terms_drafts.traps import find_currency_traps, find_date_traps, find_traps
 from shared.terms_versions import no_terms
 from shared.user_input.holiday_lines import date_and_hours
 
@@ -109,7 +109,8 @@ def preview_terms(
         old = old | {"version": nothing.version, "terms": msgspec.to_builtins(nothing.terms)}
     old_terms = msgspec.convert(old["terms"], Terms)
     rows, holidays = compare_terms(old_terms, draft.terms)
-    subscriptions = _list_subscriptions(billing) if draft.major or is_first else None
+    has_quota = any(one.quota for one in draft.terms.of_all_plans())
+    subscriptions = _list_subscriptions(billing) if draft.major or is_first or has_quota else None
     since = min([today, *(date.fromisoformat(one["starts_on"]) for one in subscriptions or ())])
     years = range(max(draft.effective_on.year, today.year - 10), max(draft.effective_on, today).year + 1)
     return Preview(
@@ -122,6 +123,7 @@ def preview_terms(
         years_without_holidays=_years_without_holidays(draft.terms, years),
         customers=_find_customers(today, subscriptions, support) if draft.major else [],
         warnings=find_traps(draft.terms)
+        + find_currency_traps(draft.terms, max(today, draft.effective_on), subscriptions or ())
         + find_date_traps(
             draft.terms, draft.effective_on, since if is_first else None, draft.built_in_applied
         ),

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import date, datetime
 from decimal import Decimal
 from fractions import Fraction
 from itertools import pairwise
+from typing import Any
 
 from msgspec import UNSET
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from shared import calendar
 from shared.terms import (
@@ -34,6 +35,7 @@ from shared.terms import (
 from shared.terms_drafts import example_credits as example
 from shared.terms_drafts.contradictions import find_same_thresholds
 from shared.terms_drafts.findings import Finding, find_in_all_plans
+from shared.terms_drafts.quota_currency import find_quota_mismatch
 from shared.user_input.unknown_keys import KeyPath
 
 _TIERS = ("uptime", "credit", "tiers")
@@ -44,6 +46,29 @@ _FIXED_OFFSET = re.compile(r"EST|MST|Etc/GMT[+-][1-9]\d?")
 def find_traps(terms: Terms) -> list[Finding]:
     """The warnings about terms that have no contradictions, whenever they begin."""
     return [*find_in_all_plans(terms, _check_sections), *_check_unused(terms), *_check_plans(terms)]
+
+
+def find_currency_traps(terms: Terms, day: date, subscriptions: Iterable[dict[str, Any]]) -> list[Finding]:
+    """One warning for each quota and each currency that it does not suit. `subscriptions` are as billing
+    lists them, and count with the price and plan that they have on `day`."""
+    found: dict[tuple[str | None, str], Finding] = {}
+    for listed in subscriptions:
+        if listed["ends_on"] and listed["ends_on"] <= str(day):
+            continue
+        one = listed | next((each for each in listed["coming"][::-1] if each["effective_on"] <= str(day)), {})
+        plan = one.get("plan")
+        if plan not in terms.plans or terms.plans[plan].quota is UNSET:
+            plan = None
+        if mismatch := find_quota_mismatch(
+            terms.for_plan(plan).quota, one["price"], one["currency"], one["term"]
+        ):
+            path = (*(("plans", plan) if plan else ()), "quota", "chf_per_hour")
+            values = {**asdict(mismatch), "subscription": one["subscription"], "count": 0}
+            first = found.setdefault(
+                (plan, mismatch.currency), Finding("quota_in_other_currency", path, values, plan)
+            )
+            first.values["count"] += 1
+    return list(found.values())
 
 
 def find_date_traps(

@@ -28,6 +28,7 @@ from tests.commands.helper import TOKEN, run, serve_api
 from tests.support.helper import support_database
 
 SERVICES = Services(BILLING, SUPPORT, STATUS)
+REMOVED = {"target": "legacy", "name": "legacy", "source": None}
 TARGETS = {"shop": "Online store", "api": "API", "db-1": "Database", "db-2": "Database"}
 SOLD = "subscription,account,price,term,starts_on"
 ADDRESS = "name,postal_code,town,email"
@@ -69,7 +70,7 @@ class Vendor:
 def open_vendor(billing: Billing, kind: str, folder: Path) -> Iterator[Vendor]:
     rules, status = rules_with_seller(folder), FastAPI()
     status.get("/targets")(
-        lambda: [{"target": id, "name": name, "source": "api"} for id, name in TARGETS.items()]
+        lambda: [REMOVED, *({"target": id, "name": name, "source": "api"} for id, name in TARGETS.items())]
     )
     with (
         support_database(kind, folder) as support,

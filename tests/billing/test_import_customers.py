@@ -271,3 +271,15 @@ def test_options_take_amounts_and_dates_as_people_write_them(vendor):
     shown = garant_json("subscription show S-1")
     assert (shown["price"], shown["starts_on"], shown["ends_on"]) == ("1200.00", "2027-02-01", "2028-02-01")
     assert "can mean" in str(run("invoice issue --through 03/04/2027").exception)
+
+
+def test_a_removed_target_and_a_quota_for_another_currency_are_warnings(vendor):
+    sheet = (
+        "subscription,account,price,currency,term,starts_on,targets\nS-1,A,100000,JPY,month,2027-02-01,legacy"
+    )
+    result = vendor.run(sheet)
+    assert (result.exit_code, list(subscriptions())) == (0, ["S-1"])
+    assert "no target 'legacy' is monitored" in result.stderr
+    assert "JPY 1200000.00 a year includes 1200 support hours" in result.stderr
+    assert "support hours" not in vendor.run(sheet).stderr
+    assert "2400 support hours" in vendor.run("subscription,price\nS-1,200000").stderr

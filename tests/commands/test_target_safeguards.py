@@ -89,3 +89,22 @@ def test_a_mistyped_target_is_named(command: str, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr("cli.publish.connect_kafka", stop)
     assert "shpo is not monitored: there is no such target. Did you mean shop?" in run(command).stderr
     assert "warning" not in run(command.replace("shpo", "shop")).stderr
+
+
+@pytest.mark.usefixtures("measuring")
+def test_a_subscription_is_stored_with_warnings_about_its_targets_and_support_hours(tmp_path: Path) -> None:
+    clock = SetClock("2026-01-15T12:00:00.000Z")
+    with (
+        billing_database("sqlite", tmp_path) as engine,
+        serve_api(build_api(engine, RULES, TOKEN, clock, list, list), "billing"),
+    ):
+        sold = "--account A-1 --price 1234567 --starts-on 2026-01-01 --target shop"
+        assert run(f"subscription start S-0 {sold} --currency CHF").stderr == ""
+        started = run(f"subscription start S-1 {sold} --currency JPY --target shpo")
+        changed = run("subscription change S-1 2026-02-01 --price 2000000 --target old --target db")
+    assert (started.exit_code, changed.exit_code) == (0, 0)
+    assert "Did you mean shop?\nA subscription with such a target is unmeasured" in started.stderr
+    assert "JPY 1234567.00 a year includes 1234 support hours" in started.stderr
+    assert "db is not monitored: no location reports" in changed.stderr
+    assert "old is not monitored: it was removed" in changed.stderr
+    assert "includes 2000 support hours" in changed.stderr

@@ -145,3 +145,16 @@ def test_a_quarter_has_the_verdict_and_its_months_only_their_figures(billing, co
     page = console.get("/customers/A-1").text
     assert re.findall(r'<li class="(up|down|grey|unjudged)"', page) == ["unjudged"] * 3 + ["down"]
     assert all(text in page for text in ("per quarter", "Quarterly uptime", "99.000"))
+
+
+def test_support_hours_that_come_from_another_currency_need_a_confirmation(billing, console):
+    new = {"account": "A-1", "subscription": "S-1", "currency": "JPY", "term": "year", "language": "en"}
+    new |= {"price": "1234567", "picked": "", "starts_on": "2026-01-01"}
+    assert "includes 1234 support hours" in send(console, NEW, **new).text
+    assert BILLING.get("/subscriptions") == []
+    send(console, NEW, **new, quota_confirmed="1234")
+    change = {"price": "2000000", "picked": "", "effective_on": "2026-01-10"}
+    assert "Yes, include 2000 support hours" in send(console, CHANGE, **change).text
+    assert BILLING.get("/subscriptions/S-1")["price"] == "1234567.00"
+    send(console, CHANGE, **change, quota_confirmed="2000")
+    assert BILLING.get("/subscriptions/S-1")["price"] == "2000000.00"

@@ -14,6 +14,7 @@ from sqlalchemy import Connection, select
 
 from services.billing.accepted_terms import accepted_terms
 from services.billing.imports.messages import ImportRow
+from services.billing.imports.quota_check import PricedSubscription, check_quota
 from services.billing.parties import Customer
 from services.billing.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
 from services.billing.subscription_state import Subscription, apply_event
@@ -25,6 +26,7 @@ from shared.customer_import.report import Change, RowResult
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from shared.money import format_amount, parse_amount
+from shared.terms_drafts.quota_currency import QUOTA_WARNING
 from shared.terms_versions import TermsVersions
 
 _NEEDED_TO_START = ("account", "price", "term", "starts_on")
@@ -73,6 +75,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             _plan_end(plan, today)
             _plan_sla_plan(plan, today, versions)
             _check_sla_plans(plan, current, versions)
+            _warn_of_quota(plan, today, versions)
             _plan_invoice_from(plan, invoice_from)
             if not result.problems:
                 by_account[result.account].append(plan)
@@ -188,6 +191,28 @@ def _check_sla_plans(plan: RowPlan, before: Subscription | None, versions: Terms
     except PlanMissing as error:
         values = {"plan": error.plan, "day": error.day, "version": error.version.version}
         plan.result.problems.append(finding("plan_ends", "plan", **values))
+
+
+def _warn_of_quota(plan: RowPlan, today: date, versions: TermsVersions) -> None:
+    after, started, result = plan.subscription, plan.subscription.started, plan.result
+    day = max(today, started.starts_on)
+    is_entered = result.is_new or any(one.column in ("price", "plan") for one in result.changes)
+    if not is_entered or not after.runs_on(day):
+        return
+    sold = PricedSubscription.model_construct(
+        price=format_amount(after.price_on(day)),
+        currency=started.currency,
+        term=started.term,
+        starts_on=started.starts_on,
+        plan=after.plan_on(day),
+        on=day,
+    )
+    if mismatch := check_quota(sold, versions, today):
+        values = structs.asdict(mismatch)
+        # Released clients fail on a code that they do not know, so this is a kind of one that they do.
+        result.warnings.append(
+            finding("invalid", "price", kind="quota", reason=QUOTA_WARNING.format(**values), **values)
+        )
 
 
 def _plan_invoice_from(plan: RowPlan, stored: dict[str, date | None]) -> None:

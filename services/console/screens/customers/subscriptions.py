@@ -21,6 +21,7 @@ from shared.codec import decode_event, encode
 from shared.locale import LANGUAGES
 from shared.money import parse_amount
 from shared.plan_names import fetch_plans
+from shared.terms_drafts.quota_currency import fetch_quota_mismatch
 from shared.user_input.numbers import read_currency
 
 _DEPLOYMENTS = ("cloud", "on-premises")
@@ -78,6 +79,7 @@ def start(request: StaffRequest, account: str = "") -> Response:
         "plan": form.values.get("plan") or None,
     }
     owner = check_ids(request, body["account"], body["subscription"], is_new_customer=not account)
+    _question_quota(request, body, body["starts_on"])
     if not form.errors:
         with form.sending():
             try:
@@ -139,12 +141,14 @@ def change(request: StaffRequest, subscription: str) -> Response:
         on_that_day = _with_plan(request.billing.get(_path(subscription), on=effective_on))
         differs = {name: value for name, value in typed.items() if value != on_that_day[name]}
         body = {name: value for name, value in differs.items() if value != before[name]} or differs
+        if body.keys() & {"price", "plan"} and "preview" not in form.values:
+            _question_quota(request, on_that_day | body, effective_on)
         if not body:
             form.refuse("", "nothing_changed")
         elif "preview" in form.values:
             preview = _preview(request, subscription, {**body, "effective_on": effective_on})
             return _render_change(request, subscription, picker, **preview)
-        elif _record(request, before, "changes", {**body, "effective_on": effective_on}):
+        elif not form.errors and _record(request, before, "changes", {**body, "effective_on": effective_on}):
             return request.redirect(address_of(before["account"]), request.locale.text("changed"))
     return _render_change(request, subscription, picker)
 
@@ -252,6 +256,15 @@ def _question_price(request: RequestContext, before: Mapping[str, Any], price: s
     if old and max(old, new) >= _SUSPICIOUS_FACTOR * min(old, new):
         shown = [request.locale.money(one, before["currency"]) for one in (before["price"], price)]
         request.form.ask("price", shown[1], "price_far_off", old=shown[0], new=shown[1])
+
+
+def _question_quota(request: RequestContext, subscription: dict[str, Any], day: str) -> None:
+    """Asks about support hours that follow from a quota that seems meant for another currency."""
+    if mismatch := fetch_quota_mismatch(request.billing, subscription, day):
+        form = request.form
+        form.ask("quota", str(mismatch["hours"]), "finding_invalid_quota", **mismatch)
+        if "quota" in form.errors:  # the form has no such field
+            form.errors.setdefault("", form.errors.pop("quota"))
 
 
 def _day_after_start(request: RequestContext, name: str, subscription: Mapping[str, Any]) -> str:

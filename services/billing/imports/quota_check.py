@@ -1,0 +1,53 @@
+"""Checks a price that is entered or imported against the support quota of the terms."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Annotated, Any, Literal
+
+from fastapi import APIRouter, Query
+from msgspec import structs
+from pydantic import BaseModel, Field
+from sqlalchemy import Engine
+
+from services.billing.accepted_terms import accepted_terms
+from services.billing.api_requests import Day, Money, PlanName
+from services.billing.parties import InvoicingRules
+from shared.calendar import local_date, term_of
+from shared.database import Clock, read_transaction
+from shared.terms_drafts.quota_currency import QuotaMismatch, find_quota_mismatch
+from shared.terms_versions import TermsVersions
+
+
+class PricedSubscription(BaseModel):
+    """What decides a subscription's support hours."""
+
+    price: Money
+    currency: str = Field(pattern=r"^[A-Z]{3}$")
+    term: Literal["year", "month"]
+    starts_on: Day
+    plan: PlanName | None = None
+    on: Day = Field(description="The date from which it has this price and plan")
+
+
+def check_quota(sold: PricedSubscription, versions: TermsVersions, today: date) -> QuotaMismatch | None:
+    """The mismatch in the current subscription year, or else in the next, which may have other terms."""
+    for first_day in term_of(max(today, sold.on, sold.starts_on), sold.starts_on, 12):
+        quota = versions.as_promised().on(first_day).for_plan(sold.plan).terms.quota
+        if mismatch := find_quota_mismatch(quota, sold.price, sold.currency, sold.term):
+            return mismatch
+    return None
+
+
+def quota_check_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["subscriptions"])
+
+    @routes.get("/quota-mismatch")
+    def quota_mismatch(sold: Annotated[PricedSubscription, Query()]) -> dict[str, Any] | None:
+        """Shows `currency`, `annual_price`, `per_hour` and the resulting `hours` where the support quota of
+        the terms seems meant for another currency; else null."""
+        with read_transaction(engine) as connection:
+            mismatch = check_quota(sold, accepted_terms(connection), local_date(clock(), rules.zone))
+        return None if mismatch is None else structs.asdict(mismatch)
+
+    return routes
