@@ -34,6 +34,8 @@ _EXEMPTION_REASONS = {
     "G": "Supplied abroad",
     "O": "Not subject to VAT",
 }
+_COUNTRY_CODES = {"XK": "1A"}
+"""Kosovo has no code in ISO 3166, and EN 16931 does not take the customary one."""
 _environment = Environment(
     loader=PackageLoader("services.billing"),
     autoescape=True,
@@ -66,6 +68,7 @@ def render_factur_x(document: InvoiceDocument) -> bytes:
         amount=format_amount,
         category=partial(_vat_category, document),
         exemptions=_EXEMPTION_REASONS,
+        country=lambda code: _COUNTRY_CODES.get(code, code) if document.version >= 3 else code,
         vat_identifier=_vat_identifier if document.version >= 3 else lambda party: party.vat_number,
     )
     return xml.encode()
@@ -90,7 +93,7 @@ def _vat_identifier(party: DocumentParty) -> str:
     """A party's VAT number with the country prefix that EN 16931 demands (BR-CO-09). The number of a
     registration in another country keeps that country's prefix."""
     number, country = party.vat_number.strip().upper(), party.address.country
-    prefix = "EL" if country == "GR" else country
+    prefix = "EL" if country == "GR" else _COUNTRY_CODES.get(country, country)
     is_of_a_country = number[:2].isalpha() and not number.startswith("EU") and vatin.is_valid(number)
     return number if number.startswith((prefix, "CHE")) or is_of_a_country else prefix + number
 

@@ -67,6 +67,7 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
     in_yen = _invoice(seller, "en", [_month("3225.81")], customer=_JAPANESE, currency="JPY", fee="100000")
     reverse_charge = _invoice(seller, "fr", [month], customer=_ABROAD, currency="EUR")
     american = seller.model_copy(update={"country": "US", "vat_number": "12-3456789"})
+    kosovar = _CUSTOMER.model_copy(update={"country": "XK", "vat_number": "330012345"})
     emirati = _JAPANESE.model_copy(
         update={"postal_code": "", "town": "Dubai", "country": "AE", "vat_number": "100123456700003"}
     )
@@ -81,6 +82,7 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
         "abroad": reverse_charge,
         "credit-note-abroad": cancel_invoice(reverse_charge, "2026-000008", _TODAY),
         "abroad-without-vat": _invoice(unregistered, "de", customer=_ABROAD),
+        "kosovo": _invoice(seller, "en", customer=kosovar),
         "yen": in_yen,
         "credit-note-in-yen": _credit_note(in_yen),
         "seller-number-without-prefix": _invoice(american, "en", customer=_JAPANESE, currency="USD"),

@@ -8,7 +8,7 @@
 {% endif %}
 {% if one.address.street %}<ram:LineOne>{{ (one.address.street ~ " " ~ one.address.building_number) | trim }}</ram:LineOne>{% endif %}
 <ram:CityName>{{ one.address.town }}</ram:CityName>
-<ram:CountryID>{{ one.address.country }}</ram:CountryID>
+<ram:CountryID>{{ country(one.address.country) }}</ram:CountryID>
 </ram:PostalTradeAddress>
 {% if one.vat_number and document.vat %}<ram:SpecifiedTaxRegistration><ram:ID schemeID="VA">{{ vat_identifier(one) }}</ram:ID></ram:SpecifiedTaxRegistration>{% endif %}
 {% endmacro %}
@@ -42,7 +42,7 @@
 <ram:SellerTradeParty>{% if not document.vat %}<ram:ID>{{ document.seller.address.name }}</ram:ID>{% endif %}{{ party(document.seller) }}</ram:SellerTradeParty>
 <ram:BuyerTradeParty><ram:ID>{{ document.account }}</ram:ID>{{ party(document.customer) }}</ram:BuyerTradeParty>
 </ram:ApplicableHeaderTradeAgreement>
-<ram:ApplicableHeaderTradeDelivery><ram:ShipToTradeParty><ram:PostalTradeAddress><ram:CountryID>{{ document.customer.address.country }}</ram:CountryID></ram:PostalTradeAddress></ram:ShipToTradeParty></ram:ApplicableHeaderTradeDelivery>{# BT-80 #}
+<ram:ApplicableHeaderTradeDelivery><ram:ShipToTradeParty><ram:PostalTradeAddress><ram:CountryID>{{ country(document.customer.address.country) }}</ram:CountryID></ram:PostalTradeAddress></ram:ShipToTradeParty></ram:ApplicableHeaderTradeDelivery>{# BT-80 #}
 <ram:ApplicableHeaderTradeSettlement>
 {% if document.payment_reference %}<ram:PaymentReference>{{ document.payment_reference }}</ram:PaymentReference>{% endif %}
 <ram:InvoiceCurrencyCode>{{ document.currency }}</ram:InvoiceCurrencyCode>
