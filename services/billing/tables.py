@@ -297,7 +297,7 @@ invoice_lines = Table(
     CheckConstraint("(kind IN ('deduction', 'taken-back')) = (credit IS NOT NULL)", name="line_of_a_credit"),
     CheckConstraint(
         "(kind = 'fee' AND amount >= 0) OR (kind = 'deduction' AND amount < 0)"
-        " OR (kind = 'taken-back' AND amount > 0) OR (kind = 'rounding' AND amount BETWEEN -2 AND 2)"
+        " OR (kind = 'taken-back' AND amount > 0) OR (kind = 'rounding' AND amount BETWEEN -50 AND 50)"
         " OR (kind = 'price-settlement' AND amount <> 0 AND period IS NOT NULL)",
         name="line_has_its_sign",
     ),
