@@ -18,6 +18,7 @@ from typing import Any, Literal, get_args
 from markupsafe import Markup
 
 from shared.calendar import local_date, zone
+from shared.money import has_minor_unit
 from shared.time import DAY, HOUR, MINUTE
 
 Language = Literal["fr", "de", "it", "en"]
@@ -55,14 +56,6 @@ def preferred_language(accepted: str) -> Language | None:
             if language is not None and float(quality or 1) > highest:
                 best, highest = language, float(quality or 1)
     return best
-
-
-@lru_cache(maxsize=256)
-def has_minor_unit(currency: str) -> bool:
-    """Whether fractions of a currency's unit can be paid: true of the euro, but not of the yen."""
-    from babel.numbers import get_currency_precision  # slow to import, and most commands show no money
-
-    return get_currency_precision(currency) > 0
 
 
 class Locale:

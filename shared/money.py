@@ -7,6 +7,11 @@ import re
 from fractions import Fraction
 
 _AMOUNT = re.compile(r"(-?)(\d{1,16})(?:\.(\d{1,2}))?\Z", re.ASCII)
+_WITHOUT_MINOR_UNIT = frozenset(
+    "AFN ALL BIF CLP COP DJF GNF HUF IDR IQD IRR ISK JPY KMF KPW KRW "  # noqa: SIM905
+    "LAK LBP MGA MMK PYG RWF SOS SYP UGX VND VUV XAF XOF XPF YER".split()
+)
+"""As in Unicode's CLDR. It is not read from Babel, so that no library update changes what customers pay."""
 _SMALL_UNITS = {
     10: "CZK EGP MXN NOK PHP RUB SEK THB TRY TWD UAH ZAR",
     100: "CLP HUF INR ISK JPY KES KZT PKR RSD XAF XOF",
@@ -37,6 +42,11 @@ def format_amount(hundredths: int) -> str:
     """Writes an amount with two decimals: "33.27", "-0.05"."""
     whole, rest = divmod(abs(hundredths), 100)
     return f"{'-' if hundredths < 0 else ''}{whole}.{rest:02d}"
+
+
+def has_minor_unit(currency: str) -> bool:
+    """Whether fractions of a currency's unit can be paid: true of the euro, but not of the yen."""
+    return currency not in _WITHOUT_MINOR_UNIT
 
 
 def round_half_up(exact: Fraction) -> Amount:

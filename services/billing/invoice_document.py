@@ -18,8 +18,8 @@ from services.billing.qr_bill import Address, bare_postal_code, make_reference
 from services.billing.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
 from shared.calendar import month_of, next_month
 from shared.credit_periods import is_quarter
-from shared.locale import LANGUAGES, Language, Locale, has_minor_unit, read_translations
-from shared.money import Amount, format_amount
+from shared.locale import LANGUAGES, Language, Locale, read_translations
+from shared.money import Amount, format_amount, has_minor_unit
 from shared.time import MINUTE
 
 _DAY = timedelta(days=1)

@@ -22,8 +22,7 @@ from services.billing.subscription_state import Term
 from services.billing.vat import VatAmount, VatRate, rate_on, split_by_rate, sum_vat, total_with_vat
 from shared.calendar import local_date
 from shared.credit_periods import period_dates
-from shared.locale import has_minor_unit
-from shared.money import Amount, round_half_up
+from shared.money import Amount, has_minor_unit, round_half_up
 from shared.time import parse_instant
 
 LineKind = Literal["fee", "price-settlement", "deduction", "taken-back", "rounding"]
