@@ -60,9 +60,9 @@ def read_maintenance_texts(connection: Connection, since_ms: int) -> dict[str, M
     texts: dict[str, MaintenanceText] = {}
     rows = select(maintenance_changes).where(c.ends_at >= since_ms).order_by(c.number)
     for row in connection.execute(rows):
-        first = texts.get(row.maintenance)
-        announced_at = first.announced_at if first else row.at
-        texts[row.maintenance] = MaintenanceText(row.title, row.text, announced_at)
+        known = texts.setdefault(row.maintenance, MaintenanceText(row.title, row.text, row.at))
+        if (known.title, known.text) != (row.title, row.text):
+            texts[row.maintenance] = MaintenanceText(row.title, row.text, known.announced_at, row.at)
     return texts
 
 

@@ -16,6 +16,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import structlog
+from msgspec.structs import replace
 
 from services.status import metrics
 from services.status.consumer import EventConsumer
@@ -145,7 +146,8 @@ class PageWriter:
             await asyncio.sleep(0)  # requests are answered in between
         has_everything, sources = self.knows_everything, self._known_sources()
         texts = self._written.texts
-        self.site = self._projection.site(self._clock(), texts.incidents, texts.maintenance)
+        site = self._projection.site(self._clock(), texts.incidents, texts.maintenance)
+        self.site = replace(site, feed_revisions_since=texts.feed_revisions_since)
         if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
             self._note_sources(sources)
         paths = await asyncio.to_thread(self._pages.write, self.site, self._wake.is_set)

@@ -205,11 +205,12 @@ class Group(Struct, frozen=True):
 
 class MaintenanceText(Struct, frozen=True):
     """What staff wrote about planned maintenance, in the languages in which they did. They first
-    announced it at `announced_at` (ms)."""
+    announced it at `announced_at`, and last reworded it at `edited_at` (ms; 0 if never)."""
 
     title: Texts
     text: Texts
     announced_at: int
+    edited_at: int = 0
 
 
 class Phase(StrEnum):
@@ -240,6 +241,14 @@ class MaintenanceWindow(Struct, frozen=True):
     """Whether it was announced again, for other times."""
     exclusion: Exclusion = "all"
     """How much of it the terms can exclude."""
+    edited_at: int = 0
+    """When it was last reworded or cancelled; 0 if never."""
+
+    @property
+    def changed_at(self) -> int:
+        """When it was last announced, reworded or cancelled, began or ended."""
+        phase_since = {Phase.RUNNING: self.starts_at, Phase.DONE: self.ends_at}.get(self.phase, 0)
+        return max(self.announced_at, self.edited_at, phase_since)
 
 
 Status = Literal["investigating", "identified", "monitoring", "resolved"]
@@ -364,6 +373,9 @@ class Site(Struct, frozen=True):
     """Whether the credits of the base and of every public plan follow from figures like these."""
     sla: tuple[SlaDocument, ...] = ()
     """The public terms, the base first; nothing where there is no SLA page."""
+    feed_revisions_since: int | None = 0
+    """Each change of a maintenance after this instant gets a new id in the feeds. Older entries keep the id
+    that 0.2.0 gave them, so that readers do not show them again. None until the database has been read."""
 
     @property
     def as_of(self) -> int:

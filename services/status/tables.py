@@ -101,6 +101,8 @@ announced = Table(
     Column("at", BigInteger, nullable=False, index=True),
 )
 """The changes of the page that were seen, whether anybody was notified or not: nobody is notified twice."""
+FEED_REVISIONS = "feed-revisions"
+"""The key in `announced` under which an upgrade has stored `Site.feed_revisions_since`."""
 
 subscription_requests = Table(
     "subscription_requests",

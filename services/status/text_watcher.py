@@ -13,12 +13,13 @@ from pathlib import Path
 
 import structlog
 from msgspec import DecodeError, Struct, json
-from sqlalchemy import Engine
+from sqlalchemy import Engine, select
 
 from services.status import metrics
 from services.status.incidents import incidents_since
 from services.status.maintenance_texts import read_maintenance_texts
 from services.status.site import Incident, MaintenanceText
+from services.status.tables import FEED_REVISIONS, announced
 from shared.database import Clock, read_transaction
 from shared.private_files import write_atomically
 from shared.time import DAY
@@ -38,6 +39,8 @@ class WrittenTexts(Struct, frozen=True):
 
     incidents: tuple[Incident, ...] = ()
     maintenance: dict[str, MaintenanceText] = {}
+    feed_revisions_since: int | None = None
+    """See `Site`."""
 
 
 class TextWatcher:
@@ -97,5 +100,7 @@ class TextWatcher:
 def _read(engine: Engine, since_ms: int) -> WrittenTexts:
     with read_transaction(engine) as connection:
         return WrittenTexts(
-            incidents_since(connection, since_ms), read_maintenance_texts(connection, since_ms)
+            incidents_since(connection, since_ms),
+            read_maintenance_texts(connection, since_ms),
+            connection.scalar(select(announced.c.at).where(announced.c.key == FEED_REVISIONS)) or 0,
         )

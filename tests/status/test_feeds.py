@@ -1,17 +1,27 @@
-"""The feeds: an entry for each change, incident update and maintenance, under ids that never change."""
+"""The feeds: an entry for each change, incident update and maintenance."""
 
 from __future__ import annotations
 
 import re
+import uuid
+from pathlib import Path
 from typing import Any
 
 import feedparser  # type: ignore[import-untyped]
 import msgspec
 import pytest
 from msgspec.structs import replace
+from sqlalchemy import insert
 
-from services.status.site import Condition, ConditionChange, Site
+from services.status import text_watcher
+from services.status.settings import DATABASE
+from services.status.site import Condition, ConditionChange, Phase, Site
+from services.status.tables import announced
+from shared.database import migrate, open_engine
+from shared.database.schema import apply_migrations
+from tests.databases import empty_url
 from tests.status import sites
+from tests.status.helper import ON_BOTH
 from tests.status.sites import HOUR, MINUTE, NOW, render
 
 FORBIDDEN = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
@@ -101,3 +111,28 @@ def test_the_addresses_of_statuspage_have_the_feed_in_the_default_language(name:
     ]
     assert {one.rel: one.href for one in found.feed.links} == {"self": root + name, "alternate": f"{root}en/"}
     assert f"{root}en/history/2026-11/#c-b1" in [one.link for one in found.entries]
+
+
+@ON_BOTH
+def test_after_an_upgrade_only_later_changes_of_maintenance_are_news(kind: str, tmp_path: Path) -> None:
+    with empty_url(kind, tmp_path) as url:
+        engine = open_engine(url, DATABASE)
+        with engine.begin() as connection:
+            apply_migrations(connection, DATABASE, "20261230_alerts")
+            connection.execute(insert(announced), [{"key": "began", "at": 1}, {"key": "change/1", "at": NOW}])
+        migrate(engine, DATABASE)
+        since = text_watcher._read(engine, 0).feed_revisions_since
+        engine.dispose()
+    site = replace(sites.maintenance(), changes={}, incidents=(), feed_revisions_since=since)
+
+    def ids(**changes: Any) -> set[str]:
+        return {one["id"] for one in json_feed(replace(site, **changes))["items"]}
+
+    namespace = uuid.UUID("5b1f3c52-9a1e-5f0e-8d0c-6f1d6a1c2b7e")
+    seen = {uuid.uuid5(namespace, f"maintenance/{one.id}").urn for one in site.maintenance}
+    assert ids() == seen
+    assert ids(feed_revisions_since=None) == set()
+    for phase in Phase:
+        (new,) = ids(maintenance=(replace(site.maintenance[0], phase=phase, edited_at=NOW + 1),))
+        assert new not in seen
+        seen.add(new)

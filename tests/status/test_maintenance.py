@@ -62,12 +62,33 @@ def test_maintenance_is_planned_moved_and_cancelled(page: StatusPage, topics: Ka
         "Database upgrade"
     )
 
+    seen: list[dict[str, str]] = []
+
+    def next_in_feed() -> str:
+        """The title of the next entry with a new id and a later date."""
+
+        def unread() -> list[dict[str, str]]:
+            return [
+                one
+                for one in page.get("/en/feed.json").json()["items"]
+                if all(
+                    one["id"] != old["id"] and one["date_published"] > old["date_published"] for old in seen
+                )
+            ]
+
+        seen.extend(eventually(unread))
+        return seen[-1]["title"]
+
+    announced = next_in_feed()
     moved = ask(page, "PUT", f"/maintenance/{id}", plan(now, 2 * DAY), "ben").json()
+    assert next_in_feed() == announced
     assert (moved["starts_at"], moved["phase"]) == (format_instant(now + 2 * DAY), "announced")
     rewritten = plan(now, 2 * DAY, title={"en": "New disks"})
     assert ask(page, "PUT", f"/maintenance/{id}", rewritten).json()["title"] == {"en": "New disks"}
+    assert next_in_feed().startswith("New disks")
     cancelled = ask(page, "DELETE", f"/maintenance/{id}", author="ben").json()
     assert (cancelled["phase"], cancelled["changes"][0]["author"]) == ("cancelled", "ben")
+    assert "cancelled" in next_in_feed().lower()
     assert ask(page, "DELETE", f"/maintenance/{id}").status_code == 409
     eventually(lambda: "New disks" not in page.get("/en/").text)
 

@@ -77,6 +77,7 @@ def _combined(
         in_every_language(text.text) if text.text else {},
         announced_at > text.announced_at,
         exclusion_at(starts_at, terms),
+        text.edited_at if taking_place else max(part.cancelled_at or 0 for part in parts),
     )
 
 

@@ -1,5 +1,5 @@
 """The feeds (Atom, RSS 2.0, JSON Feed 1.1): an entry for each change, incident update and maintenance, the
-newest hundred. Entries have ids that never change, whatever the page's address."""
+newest hundred. Ids do not depend on the page's address."""
 
 from __future__ import annotations
 
@@ -133,7 +133,16 @@ def _subjects(site: Site) -> Iterator[tuple[int, Subject]]:
     yield from ((change.at, change) for change in newest_changes(site, NEWEST) if not change.imported)
     for incident in site.incidents:
         yield from ((update.at, PostedUpdate(incident, update)) for update in incident.updates)
-    yield from ((window.announced_at, window) for window in site.maintenance)
+    if site.feed_revisions_since is not None:  # else their ids are unknown, and wrong ones would be news
+        yield from ((_revision(window, site)[1], window) for window in site.maintenance)
+
+
+def _revision(work: MaintenanceWindow, site: Site) -> tuple[str, int]:
+    """The id and date of a maintenance's entry. Both are new after each change, because some readers
+    recognise news by the id and others by the date."""
+    if work.changed_at <= (site.feed_revisions_since or 0):
+        return _urn(f"maintenance/{work.id}"), work.announced_at
+    return _urn(f"maintenance/{work.id}/{work.phase}/{work.changed_at:d}"), work.changed_at
 
 
 def _urn(name: str) -> str:
@@ -206,12 +215,12 @@ def _maintenance_entry(work: MaintenanceWindow, site: Site, locale: Locale) -> F
         lines += ["", displayable(locale.pick(work.text)), ""]
     if work.phase is not Phase.CANCELLED and (note := locale.maintenance_note(work)):
         lines.append(note)
-    changed_at = {Phase.RUNNING: work.starts_at, Phase.DONE: work.ends_at}.get(work.phase, 0)
+    id, at = _revision(work, site)
     return FeedEntry(
-        id=_urn(f"maintenance/{work.id}"),
+        id=id,
         kind="maintenance",
-        at=work.announced_at,
-        updated_at=max(changed_at, work.announced_at),
+        at=at,
+        updated_at=work.changed_at,
         title=f"{title or locale.text('maintenance_of', names=locale.listing(names))} ({phase})",
         text="\n".join(lines),
         link=f"{_history(work.starts_at, site)}#m-{work.id}",

@@ -254,8 +254,7 @@ def _maintenance(
 ) -> dict[str, Any]:
     status = _PHASES[work.phase]
     announced_at = format_instant(work.announced_at)
-    past = [at for at in (work.starts_at, work.ends_at) if at <= site.written_at]
-    updated_at = format_instant(max([work.announced_at, *past]))
+    updated_at = format_instant(work.changed_at)
     affected = [components[name] for name in work.components if name in components]
     update = {
         "id": f"{work.id}-{work.phase.value}",
