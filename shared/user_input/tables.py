@@ -16,6 +16,7 @@ from shared.user_input.numbers import ExactNumber, MergedNumber, is_number
 from shared.user_input.spreadsheet_output import from_text_cell
 from shared.user_input.text_files import TextUnreadable, decode_text
 from shared.user_input.words import clean_text, fold_text, nearest, plain_text
+from shared.user_input.work_budget import WorkBudget
 
 __all__ = ["MAX_TABLE_BYTES", "Row", "Table", "TableUnreadable", "read_table"]
 
@@ -28,6 +29,7 @@ MAX_LINE = 20_000
 _OTHER_FORMATS = {b"\xd0\xcf\x11\xe0": "an old or encrypted Excel workbook", b"%PDF": "a PDF"}
 _SPREADSHEET_ROWS = 2**20
 """Spreadsheets save every row that once had a format, up to their last one."""
+_LINE_STEPS = 5
 _TOTALS = re.compile(
     r"((grand |sub)?totale?( general| complessivo)?|sum|somme|somma|gesamt|(gesamt)?(summe|ergebnis))"
     r"( chf| eur| usd| gbp)?"
@@ -114,6 +116,8 @@ def _read_csv(data: bytes, known: KnownColumns) -> _Grid | None:
     too_many = TableUnreadable(f"has more than {MAX_ROWS:,} rows; split it")
     if max(data.count(b"\n"), data.count(b"\r")) > _SPREADSHEET_ROWS:
         raise too_many
+    budget, filled = WorkBudget(len(data)), len(data.rstrip(b';,|\t\r\n "\0'))
+    budget.spend(_LINE_STEPS * max(data.count(end, 0, filled) for end in b"\r\n"))
     try:
         text = decode_text(data)
     except TextUnreadable as error:
@@ -128,22 +132,24 @@ def _read_csv(data: bytes, known: KnownColumns) -> _Grid | None:
         lines.pop()
     if len(lines) > MAX_ROWS + MAX_TITLE_ROWS:
         raise too_many
-    found = find_header(lines, lambda cells: known.count(cells[:MAX_COLUMNS]))
+    found = find_header(lines, lambda cells: _count_known(cells, known, budget))
     if found is None:
         return None
     rows = iterate_rows(lines, *found)
     header = next(rows)
     if any(header.cells[MAX_COLUMNS:]):
         raise TableUnreadable(f"has more than {MAX_COLUMNS} columns; delete those that are not needed")
+    for row in iterate_rows(lines, *found):  # splitting rows is quick, unlike cleaning their cells
+        budget.spend_on_cells([*row.cells, *[""] * (len(header.cells) - len(row.cells))])
     return _Grid(header.cells, ((row.line, row.cells) for row in rows), found[1])
 
 
 def _read_xlsx(data: bytes, known: KnownColumns, required: Collection[str]) -> _Grid | None:
     from shared.user_input.xlsx_rows import read_sheets
 
-    grids = {}
-    for title, rows in read_sheets(data, MAX_ROWS + MAX_TITLE_ROWS, MAX_COLUMNS).items():
-        counts = [known.count(cells) for _, cells in rows[:MAX_TITLE_ROWS]]
+    grids, budget = {}, WorkBudget(len(data))
+    for title, rows in read_sheets(data, MAX_ROWS + MAX_TITLE_ROWS, MAX_COLUMNS, budget).items():
+        counts = [_count_known(cells, known, budget) for _, cells in rows[:MAX_TITLE_ROWS]]
         if any(counts):
             start = counts.index(max(counts))
             grids[title] = _Grid(rows[start][1], rows[start + 1 :])
@@ -156,6 +162,13 @@ def _read_xlsx(data: bytes, known: KnownColumns, required: Collection[str]) -> _
     if len(tables) > 1:
         raise TableUnreadable(f"has such a table on several sheets ({', '.join(tables)}); hide all but one")
     return best
+
+
+def _count_known(cells: Sequence[str], known: KnownColumns, budget: WorkBudget) -> int:
+    """How many of our columns a row would name as the header. Folding a name costs by the letter."""
+    names = cells[:MAX_COLUMNS]
+    budget.spend(len(cells) // 30 + sum(len(name[:100]) + 4 for name in names if name) // 2)
+    return known.count(names)
 
 
 def _read_rows(grid: _Grid, header: Sequence[str], found: _Found) -> tuple[list[Row], set[int]]:

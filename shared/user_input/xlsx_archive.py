@@ -22,6 +22,7 @@ _MAX_NAMES = 1_000
 """Of different elements and attributes in a part, and of elements that are open at once."""
 
 Attributes = dict[str, str]
+Handler = Callable[[str, Attributes, str], None]
 
 
 def open_archive(data: bytes, max_rows: int) -> io.BytesIO:
@@ -70,7 +71,7 @@ class XmlPart:
         for xml in _read_chunks(archive, name):
             budget.spend(steps * (xml.count(b"<") - xml.count(b"</") + len(xml) // 64))
 
-    def parse(self, handlers: dict[str, Callable[[str, Attributes, str], None]]) -> None:
+    def parse(self, handlers: dict[str, Handler]) -> None:
         """At the end of each element, calls the handler for its name with its parent's name, its attributes
         and its text. Names have no prefix, whichever the namespace. Raises ValueError and ExpatError."""
         path: list[tuple[str, Attributes]] = [("", {})]
@@ -107,7 +108,7 @@ def read_elements(archive: ZipFile, name: str, budget: WorkBudget, *paths: str) 
     found: dict[tuple[str, ...], list[Attributes]] = defaultdict(list)
     wanted = [tuple(path.split("/")) for path in paths]
 
-    def keep(element: str) -> Callable[[str, Attributes, str], None]:
+    def keep(element: str) -> Handler:
         return lambda parent, attributes, _: found[parent, element].append(attributes)
 
     XmlPart(archive, name, budget, _KEPT_ELEMENT_STEPS).parse({one: keep(one) for _, one in wanted})

@@ -19,7 +19,14 @@ from openpyxl.utils.datetime import MAC_EPOCH, WINDOWS_EPOCH, from_ISO8601
 from shared.user_input.errors import TableUnreadable
 from shared.user_input.numbers import ExactNumber, MergedNumber
 from shared.user_input.work_budget import WorkBudget
-from shared.user_input.xlsx_archive import Attributes, XmlPart, check_size, open_archive, read_elements
+from shared.user_input.xlsx_archive import (
+    Attributes,
+    Handler,
+    XmlPart,
+    check_size,
+    open_archive,
+    read_elements,
+)
 from shared.user_input.xlsx_numbers import format_time, make_formatter
 
 _ESCAPED = re.compile(r"_x(00[01][0-9A-Fa-f]|005[Ff])_")
@@ -131,11 +138,11 @@ class _SheetReader:
         self._inline, self._value, self._has_formula = _Text(workbook.budget), _Text(workbook.budget), False
 
     def read(self, part: XmlPart) -> SheetRows:
-        values = {"v": self._value.add, "t": self._inline.add, "f": self._end_formula}
+        values: dict[str, Handler] = {"v": self._value.add, "t": self._inline.add, "f": self._end_formula}
         part.parse({**values, "c": self._end_cell, "row": self._end_row, "mergeCell": self._fill_down})
         return self._rows
 
-    def _end_formula(self, *_: object) -> None:
+    def _end_formula(self, _parent: str, _formula: Attributes, _text: str) -> None:
         self._has_formula = True
 
     def _end_cell(self, _parent: str, cell: Attributes, _text: str) -> None:
@@ -167,8 +174,8 @@ class _SheetReader:
                 return self._workbook.format_number(number, int(cell.get("s") or 0))
             case "b":
                 return "true" if value.strip() in _TRUE else "false"
-            case "d":
-                return format_time(from_ISO8601(value))
+            case "d" if (moment := from_ISO8601(value)) is not None:
+                return format_time(moment)
             case _:
                 return value
 

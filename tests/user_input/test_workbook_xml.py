@@ -73,6 +73,9 @@ def test_too_many_elements_are_refused_before_any_sheet_is_parsed(kind, monkeypa
 
 
 MUCH_WORK = {
+    "CSV with millions of cells": lambda: b"id,price\n" + (b"-," * 9_000 + b"\n") * 500,
+    "CSV with a wide header": lambda: b"id,price" + b"," * 19_000 + b"\n1,2" * 1_000,
+    "headers to try on many sheets": lambda: workbook(SHARED * 99, f"<si><t>{'a' * 100}</t></si>", sheets=90),
     "one long string in every cell": lambda: workbook(SHARED * 500, f"<si><t>{'a ' * 16_000}</t></si>"),
     "stacked accents": lambda: workbook(SHARED * 5, f"<si><t>a{chr(0x301) * 9_000}</t></si>"),
     "distant cells": lambda: workbook('<row><c r="IV1"><v>1</v></c></row>' * 8_000),
