@@ -12,11 +12,13 @@ from typing import cast
 from services.support.settings import SupportSettings
 from shared.security.certificate_sources import TIMEOUT_S, TlsServer, fetch_certificate, trusting_context
 
+_PLAIN_IMAP_PORT = 143
+
 
 def list_mail_servers(settings: SupportSettings) -> Iterator[TlsServer]:
     """The mailbox's server and the relay, unless TLS is off."""
     for kind, is_tls_port, after_starttls in (
-        ("imap", settings.imap_port != imaplib.IMAP4_PORT, _fetch_by_imap),
+        ("imap", settings.imap_port != _PLAIN_IMAP_PORT, _fetch_by_imap),
         ("smtp", settings.smtp_port == smtplib.SMTP_SSL_PORT, _fetch_by_smtp),
     ):
         host, port, tls, ca_file = (
