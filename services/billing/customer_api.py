@@ -4,12 +4,13 @@ credit notes."""
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import date
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import BaseModel, Field, field_validator
-from sqlalchemy import Engine, Row
+from pydantic import BaseModel, Field, ValidationError, field_validator
+from sqlalchemy import Connection, Engine, Row
 
 from services.billing.api_requests import Id
 from services.billing.api_responses import Money
@@ -18,11 +19,11 @@ from services.billing.customers import delete_customer, list_names, put_customer
 from services.billing.invoice_emails import cancel_emails
 from services.billing.invoice_pdf import render_pdf
 from services.billing.invoices import read_document
-from services.billing.parties import Customer
+from services.billing.parties import Customer, check_real_country
 from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import InvalidRequest, NotFound
 from shared.http import AnyId, Text
 from shared.paging import PAGED, CutPage, PageById
-from shared.user_input.countries import country_names
 
 
 class CustomerQuery(PageById):
@@ -38,9 +39,7 @@ class PutCustomer(Customer):
     @field_validator("country")
     @classmethod
     def _check_is_country(cls, code: str) -> str:
-        if code not in country_names("en"):
-            raise ValueError(f"no country has the code {code}; write its ISO 3166 code, like CH or GB")
-        return code
+        return check_real_country(code)
 
 
 class CustomerNameResponse(BaseModel):
@@ -65,6 +64,18 @@ class CreditNoteResponse(BaseModel):
     total: Money = Field(description="What the customer gets, with VAT")
 
 
+def _check_address_is_kept(connection: Connection, account: str, body: Customer) -> None:
+    """Raises InvalidRequest where somebody who only means to rename a customer would erase its address."""
+    with suppress(NotFound, ValidationError):
+        stored = read_customer(connection, account)
+        for name in ("town", "postal_code"):
+            if getattr(stored, name) and name not in body.model_fields_set:
+                raise InvalidRequest(
+                    f"this replaces all billing details of {account}; give its {name} too, or an empty one "
+                    "to remove it"
+                )
+
+
 def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
     """The routes."""
     routes = APIRouter(tags=["customers"])
@@ -80,6 +91,7 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
     def put(account: Annotated[Id, Path()], body: PutCustomer) -> Customer:
         """Stores the billing details of an account: name, address and what else its invoices need."""
         with write_transaction(engine) as connection:
+            _check_address_is_kept(connection, account, body)
             put_customer(connection, account, body, clock)
         return body
 

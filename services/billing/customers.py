@@ -3,6 +3,7 @@ they are kept here and never on the log."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Mapping, Sequence
 from datetime import date
 from typing import NamedTuple
@@ -18,7 +19,7 @@ from shared.author import current_author
 from shared.database import Clock, insert_missing, upsert
 from shared.errors import NotFound
 from shared.text_search import contains_text
-from shared.user_input.countries import country_names
+from shared.user_input.countries import country_names, list_missing_parts
 
 
 def put_customer(connection: Connection, account: str, details: Customer, clock: Clock) -> None:
@@ -74,6 +75,12 @@ def list_names(
     return connection.execute(query).all()
 
 
+def find_accounts_with_address(connection: Connection) -> set[str]:
+    """The accounts whose address is complete enough for an invoice."""
+    rows = connection.execute(select(customers.c.account, customers.c.details))
+    return {account for account, details in rows if not list_missing_parts(json.loads(details))}
+
+
 def has_name(account: ColumnElement[str], text: str) -> ColumnElement[bool]:
     """The condition that the customer with this account has `text` in its name."""
     return account.in_(select(customers.c.account).where(contains_text(text, customers.c.name)))
@@ -119,6 +126,12 @@ def _check_parties(
     if details is None:
         return InvoiceBlocked(
             f"{account} has no billing address; add it with `garant customer put {account} --name ...`"
+        )
+    if missing := list_missing_parts(json.loads(details)):
+        options = " ".join(f"--{name.replace('_', '-')} ..." for name in ("name", *missing, "country"))
+        return InvoiceBlocked(
+            f"{account} has no billing address, or only a part; add it with "
+            f"`garant customer put {account} {options}`"
         )
     try:
         seller.account_for(currency)

@@ -19,9 +19,12 @@ from services.billing.qr_bill import (
     LARGEST_AMOUNT,
     Address,
     billing_information,
+    fit_address,
+    fit_debtor,
     format_reference,
     qr_code_text,
 )
+from services.billing.statements.printable import transliterate
 from services.billing.typesetting import TypesettingFailed, typeset_invoice
 from services.billing.vat import VatAmount, sum_vat
 from shared.errors import InvalidRequest
@@ -46,8 +49,8 @@ _environment = Environment(
 
 
 def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
-    """The document as a PDF in its language. A sample says that it is one. Raises InvalidRequest where it has
-    a character that the font lacks."""
+    """The document as a PDF in its language. A sample says that it is one. Raises InvalidRequest where an id
+    has a character that the font lacks."""
     locale = invoice_locale(document.language)
     page = json.encode({**_page(document, locale), "sample": locale.text("sample") if is_sample else ""})
     try:
@@ -115,8 +118,8 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         ("due", locale.day(document.due_on) if pays else ""),
         ("of_invoice", document.of_invoice or ""),
         ("customer_number", document.account),
-        ("your_reference", document.customer_reference),
-        ("your_vat_number", document.customer.vat_number),
+        ("your_reference", transliterate(document.customer_reference)),
+        ("your_vat_number", transliterate(document.customer.vat_number)),
     ]
     total = f"{document.currency}\u00a0{_number(locale, document.total)}"
     notes = list(document.notes)
@@ -131,7 +134,9 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         "page_of": locale.translations["page"],
         "seller": {
             "address": address_lines(document.seller.address),
-            "contact": [*document.seller.contact, *_vat_number(document, locale)],
+            "contact": [
+                transliterate(one) for one in (*document.seller.contact, *_vat_number(document, locale))
+            ],
         },
         "customer": address_lines(document.customer.address),
         "facts": [(locale.text(key), value) for key, value in facts if value],
@@ -190,6 +195,7 @@ def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         document.payment_reference,
         information,
     )
+    creditor, debtor = fit_address(document.seller.address), fit_debtor(document.customer.address)
     code = segno.make_qr(text, error="m", boost_error=False, encoding="utf-8", eci=False)
     return {
         "code": code.svg_inline(border=0, scale=4, dark="#000"),
@@ -198,22 +204,22 @@ def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
             for key, label in locale.translations.items()
             if key.startswith("qr_")
         },
-        "account": [iban.format(document.payment_account), *address_lines(document.seller.address)],
+        "account": [iban.format(document.payment_account), *address_lines(creditor)],
         "reference": format_reference(document.payment_reference),
         "information": information,
-        "customer": address_lines(document.customer.address),
+        "customer": debtor and address_lines(debtor),
         "currency": document.currency,
         "amount": f"{document.total // 100:,}.{document.total % 100:02}".replace(",", " "),
     }
 
 
 def address_lines(address: Address) -> list[str]:
-    """The lines of an address. The country stands before the postal code of one abroad."""
-    town = f"{address.postal_code} {address.town}"
-    if address.country not in SWISS:
-        town = f"{address.country}-{town}"
+    """The lines of an address, in letters that the font has. One abroad names its country."""
+    town = f"{address.postal_code} {address.town}".strip()
+    if town and address.country not in SWISS:
+        town = f"{address.country}-{town}" if address.postal_code else f"{town} ({address.country})"
     street = f"{address.street} {address.building_number}".strip()
-    return [line for line in (address.name, street, town) if line]
+    return [transliterate(line) for line in (address.name, street, town) if line]
 
 
 def _vat_number(document: InvoiceDocument, locale: Locale) -> list[str]:

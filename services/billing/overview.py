@@ -12,11 +12,12 @@ from typing import Literal
 
 from fastapi import APIRouter
 from pydantic import BaseModel, Field
-from sqlalchemy import Connection, Engine, select
+from sqlalchemy import Connection, Engine
 
 from services.billing.accepted_terms import accepted_terms
 from services.billing.change_cache import ChangeCache
 from services.billing.credit_ledger import MAX_IN_QUERY
+from services.billing.customers import find_accounts_with_address
 from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
 from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
@@ -25,7 +26,6 @@ from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirme
 from services.billing.seller.store import NO_SELLER, current_seller
 from services.billing.subscription_state import Subscription
 from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
-from services.billing.tables import customers
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.money import Amount, format_amount
@@ -168,7 +168,7 @@ def _group_blocked(
         seller, seller_problem = current_seller(connection, rules), None
     except InvoiceBlocked as problem:
         seller, seller_problem = None, str(problem)
-    with_address = set(connection.execute(select(customers.c.account)).scalars())
+    with_address = find_accounts_with_address(connection)
     groups: dict[tuple[Reason, str], dict[str, list[PendingInvoice]]] = {}
     for one in blocked:
         account, currency = one.subscription.payer

@@ -1,6 +1,6 @@
 """Who invoices, and who is invoiced: the seller's settings file, and the customers' billing details.
 
-Addresses are structured, as the Swiss QR-bill wants them, and within its lengths and characters.
+Addresses are structured, as the Swiss QR-bill wants them, and within its lengths. They may be in any script.
 """
 
 from __future__ import annotations
@@ -13,7 +13,15 @@ from pathlib import Path
 from typing import Annotated, Any
 
 from msgspec import Struct
-from pydantic import AfterValidator, BaseModel, ConfigDict, Field, StringConstraints, field_validator
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    StringConstraints,
+    field_validator,
+)
 from stdnum import get_cc_module, iban
 from stdnum.ch import uid
 from stdnum.exceptions import ValidationError as InvalidNumber
@@ -24,36 +32,41 @@ from shared.checkout import link_docs
 from shared.email_address import InvalidAddress, normalize_address
 from shared.errors import InvalidRequest
 from shared.locale import Language
+from shared.user_input.countries import country_names
+from shared.user_input.words import clean_text
 from shared.yaml_files import ConfigurationInvalid, parse_model, read_file
 
 SELLER_SETTING = "GARANT_BILLING_SELLER_FILE"
 SWISS = ("CH", "LI")
 """The countries with Swiss VAT and Swiss account numbers."""
-_PLAIN = str.maketrans({"’": "'", "‘": "'", "–": "-", "\u00a0": " "})
-"""What people type or paste, and what a QR-bill may have instead."""
+_PLAIN = str.maketrans({"’": "'", "‘": "'", "–": "-"})
+"""What word processors put in place of a keyboard's characters."""
 _VAT_PREFIXES = {"GR": "EL", "MC": "FR"}
 """What VAT numbers begin with where that is not the country's code."""
-_QR_CHARACTERS = re.compile(r"[ -~\u00a1-\u00ac\u00ae-\u017fȘ-ț€]*")
+_GARBLED = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffd-\uffff]")
 
 
 class InvoiceBlocked(InvalidRequest):
     """An invoice cannot be issued before somebody completes what the message names."""
 
 
-def _check_characters(text: str) -> str:
-    text = text.translate(_PLAIN)
-    if not _QR_CHARACTERS.fullmatch(text):
-        raise ValueError("it has a character that no Swiss QR-bill may have; write it in Latin letters")
+def _tidy(text: object) -> object:
+    """A text in one line, without the odd spaces and invisible characters that come with pasting."""
+    if not isinstance(text, str):
+        return text
+    text = " ".join(clean_text(text).translate(_PLAIN).split())
+    if _GARBLED.search(text):
+        raise ValueError("it has a control character or a garbled letter; type it again")
     return text
 
 
-_Latin = AfterValidator(_check_characters)
-_Name = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1, max_length=70), _Latin]
-_Text = Annotated[str, StringConstraints(strip_whitespace=True, max_length=70), _Latin]
-_Number = Annotated[str, StringConstraints(strip_whitespace=True, max_length=16), _Latin]
-_PostalCode = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1, max_length=16), _Latin]
-_Town = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1, max_length=35), _Latin]
-_VatNumber = Annotated[str, StringConstraints(max_length=30), _Latin]
+_Tidy = BeforeValidator(_tidy)
+_Name = Annotated[str, StringConstraints(min_length=1, max_length=70), _Tidy]
+_Text = Annotated[str, StringConstraints(max_length=70), _Tidy]
+_Number = Annotated[str, StringConstraints(max_length=16), _Tidy]
+_PostalCode = Annotated[str, StringConstraints(min_length=1, max_length=16), _Tidy]
+_Town = Annotated[str, StringConstraints(min_length=1, max_length=35), _Tidy]
+_VatNumber = Annotated[str, StringConstraints(max_length=30), _Tidy]
 
 
 def iso_country(code: str) -> str:
@@ -64,6 +77,14 @@ def iso_country(code: str) -> str:
 def _check_country(code: str) -> str:
     if not re.fullmatch("[A-Z]{2}", code):
         raise ValueError("write the country's code, like CH")
+    return code
+
+
+def check_real_country(code: str) -> str:
+    """Raises ValueError unless a country has this code. It is for what is entered: a party that was stored
+    earlier may have any two letters, and must still open."""
+    if code not in country_names("en"):
+        raise ValueError(f"no country has the code {code}; write its ISO 3166 code, like CH or GB")
     return code
 
 
@@ -120,8 +141,10 @@ def check_vat_number(number: str, country: str) -> str:
 class Customer(Party):
     """The billing details of an account. `reference` is what the customer wants to read on its invoices, such
     as an order number. Without `language` invoices are in the subscription's, and without `email` nobody gets
-    them."""
+    them. A name is enough to store them; invoices wait for the address."""
 
+    postal_code: _Number = ""
+    town: Annotated[str, StringConstraints(max_length=35), _Tidy] = ""
     reference: _Text = ""
     language: Language | None = None
     email: Email = ""

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from datetime import date
 
-from msgspec import Struct
+from msgspec import Struct, structs
 from stdnum.ch import esr
 from stdnum.iso7064 import mod_97_10
 
@@ -26,6 +26,8 @@ _COUNTRY_BEFORE_POSTAL_CODE = {
     "BE": "BE?", "LU": "LU?", "NL": "NL", "ES": "ES?", "DK": "DK", "SE": "SE?", "FI": "FIN?", "PL": "PL",
 }  # fmt: skip
 """Not every country: in some, such as Latvia, the letters are part of the postal code."""
+_FORBIDDEN = re.compile(r"[^ -~\u00a1-\u00ac\u00ae-\u017fȘ-ț€]+")
+_LONGEST_IN_ADDRESS = {"name": 70, "street": 70, "building_number": 16, "postal_code": 16, "town": 35}
 _LONGEST_REFERENCE = 26
 _LONGEST_INFORMATION = 140
 
@@ -39,6 +41,27 @@ class Address(Struct, frozen=True):
     postal_code: str
     town: str
     country: str
+
+
+def fit_address(address: Address) -> Address:
+    """The address in the Latin letters that a QR-bill allows, cut off where they take more room."""
+    parts = {
+        name: _FORBIDDEN.sub(_in_ascii, getattr(address, name))[:most].strip()
+        for name, most in _LONGEST_IN_ADDRESS.items()
+    }
+    return structs.replace(address, **parts)
+
+
+def _in_ascii(found: re.Match[str]) -> str:
+    from anyascii import anyascii  # few addresses need it
+
+    return anyascii(found[0])
+
+
+def fit_debtor(customer: Address) -> Address | None:
+    """Like `fit_address`, or None: a QR-bill may leave out who pays, but not just their postal code."""
+    address = fit_address(customer)
+    return address if address.name and address.postal_code and address.town else None
 
 
 def is_qr_iban(account: str) -> bool:
@@ -98,13 +121,14 @@ def qr_code_text(
     information: str,
 ) -> str:
     """The content of the QR code, a line for each field; `amount` is in hundredths."""
+    debtor = fit_debtor(customer)
     return "\n".join(
         [
             *("SPC", "0200", "1", account),
-            *_address(seller),
+            *_address(fit_address(seller)),
             *[""] * 7,  # the ultimate creditor, for future use
             *(format_amount(amount), currency),
-            *_address(customer),
+            *(_address(debtor) if debtor else [""] * 7),
             *("SCOR" if reference.startswith("RF") else "QRR", reference),
             *("", "EPD", *([information] if information else ())),  # no line break may follow the last
         ]

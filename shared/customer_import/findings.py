@@ -73,6 +73,10 @@ MESSAGES = {
     "currency_assumed": "new subscriptions without a currency are in {currency}: {count}",
     "no_plans": "the column {header!r} is not imported, because the terms have no plans",
     "targets_unchecked": "the targets were not checked: {reason}",
+    "address_needed": (
+        "customers who are stored without a complete address: {count}. An invoice needs a town, and a postal "
+        "code or a country other than Switzerland"
+    ),
     "country_assumed": "billing addresses without a country are taken to be in Switzerland: {count}",
     "credits_may_follow": (
         "subscriptions that cover days in the past: {count}. Outages that are recorded for their targets on "

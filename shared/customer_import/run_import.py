@@ -27,7 +27,7 @@ from shared.tokens import TokenMissing
 Progress = Callable[[int, int], None]
 """Gets how many steps are done, and of how many."""
 
-_COUNTED = ("credits_may_follow", "country_assumed")
+_COUNTED = ("credits_may_follow", "country_assumed", "address_needed")
 """Warnings that most rows of a file would have, so that they are counted instead."""
 
 

@@ -152,6 +152,7 @@ def _choose_readers(table: Table) -> dict[str, Callable[[str], Any]]:
         "targets": str,
         "plan": partial(_read_text, most=MAX_PLAN),
         "language": read_language,
+        "postal_code": _read_postal_code,
         "country": read_country,
         "email": _read_email,
         "contacts": _read_contacts,
@@ -200,6 +201,12 @@ def _read_text(text: str, most: int = _MAX_TEXT) -> str:
     if len(text) > most:
         raise UnreadableValue("text", text, "is too long; shorten it")
     return " ".join(text.split())
+
+
+def _read_postal_code(text: str) -> str:
+    """Undoes what a program that took it for a number has made of it: 8000.0, 8’000 or 20,095."""
+    number = re.fullmatch(r"(\d{1,3})[.,'’]?(\d{3})(?:[.,]00?)?", text)
+    return number[1] + number[2] if number else _read_text(text)
 
 
 def _read_day(text: str, order: DateOrder | None) -> str:

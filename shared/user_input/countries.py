@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import cache
 
 from shared.locale import LANGUAGES
@@ -49,6 +50,13 @@ def read_country(text: str) -> str:
     close = nearest(text, (name for language in LANGUAGES for name in country_names(language).values()))
     hint = f"did you mean {close}?" if close else "write its name or its code, like CH"
     raise UnreadableValue("country", text, f"is not a country; {hint}")
+
+
+def list_missing_parts(address: Mapping[str, str]) -> list[str]:
+    """What a billing address lacks for an invoice. A Swiss one needs its postal code: an address without a
+    country counts as Swiss, and "Hong Kong" alone must not be charged Swiss VAT."""
+    needed = ("postal_code", "town") if address.get("country", "CH") == "CH" else ("town",)
+    return [name for name in needed if not address.get(name)]
 
 
 @cache

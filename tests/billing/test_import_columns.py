@@ -50,3 +50,11 @@ def test_any_other_choice_between_columns_is_named():
     sheet = read("Customer,Customer ID", "Muster AG,A-1")
     assert sheet.rows[0].values["account"] == "A-1"
     assert "account is read from the column 'Customer ID', so 'Customer' is not" in sheet.warnings[0].message
+
+
+@pytest.mark.parametrize(
+    ("typed", "code"),
+    [("8000.0", "8000"), ("8’000", "8000"), ("20.095", "20095"), ("01067", "01067"), ("114 55", "114 55")],
+)
+def test_a_postal_code_is_no_number(typed, code):
+    assert read("PLZ", typed).rows[0].values["postal_code"] == code

@@ -136,7 +136,6 @@ def test_each_mistake_is_named_and_only_good_rows_are_applied(vendor):
         "S 12,A-12,100,year,2027-02-01,,,,,,,": ["unreadable"],
         "OK-1,A-13,100,year,2027-02-01,2028-01-31,X,,,,max@a.example,": [
             "ends_a_day_early",
-            "incomplete_address",
         ],
         "OK-1,A-13,100.00,year,2027-02-01,2028-01-31,X,,,,max@a.example,": ["repeated_row"],
         "S-14,A-14,100,year,2027-02-01,,,,,,max@a.example,": ["contact_taken"],
@@ -148,7 +147,7 @@ def test_each_mistake_is_named_and_only_good_rows_are_applied(vendor):
     assert codes(vendor.apply(*lines)) == list(sheet.values())
     assert list(subscriptions()) == ["OK-1"]
     assert contacts() == [("A-13", "", "max@a.example"), ("B", "", "eva@b.example")]
-    assert BILLING.get("/customers") == []
+    assert BILLING.get("/customers") == [{"account": "A-13", "name": "X"}]
 
 
 def test_targets_are_found_by_name_and_unknown_ones_are_named(vendor):

@@ -183,7 +183,10 @@ def test_the_preview_shows_the_credits_for_recorded_outages(vendor, topics, tmp_
     assert result.stderr == "warning: new subscriptions without a currency are in CHF: 2\n"
     ended = sheet.replace("targets", "targets,ends_on").replace("shop", "shop,2025-09-01")
     warnings = json.loads(vendor.run(ended, "--dry-run", "--json").stdout)["warnings"]
-    assert [(one["code"], one["values"]) for one in warnings] == [("credit_notes_follow", {"count": "1"})]
+    assert [(one["code"], one["values"]) for one in warnings] == [
+        ("currency_assumed", {"currency": "CHF", "count": "2"}),
+        ("credit_notes_follow", {"count": "1"}),
+    ]
 
     console = new_console(tmp_path, vendor.billing.clock)
     console.app.state.kafka = topics

@@ -262,8 +262,8 @@ def test_a_vat_number_has_its_prefix_and_can_be_read_back(number: str, country: 
 
 def test_a_vat_number_that_cannot_be_printed_is_refused() -> None:
     """Also where nobody knows how numbers of its country are made."""
-    with pytest.raises(ValidationError, match="write it in Latin letters"):
-        Customer(**CUSTOMER, country="HK", vat_number="商業登記 12345678")
+    with pytest.raises(ValidationError, match="control character"):
+        Customer(**CUSTOMER, country="HK", vat_number="1234\x005678")
 
 
 def test_a_voided_invoice_gets_a_credit_note_unless_another_one_replaces_it(

@@ -97,12 +97,12 @@ def test_a_pdf_of_another_structure_is_refused(pdf):
 
 
 def test_a_letter_that_only_the_fonts_of_typst_have_is_printed(kinds):
-    pdf = render_pdf(structs.replace(kinds["without-qr-bill"], customer_reference="PO ∀ 1"))
+    pdf = render_pdf(structs.replace(kinds["without-qr-bill"], account="A-∀"))
     assert "∀" in PdfReader(BytesIO(pdf)).pages[0].extract_text()
 
 
 def test_a_document_that_cannot_be_set_does_not_hold_up_the_next(kinds):
     with pytest.raises(InvalidRequest, match="cannot be a PDF"):
-        render_pdf(structs.replace(kinds["without-qr-bill"], customer_reference="注文 1"))
+        render_pdf(structs.replace(kinds["without-qr-bill"], account="顧客-1"))
     pdf = render_pdf(structs.replace(kinds["without-qr-bill"], customer_reference="PO 2"))
     assert "PO 2" in PdfReader(BytesIO(pdf)).pages[0].extract_text()

@@ -56,7 +56,7 @@ def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp
         corrected("2026-11-20 12:00", "2026-11-20 13:00", "up", at="2026-11-01 00:00"),
     )
     close_november(services, OUTAGE)
-    put(billing, language="de")
+    put(billing, language="de", name="Αθήνα 上海", postal_code="", town="")
     (tmp_path / "seller.yaml").write_text(SELLER)
     http = services.client(structs.replace(RULES, seller_file=tmp_path / "seller.yaml"))
 
@@ -64,6 +64,7 @@ def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp
 
     for part in (
         "Beispiel Software AG",
+        "Αθήνα ShangHai",
         "Statement for November 2026",
         "99.444% 99.5% 4 h Missed",
         "CHF 3.29 Approved, not yet deducted",

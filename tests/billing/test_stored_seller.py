@@ -83,6 +83,7 @@ def test_credit_that_is_left_at_the_end_is_previewed_and_gets_its_credit_note(bi
         ({"accounts": {"CHF": IBAN, "EUR": "DE89 3704 0044 0532 0130 00"}}, "EUR"),
         ({"vat_number": "CHE-107.787.578"}, "vat_number"),
         ({"country": "Schweiz"}, "country"),
+        ({"country": "SW"}, "country"),
     ],
 )
 def test_a_seller_with_a_mistake_is_not_stored(

@@ -452,3 +452,21 @@ def unavailable(api: FastAPI) -> FastAPI:
     """Lets an API answer 503 wherever it has no route."""
     api.api_route("/{path:path}", methods=["GET", "POST", "PUT"])(lambda: Response(status_code=503))
     return api
+
+
+def test_a_customer_may_have_a_name_alone_and_an_address_in_any_script(page: Page) -> None:
+    id, name = fill_new_customer(page), f"Δέλτα {secrets.token_hex(4)}"
+    send(page)
+    page.get_by_label("Company or full name").fill(name)
+    page.get_by_role("button", name="Save").click()
+    expect(page.locator("address")).to_have_text(name)
+    expect(page.get_by_text("The address is incomplete")).to_be_visible()
+    eventually(lambda: SUPPORT.get("/accounts", search=id))
+    page.goto(f"/customers?q={name}")
+    expect(page.get_by_role("link", name=name)).to_be_visible()
+
+    page.goto(f"/customers/{id}/address")
+    page.get_by_label("Town").fill("Αθήνα")
+    page.get_by_label("Country").select_option("GR")
+    page.get_by_role("button", name="Save").click()
+    expect(page.locator("address")).to_have_text(f"{name} Αθήνα Greece", use_inner_text=True)

@@ -81,7 +81,7 @@ def test_a_file_is_previewed_imported_and_its_waiting_invoices_decided(
 
     file.write_bytes(SHEET.encode("cp1252"))
     field.set_input_files(file)
-    currency = page.get_by_label("Currency of the prices")
+    currency = page.get_by_label("Currency for prices")
     expect(currency).to_have_value("")  # the seller has accounts in two
     currency.fill("chf")
     currency.press("Enter")

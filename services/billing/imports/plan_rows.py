@@ -15,7 +15,7 @@ from sqlalchemy import Connection, select
 from services.billing.accepted_terms import accepted_terms
 from services.billing.imports.messages import ImportRow
 from services.billing.imports.quota_check import PricedSubscription, check_quota
-from services.billing.parties import Customer
+from services.billing.parties import Customer, check_real_country, iso_country
 from services.billing.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
 from services.billing.subscription_state import Subscription, apply_event
 from services.billing.subscriptions import read_subscriptions
@@ -28,10 +28,10 @@ from shared.events import SubscriptionCancelled, SubscriptionChanged, Subscripti
 from shared.money import format_amount, parse_amount
 from shared.terms_drafts.quota_currency import QUOTA_WARNING
 from shared.terms_versions import TermsVersions
+from shared.user_input.countries import list_missing_parts
 
 _NEEDED_TO_START = ("account", "price", "term", "starts_on")
 _FIXED = ("account", "term", "currency", "starts_on")
-_NEEDED_IN_ADDRESS = ("name", "postal_code", "town")
 
 
 class RowPlan(Struct):
@@ -72,6 +72,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
             _plan_start(row, result, today) if current is None else _plan_change(row, result, current, today)
         )
         if plan is not None:
+            _check_country(plan)
             _plan_end(plan, today)
             _plan_sla_plan(plan, today, versions)
             _check_sla_plans(plan, current, versions)
@@ -226,17 +227,23 @@ def _plan_invoice_from(plan: RowPlan, stored: dict[str, date | None]) -> None:
         plan.result.changes.append(Change("invoice_from", str(stored.get(id) or ""), str(wanted)))
 
 
+def _check_country(plan: RowPlan) -> None:
+    if country := plan.row.customer.get("country"):
+        try:
+            check_real_country(iso_country(country))
+        except ValueError as error:
+            plan.result.problems.append(finding("invalid", "country", reason=error))
+
+
 def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | None:
     """The account's billing details after its rows, if they change. Each row may have a part of them."""
     given = {name: value for plan in plans for name, value in plan.row.customer.items() if value}
     with_address = [plan for plan in plans if any(plan.row.customer.values())]
     details = stored | given
-    if missing := [name for name in _NEEDED_IN_ADDRESS if name not in details]:
+    if "name" not in details:
         for plan in with_address:
             columns = ", ".join(name for name, value in plan.row.customer.items() if value)
-            plan.result.warnings.append(
-                finding("incomplete_address", columns=columns, missing=", ".join(missing))
-            )
+            plan.result.warnings.append(finding("incomplete_address", columns=columns, missing="name"))
         _plan_language(plans, {})
         return None
     with_language = _plan_language(plans, details)
@@ -259,7 +266,9 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | N
         for name in filter(plan.row.customer.get, plan.row.customer):
             if (after := getattr(customer, name)) != before.get(name, ""):
                 plan.result.changes.append(Change(name, before.get(name, ""), after))
-    if not stored and "country" not in given:
+    if list_missing_parts(details):
+        plans[0].result.warnings.append(finding("address_needed"))
+    elif list_missing_parts(stored) and "country" not in details:
         with_address[0].result.warnings.append(finding("country_assumed"))
     return None if customer.model_dump(exclude_defaults=True) == stored else customer
 

@@ -11,7 +11,14 @@ from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine
 from stdnum import iban
 
-from services.billing.parties import SELLER_SETTING, InvoiceBlocked, InvoicingRules, Seller
+from services.billing.parties import (
+    SELLER_SETTING,
+    InvoiceBlocked,
+    InvoicingRules,
+    Seller,
+    check_real_country,
+    iso_country,
+)
 from services.billing.seller.currencies import choose_currency, list_account_currencies
 from services.billing.seller.preview import SellerPreview, preview_seller
 from services.billing.seller.store import LATEST, current_seller, has_seller, store_seller
@@ -87,11 +94,15 @@ def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
 
 
 def _check(seller: Seller, rules: InvoicingRules, stored: Seller | None, today: date) -> Seller:
-    """Raises Conflict where it would have no effect, and RequestValidationError for each impossible IBAN.
-    One that is `stored` may stay while invoices can have it."""
+    """Raises Conflict where it would have no effect, and RequestValidationError for an impossible country or
+    IBAN. An IBAN that is `stored` may stay while invoices can have it."""
     if rules.seller_file is not None:
         raise Conflict(f"the seller is in {rules.seller_file}; edit that file, or unset {SELLER_SETTING}")
-    mistakes = []
+    mistakes: list[dict[str, object]] = []
+    try:
+        check_real_country(iso_country(seller.country))
+    except ValueError as error:
+        mistakes.append({"type": "value_error", "loc": ("body", "country"), "msg": str(error)})
     for currency in seller.accounts:
         try:
             before = stored.accounts.get(currency, "") if stored else ""

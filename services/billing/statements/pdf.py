@@ -9,7 +9,7 @@ from msgspec import json, to_builtins
 
 from services.billing.invoice_document import address_of, seller_party
 from services.billing.invoice_pdf import address_lines
-from services.billing.statements.printable import MISSING, printable
+from services.billing.statements.printable import MISSING, printable, transliterate
 from services.billing.statements.sections import Section, write_sections
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import statement_locale
@@ -40,7 +40,7 @@ def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
     _shorten(sections, locale)
     facts = {
         "customer_number": statement.account,
-        "your_reference": statement.customer.reference if statement.customer else "",
+        "your_reference": transliterate(statement.customer.reference) if statement.customer else "",
         "as_of": locale.instant(statement.as_of - statement.as_of % MINUTE, statement.zone),
         "zone": statement.zone,
     }
@@ -48,7 +48,8 @@ def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
         "language": locale.language,
         "title": locale.text("title_provisional" if statement.provisional else "title", month=month),
         "page_of": locale.translations["page"],
-        "seller": seller and {"address": address_lines(seller.address), "contact": seller.contact},
+        "seller": seller
+        and {"address": address_lines(seller.address), "contact": [*map(transliterate, seller.contact)]},
         "customer": address_lines(address_of(statement.customer)) if statement.customer else [],
         "facts": [(locale.text(key), value) for key, value in facts.items() if value],
         "notice": locale.text("provisional") if statement.provisional else "",

@@ -19,6 +19,16 @@ def printable(text: str) -> str:
     return "".join(map(_print, unicodedata.normalize("NFC", text)))
 
 
+def transliterate(text: str) -> str:
+    """Like `printable`, with Latin letters instead of MISSING: a name or address has to stay readable."""
+    if _characters().issuperset(text):
+        return printable(text)
+    from anyascii import anyascii  # few addresses need it
+
+    # Vowel signs, as in Thai or Hindi, are marks that `printable` would drop.
+    return printable("".join(one if _print(one) not in ("", MISSING) else anyascii(one) for one in text))
+
+
 def _print(character: str) -> str:
     category = unicodedata.category(character)
     if character.isspace():

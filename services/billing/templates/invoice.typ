@@ -68,6 +68,14 @@
     text(label-size, weight: "bold", labels.currency), text(label-size, weight: "bold", labels.amount),
     text(size, part.currency), text(size, part.amount),
   )
+  // Where the QR code names no debtor, corner marks frame a field to fill in by hand.
+  let blank(width, height) = box(width: width, height: height, {
+    for (x, side) in ((left, "left"), (right, "right")) {
+      for (y, edge) in ((top, "top"), (bottom, "bottom")) {
+        place(x + y, rect(width: 3mm, height: 3mm, stroke: ((side): 0.75pt, (edge): 0.75pt)))
+      }
+    }
+  })
   let cross = box(width: 7mm, height: 7mm, fill: white, {
     place(center + horizon, rect(width: 6mm, height: 6mm, fill: black))
     place(center + horizon, rect(width: 3.9mm, height: 1.17mm, fill: white))
@@ -84,7 +92,8 @@
       let both-parties(shorten) = block(width: 52mm, {
         receipt(labels.account, stacked((part.account.first(), ..shorten(part.account.slice(1)))))
         receipt(labels.reference, part.reference)
-        receipt(labels.payable_by, stacked(shorten(part.customer)))
+        if part.customer == none { receipt(labels.payable_by_blank, blank(52mm, 20mm)) }
+        else { receipt(labels.payable_by, stacked(shorten(part.customer))) }
       })
       let whole = both-parties(lines => lines)
       // Long addresses may leave out the street here, but nowhere else.
@@ -102,7 +111,8 @@
       payment(labels.account, stacked(part.account))
       payment(labels.reference, part.reference)
       if part.information != "" { payment(labels.more, part.information.replace("/", "/\u{200b}")) }
-      payment(labels.payable_by, stacked(part.customer))
+      if part.customer == none { payment(labels.payable_by_blank, blank(65mm, 25mm)) }
+      else { payment(labels.payable_by, stacked(part.customer)) }
     }))
   })
 }

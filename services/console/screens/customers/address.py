@@ -13,8 +13,8 @@ from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import RequestRefused, quote_path
 from shared.user_input.countries import country_names
 
-_REQUIRED = ("name", "postal_code", "town")
-_OPTIONAL = ("street", "building_number", "vat_number", "reference", "language")
+_REQUIRED = ("name",)
+_OPTIONAL = ("street", "building_number", "postal_code", "town", "vat_number", "reference", "language")
 _LONGEST = {"building_number": 16, "postal_code": 16, "town": 35, "vat_number": 30}
 """What has less room on a QR-bill than the usual 70 characters."""
 _EXPLAINED = ("vat_number", "email")

@@ -19,7 +19,7 @@ from services.console.staff_request import RequestContext, StaffRequest
 from shared.api_client import RequestRefused, quote_path
 from shared.calendar import add_months, local_date, month_of
 from shared.figures.budget import Budget
-from shared.user_input.countries import country_names
+from shared.user_input.countries import country_names, list_missing_parts
 
 _MONTHS = 12
 _SHOWN_MOST = 5
@@ -101,11 +101,13 @@ def show(request: StaffRequest, account: str) -> Response:
     ]
     started = [one["event"] for one in rows["events"] if one["event"]["type"] == "SubscriptionStarted"]
     currencies = {event["subscription"]: event["currency"] for event in started}
-    country = found["address"]["country"] if found["address"] else ""
+    has_address = not list_missing_parts(found["address"] or {})
+    country = found["address"]["country"] if has_address else ""
     return request.render(
         "customer.html",
         account=account,
         address=found["address"],
+        has_address=has_address,
         country=country_names(request.locale.language).get(country, country),
         vat=describe_vat(request, country),
         subscriptions=sorted(subscriptions, key=lambda one: one.state == "ended"),
