@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from itertools import count
 
 import structlog
 from alembic import command
@@ -33,6 +34,8 @@ from shared.unconverted import describe_unconverted_database
 log = structlog.get_logger()
 
 _RETRY_S = 0.5
+_LOCK_CONFLICTS = ("55P03", "40P01")
+"""PostgreSQL's lock_not_available and deadlock_detected."""
 
 
 def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
@@ -42,14 +45,24 @@ def migrate(engine: Engine, config: DatabaseConfig, wait_s: float = 0) -> None:
     has changed it.
     """
     _wait(engine, config, wait_s)
-    try:
-        with engine.begin() as connection:
-            if connection.dialect.name == "postgresql":
-                connection.execute(select(func.pg_advisory_xact_lock(LOCK_NAMESPACE, MIGRATING)))
-            refuse_newer(connection, config)
-            apply_migrations(connection, config)
-    except DBAPIError as error:
-        raise database_unusable(engine.url, config, error) from error
+    for attempt in count():
+        try:
+            with engine.begin() as connection:
+                if connection.dialect.name == "postgresql":
+                    connection.execute(select(func.pg_advisory_xact_lock(LOCK_NAMESPACE, MIGRATING)))
+                    # Older instances go on working, and lock tables in other orders. So an attempt gives way
+                    # before PostgreSQL would end one of them for a deadlock. Every tenth waits long enough
+                    # for PostgreSQL to cancel an autovacuum.
+                    wait = "2s" if attempt % 10 == 9 else "250ms"
+                    connection.execute(select(func.set_config("lock_timeout", wait, True)))
+                refuse_newer(connection, config)
+                apply_migrations(connection, config)
+            return
+        except DBAPIError as error:
+            if getattr(error.orig, "sqlstate", None) not in _LOCK_CONFLICTS:
+                raise database_unusable(engine.url, config, error) from error
+        log.info(f"{config.name}.migration.waiting", reason="another connection uses a table")
+        time.sleep(_RETRY_S)
 
 
 def apply_migrations(connection: Connection, config: DatabaseConfig, revision: str = "head") -> None:

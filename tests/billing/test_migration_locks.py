@@ -1,4 +1,4 @@
-"""The indexes of open work are built while an older instance goes on writing."""
+"""Migrations run while an older instance goes on writing."""
 
 from concurrent.futures import ThreadPoolExecutor
 
@@ -22,7 +22,13 @@ WAITING = text(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "written", [("invoice_emails", "invoices"), ("credit_transfers", "ledger_entries")], ids=" then ".join
+    "written",
+    [
+        ("invoice_emails", "invoices"),
+        ("credit_transfers", "ledger_entries"),
+        ("invoice_lines", "ledger_entries"),
+    ],
+    ids=" then ".join,
 )
 def test_neither_the_migration_nor_a_writer_ends_in_a_deadlock(tmp_path, written):
     first, second = (text(f"LOCK {table} IN ROW EXCLUSIVE MODE") for table in written)  # as an INSERT does
