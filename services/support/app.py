@@ -116,7 +116,7 @@ async def _run(
         "new tickets": watch_new_tickets(engine, settings, clock, beat("new tickets")),
         "rejections": follow_rejections(connection, engine, clock),
         "certificates": alert_of_certificates(engine, settings, clock),
-        "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges")),
+        "gauges": _gauges_loop(kafka, engine, subscriber, mailbox, clock, beat("gauges"), settings),
     }
     if settings.imap_host:
         parts["mailbox"] = watch_mailbox(engine, settings, clock, mailbox, may_ingest)
@@ -182,9 +182,10 @@ async def _gauges_loop(
     mailbox: MailboxState,
     clock: Clock,
     progress: Callable[[], None],
+    settings: SupportSettings,
 ) -> None:
     while True:
-        await asyncio.to_thread(update_gauges, engine, clock())
+        await asyncio.to_thread(update_gauges, engine, clock(), settings.sending_limits())
         metrics.MAILBOX.set(mailbox.connected)
         await update_lag(metrics.LAG, subscriber, kafka, TOPICS)
         progress()

@@ -52,7 +52,8 @@ QUARANTINE_OLDEST = _gauge(
 EMAILS = _gauge("outgoing_emails", "Emails that we send, by state.", "state")
 OLDEST_OUTGOING = _gauge(
     "outgoing_emails_oldest_seconds",
-    "Age of the oldest email that the mail relay does not have yet; 0 if there is none.",
+    "Age of the oldest email that the mail relay does not have yet; 0 if there is none. Bulk email that "
+    "only waits for a sending limit is left out.",
 )
 ACKNOWLEDGEMENTS = _counter(
     "acknowledgements",

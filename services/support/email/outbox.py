@@ -172,7 +172,7 @@ def select_due_emails(
 
 def _find_first_of_each_purpose(
     connection: Connection, now: Instant, limit: int, in_progress: Collection[str]
-) -> Iterator[Row[Any]]:
+) -> Iterator[Row[Any, Any, Any]]:
     """Time, id and purpose of the first due emails of each purpose. It steps through the index from one
     purpose to the next, so that a long queue takes no longer than a short one."""
     due = (
