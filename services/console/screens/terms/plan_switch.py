@@ -16,7 +16,7 @@ from services.console.screens.terms.terms_fields import (
 )
 from shared.user_input.words import fold_text
 
-_OF_ALL_PARTS = ("form", "sent", "key", "effective_on", "major", "zone")
+_OF_ALL_PARTS = ("form", "sent", "key", "effective_on", "major", "zone", "built_in_applied")
 
 
 def wants_other_part(form: Form) -> bool:
