@@ -35,10 +35,11 @@ CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "writ
 - deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
 - written-off: nothing is left, and some or all of it was forfeited.
 """
-ReviewReason = Literal["unmeasured"]
+ReviewReason = Literal["unmeasured", "unpromised"]
 """Why a credit is held whatever its amount:
 
 - unmeasured: it would be smaller if the unmeasured time of its period had been up.
+- unpromised: it rests on the built-in terms, which the vendor never promised.
 """
 PRICE = "price"
 """The cause of settlements that pay out the difference after a lower price (see price_settlement.py)."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 from decimal import Decimal
 from fractions import Fraction
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
@@ -12,13 +13,16 @@ from rich.console import Console
 
 from cli.audit.explanation_page import print_explanation
 from cli.outages.credit_report import credits_as_json, print_credits
+from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.explanation import OVER_LIMIT
+from services.sla.audit.terms_comparison import Figures, sum_up_partition
 from shared import terms as t
 from shared.codec import decode_entry_with_event, encode
 from shared.time import HOUR, MINUTE, format_instant
 from tests.audit.example_journal import explanation
-from tests.audit.test_what_if import amounts, month_with_outage, what_if
+from tests.audit.test_what_if import JournalInMemory, amounts, month_with_outage, what_if
+from tests.figures.test_built_in_terms import moved_in
 from tests.sla.other_terms import promise, run_november, run_quarter, subscribed, tiers, uptime
 from tests.sla.story import announced, cancelled, changed, corrected, instant, totals
 
@@ -169,3 +173,14 @@ def test_what_if_puts_everybody_on_a_plan(tmp_path):
     assert amounts(result) == [("2026-11", "6.58", "8.22")]
     refused = what_if(tmp_path, month_with_outage(), terms, "--plan", "Gold")
     assert "have no plan Gold; they have gold" in str(refused.exception) + refused.output
+
+
+@pytest.mark.parametrize("applied", [True, False])
+def test_previews_and_comparisons_pay_by_the_built_in_terms_only_if_they_applied(applied):
+    story = moved_in(applied)
+    *_, figures = sum_up_partition(JournalInMemory([story.entries]), 0, None)
+    assert list(figures.values()) == ([Figures(4110, 1)] if applied else [])
+    longer = corrected("2026-11-20 00:00", "2026-11-20 20:00", "down")
+    preview = preview_partition(story.projection, [longer], instant(story.now))
+    (change,) = mark_held(SimpleNamespace(post=lambda *_: {"held": []}), preview).changes
+    assert (change.difference, change.pays_more, change.held) == (4109, applied, not applied)

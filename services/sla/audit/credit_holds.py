@@ -51,6 +51,7 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
         needs_claim = answer.get("unclaimed", {}).get(one.credit, one.needs_claim)
         payable = int(parse_amount(answer.get("payable", {}).get(one.credit, "0")))
         # A credit that needs a claim uses up the limits when it is booked, but is held only once claimed.
-        is_held = (one.credit in held or (one.is_due_to_gaps and one.after > 0)) and not needs_claim
+        needs_review = (one.is_due_to_gaps or not one.is_promised) and one.after > 0
+        is_held = (one.credit in held or needs_review) and not needs_claim
         changes.append(replace(one, held=is_held, needs_claim=needs_claim, payable=payable))
     return replace(preview, changes=changes, knows_holds=True)

@@ -26,7 +26,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from services.sla.projections.timeline import Timeline
 from services.sla.projections.uptime import left_out_ms, next_close
 from shared import calendar
-from shared.credit_periods import is_quarter, period_dates
+from shared.credit_periods import is_credit_promised, is_quarter, period_dates
 from shared.events import CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
@@ -70,6 +70,8 @@ class CreditChange(Struct, frozen=True):
     is_expired: bool = False
     forfeits: bool = False
     payable: int = 0
+    is_promised: bool = True
+    """False under built-in terms that never applied; billing holds such a credit."""
 
     @property
     def is_automatic(self) -> bool:
@@ -79,7 +81,7 @@ class CreditChange(Struct, frozen=True):
     @property
     def pays_more(self) -> bool:
         """Whether the customer gets more without asking, also after the subscription's end."""
-        return self.is_automatic and max(self.difference, self.payable) > 0
+        return self.is_promised and self.is_automatic and max(self.difference, self.payable) > 0
 
     @property
     def is_written_off(self) -> bool:
@@ -200,7 +202,7 @@ def preview_partition(projection: SlaProjection, events: Sequence[Event], now: i
     for credit, change in (expected_before | expected_after).items():
         before = expected_before[credit].after if credit in expected_before else 0
         after = change.after if credit in expected_after else 0
-        if before != after:
+        if before != after and change.is_promised:
             changes.append(replace(change, before=before, after=after, highest=max(before, after)))
     today = calendar.local_date(now, history.terms.zone)
     ended = {name for name, one in history.subscriptions.items() if (one.ends_on or date.max) <= today}
@@ -222,7 +224,7 @@ def _emailed_warnings(history: History, emitted: Iterable[EmittedEvent], now: in
     """Support tells only of the highest threshold that stays reached, in a year that is not over."""
     today, last = calendar.local_date(now, history.terms.zone), {}
     for event in emitted:
-        if type(event) is QuotaWarned:
+        if type(event) is QuotaWarned and history.terms.is_promised_on(event.year_starts_on):
             subscription, year = history.subscriptions[event.subscription], event.year_starts_on
             until = min(calendar.add_months(year, 12), subscription.ends_on or date.max)
             if today < until and event.percent in subscription.quota_years[year].warned_percents:
@@ -261,7 +263,11 @@ def _change(
     )
     claim, forfeits = credit.calculation.get("claim"), credit.calculation.get("at_end") == "forfeited"
     return replace(
-        change, needs_claim=claim is not None, claim_until=claim and claim["until"], forfeits=forfeits
+        change,
+        needs_claim=claim is not None,
+        claim_until=claim and claim["until"],
+        forfeits=forfeits,
+        is_promised=is_credit_promised(view.terms, credit.period, view.subscription.starts_on),
     )
 
 
