@@ -95,8 +95,8 @@ def read_table(
     known = KnownColumns(columns)
     grid = _read_xlsx(data, known, required) if data.startswith(b"PK\x03\x04") else _read_csv(data, known)
     if grid is None:
-        names = ", ".join(required or columns)
-        raise TableUnreadable(f"has no header; name the columns in a row above the data: {names}")
+        wanted = ", ".join(required or columns)
+        raise TableUnreadable(f"has no header; name the columns in a row above the data: {wanted}")
     header = [_clean_cell(cell) for cell in grid.header]
     names = [" ".join(name.split()) for name in header]
     found = known.find_all(["" if name in skip else name for name in names])
