@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from cli.commands.options import json_option
-from cli.commands.output import print_fields, print_json, print_rows
+from cli.commands.output import is_interactive, print_fields, print_json, print_rows
 from shared.api_client import BILLING, STATUS, SUPPORT, RequestRefused
 from shared.errors import OperatorError
 
@@ -191,7 +191,8 @@ def _today(zone_name: str) -> date:
     "--built-in-applied",
     type=click.BOOL,
     metavar="yes|no",
-    help="For your first terms: did the built-in ones apply before? Default: as the file says, or yes.",
+    help="For your first terms: did the built-in ones apply before? Unless the file says, a terminal asks, "
+    "and a script answers yes.",
 )
 def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | None = None) -> None:
     """Publish terms from a file like that of `garant terms template`.
@@ -208,6 +209,9 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
 
     try:
         draft, document = read_terms_document(file)
+        is_in_file = any(key.value == "built_in_applied" for key, _ in document.root.value)
+        if built_in_applied is None and not (is_in_file or dry_run) and is_interactive():
+            built_in_applied = _ask_about_built_in_terms()
         if built_in_applied is not None:
             draft = replace(draft, built_in_applied=built_in_applied)
         try:
@@ -234,6 +238,14 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
         )
     if published.get("verdict") == "not judged yet":
         click.echo("They count once the SLA service has accepted them: see `garant terms list`.")
+
+
+def _ask_about_built_in_terms() -> bool | None:
+    """Whether the built-in terms applied; None where earlier terms have answered that."""
+    if any(one["effective_on"] for one in STATUS.get("/terms")):
+        return None
+    click.echo("Until your first terms begin, the built-in ones are in force: see `garant terms show`.")
+    return click.confirm("Did you promise those to your customers? The answer is final", default=None)
 
 
 @app.command("list")

@@ -228,6 +228,13 @@ def test_first_terms_can_say_that_the_built_in_ones_never_applied(published, wri
     assert "quota: null" in garant("terms show")
 
 
+def test_a_terminal_asks_about_the_built_in_terms_once(published, write, monkeypatch):
+    monkeypatch.setattr("cli.commands.terms.is_interactive", lambda: True)
+    garant("terms publish", write("--effective-on 2099-01-01"), typed="\nno\n")
+    assert "Did you promise" not in garant("terms publish", write("--effective-on 2099-02-01"))
+    assert [one.built_in_applied for one in published] == [False, True]
+
+
 def test_an_answer_about_the_built_in_terms_is_never_passed_over(published, write):
     def answering(answer):
         return write("--effective-on 2099-02-01", "major:", f"built_in_applied: {answer}\nmajor:")
