@@ -23,7 +23,7 @@ log = structlog.get_logger()
 
 _FORWARDING_HEADERS = ("forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-real-ip")
 _REFUSAL = (
-    "This request came through a proxy or under a foreign host name, and this route has no token. Call the "
+    "This request came through a proxy, and this route has no token. Call the "
     "service directly, or set GARANT_PRIVATE_PROXY=true if only your own systems can use the proxy."
 )
 
@@ -47,25 +47,20 @@ def is_local_url(url: str) -> bool:
 
 def is_proxied(scope: Scope) -> bool:
     """Whether a request shows a trace of a proxy. On a network address only forwarding headers count: there a
-    service has many names, and a service mesh adds X-Forwarded-Proto to direct calls."""
+    service mesh adds X-Forwarded-Proto to direct calls."""
     headers = Headers(scope=scope)
     if any(name in headers for name in _FORWARDING_HEADERS):
         return True
-    if not _arrived_on_loopback(scope):
-        return False
-    # A bare `proxy_pass` of nginx adds no header and rewrites Host. Older versions speak HTTP/1.0; with newer
-    # ones, only the Origin of a browser's form shows the public name.
-    return (
-        "x-forwarded-proto" in headers
-        or scope["http_version"] == "1.0"
-        or not is_local_url(f"//{headers.get('host', '')}")
-        or not all(map(is_local_url, headers.getlist("origin")))
-    )
+    # A bare `proxy_pass` of nginx adds no header and rewrites Host, but older versions speak HTTP/1.0.
+    return _arrived_on_loopback(scope) and ("x-forwarded-proto" in headers or scope["http_version"] == "1.0")
 
 
 def is_from_this_machine(scope: Scope) -> bool:
-    """Whether a request was made on this machine, or at the other end of a tunnel to it."""
-    return _arrived_on_loopback(scope) and not is_proxied(scope)
+    """Whether a browser's request was made on this machine, or at the other end of a tunnel to it. A proxy
+    that leaves no other trace still shows its public name in the Origin of a form."""
+    headers = Headers(scope=scope)
+    names = f"//{headers.get('host', '')}", *headers.getlist("origin")
+    return _arrived_on_loopback(scope) and not is_proxied(scope) and all(map(is_local_url, names))
 
 
 def may_be_public(scope: Scope) -> bool:

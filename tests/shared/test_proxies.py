@@ -52,8 +52,12 @@ def test_a_forwarding_header_shows_a_proxy_whatever_it_says(name: str, at: str) 
     ],
 )
 def test_fainter_traces_count_on_loopback_only(headers: dict[str, str], version: str) -> None:
-    assert is_proxied(request(headers, "127.0.0.1", version))
+    assert not is_from_this_machine(request(headers, "127.0.0.1", version))
     assert not is_proxied(request(headers, "192.0.2.1", version))
+
+
+def test_prometheus_may_call_loopback_by_the_machine_s_name() -> None:
+    assert not is_proxied(request({"Host": "server-1:28083"}, "127.0.1.1"))
 
 
 def test_metrics_pass_only_a_private_proxy(clean_environment: pytest.MonkeyPatch) -> None:
