@@ -74,7 +74,7 @@ def test_the_credits_that_follow_are_those_that_were_shown(billing, topics, tmp_
 
     alone = garant("target correct shop down", *SHORT, "--dry-run")
     assert "uptime 0.000 %" in alone
-    assert "Total: CHF +6.58." in alone
+    assert "Total: CHF +6.58, of which 6.58 on hold" in alone
     assert "--observed-from" in alone
 
     shown = garant_json("outage import", str(file), *PERIOD, "--dry-run")  # no SLA service has run yet

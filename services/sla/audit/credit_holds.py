@@ -43,10 +43,10 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
     }
     body = {"revisions": revisions} | ({"conditions": conditions} if conditions else {})
     try:
-        answer = billing.post(_ROUTE, body) if revisions else {"held": ()}
+        answer = billing.post(_ROUTE, body) if revisions else {}
     except OperatorError:
         return preview
-    held, changes = set(answer["held"]), []
+    held, changes = set(answer.get("held", ())), []
     for one in preview.changes:
         needs_claim = answer.get("unclaimed", {}).get(one.credit, one.needs_claim)
         payable = int(parse_amount(answer.get("payable", {}).get(one.credit, "0")))

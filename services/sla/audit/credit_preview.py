@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from services.sla.audit.period_figures import month_of_credit, period_figures
 from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS as REPORT_OVERDUE_MS
-from services.sla.figures.present_timelines import staying_up
+from services.sla.figures.present_timelines import forecast_timeline
 from services.sla.projections import credits
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
@@ -272,7 +272,7 @@ def _change(
 
 
 def _expected_credits(history: History, events: Sequence[Event], now: int) -> dict[str, CreditChange]:
-    """The uptime credits that the open periods would end with if all targets were up from `now` on, for the
+    """The uptime credits that the open periods would end with if monitored targets were up from `now` on, for
     subscriptions that `events` concern."""
     targets, names = _named(events, "target"), _named(events, "subscription")
     concerns_all = any(_concerns_all(event) for event in events)
@@ -285,7 +285,7 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
         if not (concerns_all or name in names or own & targets):
             continue
         for target in own - timelines.keys():
-            timelines[target] = staying_up(history.targets.get(target) or Timeline(), now)
+            timelines[target] = forecast_timeline(history.targets.get(target) or Timeline(), now)
         view = SubscriptionView(_copy_credits(subscription), timelines, history.terms, cache)
         while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
             periods = credits.month_name(closing[1]), calendar.quarter_name(closing[1])
