@@ -18,7 +18,8 @@ from shared.money import format_amount, parse_amount
 _REVIEWS = {
     "unmeasured": "the credit would be smaller had the unmeasured time been up. `garant explain CREDIT` "
     "shows the gaps; correct them with `garant target correct` or `garant subscription change`.",
-    "unpromised": "the credit follows from the built-in terms, which never applied to your customers.",
+    "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
+    "`garant credit decline` writes it off.",
 }
 _RELEASED_AT_ONCE = 500
 """The most that billing takes in one request."""
@@ -195,6 +196,24 @@ def release_all_credits(
         raise OperatorError(
             "the others have changed meanwhile, or this key released them before; see `garant credit held`"
         )
+
+
+@app.command("decline")
+@click.argument("credits", nargs=-1)
+@click.option("--all", "is_all", is_flag=True, help="All credits that are held as unpromised.")
+@author_option
+def decline_credits(credits: tuple[str, ...], is_all: bool, author: str) -> None:
+    """Write off held credits of built-in terms that never applied."""
+    if is_all == bool(credits):
+        raise click.UsageError("Name the credits, or give --all.")
+    unpromised = [row["credit"] for row in BILLING.get_all("/held") if row.get("review") == "unpromised"]
+    if others := sorted(set(credits).difference(unpromised)):
+        raise OperatorError(f"{others[0]} is not held as unpromised; see `garant credit held`")
+    chosen, declined = credits or unpromised, 0
+    for start in range(0, len(chosen), _RELEASED_AT_ONCE):
+        body = {"credits": chosen[start : start + _RELEASED_AT_ONCE], "author": author}
+        declined += len(BILLING.post("/declines", body)["credits"])
+    click.echo(f"declined: {declined}")
 
 
 @app.command("settle")

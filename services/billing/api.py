@@ -28,6 +28,7 @@ from services.billing.credit_balances import LedgerEntry
 from services.billing.credits_api import credit_routes, ledger_routes, review_routes
 from services.billing.customer_api import customer_routes
 from services.billing.final_invoices import find_final_invoice
+from services.billing.holds.api import decline_routes
 from services.billing.imports.api import import_routes, waiting_invoice_routes
 from services.billing.imports.quota_check import quota_check_routes
 from services.billing.invoice_draft import InvoiceDraft
@@ -115,6 +116,7 @@ def build_api(
         ledger_routes(engine, clock, connector, rules.zone),
         credit_routes(engine, clock, rules.zone),
         claim_routes(engine, clock, rules.zone),
+        decline_routes(engine, clock),
         customer_routes(engine, clock),
         customer_email_routes(engine, clock),
         taken_id_routes(engine),

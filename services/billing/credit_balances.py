@@ -23,7 +23,7 @@ EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"
 - deduction: what an invoice deducted or, above zero, took back.
 - reversal: the undoing of a deduction, because its invoice was voided.
 - settlement: what was paid out or waived by hand.
-- write-off: what was forfeited when the subscription ended or, above zero, is no longer.
+- write-off: what was declined, or forfeited when the subscription ended or, above zero, is no longer.
 """
 CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
 """What became of a credit:
@@ -162,6 +162,11 @@ class CreditBalance(Struct, frozen=True):
     def needs_release(self) -> bool:
         """Whether a daily limit or a review holds whatever is open of the credit, now or after a claim."""
         return self.held_amount > 0 or self.review is not None
+
+    @property
+    def is_declined(self) -> bool:
+        """Whether somebody wrote it off, because the vendor never promised it."""
+        return self.review == "unpromised" and self.written_off > 0
 
     @property
     def held(self) -> bool:

@@ -37,7 +37,7 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
 def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
     """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
     queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
-    complete = (one for one in balances if not (one.held or one.incomplete))
+    complete = (one for one in balances if not (one.held or one.incomplete or one.is_declined))
     deductible = [one for one in complete if one.was_automatic or not one.is_unclaimed]
     if not deductible:
         return

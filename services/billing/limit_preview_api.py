@@ -91,7 +91,9 @@ def _apply_conditions(
 
 def _made_payable(before: CreditBalance, after: CreditBalance) -> int:
     """By how much the payable amount rises where a claim is dropped or required, or a write-off reversed."""
-    reversed_write_off = 0 if after.forfeits or after.is_unclaimed else after.written_off
+    reversed_write_off = (
+        0 if after.forfeits or before.is_declined or after.is_unclaimed else after.written_off
+    )
     if before.is_unclaimed == after.is_unclaimed and not reversed_write_off:
         return 0
     return max(after.open + reversed_write_off, 0) - max(before.open, 0)

@@ -17,10 +17,11 @@ from shared.events import terms_event
 from shared.terms import BUILT_IN, Claim, CreditTerms
 from tests.billing.helper import ON_BOTH, RULES, lines, quota_warning
 from tests.billing.statement_services import statement_services
-from tests.billing.test_credits_only import approved
+from tests.billing.test_credits_only import approved, program  # noqa: F401
 from tests.billing.test_statements import OUTAGE, close_november, read
 from tests.billing.test_unmeasured_credits import CREDIT, consume
-from tests.sla.story import close_month, november, started
+from tests.commands.helper import garant, refusal
+from tests.sla.story import changed, close_month, november, started
 from tests.stored_terms import store_terms
 
 NOVEMBER, DECEMBER = date(2026, 11, 1), date(2026, 12, 1)
@@ -88,3 +89,13 @@ def test_statements_months_and_warnings_have_only_what_was_promised(billing, htt
     assert len(http.get("/months?account=A-1&since=2026-01-01").raise_for_status().json()) == applied
     store_warning(billing.engine, replace(quota_warning(), year_starts_on=NOVEMBER), billing.clock)
     assert len(billing.read(list_warnings, "S-1")) == applied
+
+
+@ON_BOTH
+def test_a_declined_credit_waits_for_nobody_and_is_never_approved(billing, program):  # noqa: F811
+    answer(billing)
+    story = miss_november(billing)
+    assert "is not held as unpromised" in refusal("credit decline S-1/uptime/2020-01")
+    assert [garant("credit decline --all --by anna") for _ in range(2)] == ["declined: 1\n", "declined: 0\n"]
+    consume(billing, story.record(changed("2026-11-01", price="600.00")))
+    assert (billing.unsettled(), billing.open_amounts(), approved(billing)) == ([], {CREDIT: "0.00"}, [])

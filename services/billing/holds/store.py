@@ -14,6 +14,7 @@ from services.billing.credit_ledger import MAX_IN_QUERY, lock_bookings, read_ent
 from services.billing.find_credits import credit_subscription
 from services.billing.holds.reasons import find_review_reasons
 from services.billing.tables import credit_reviews, ledger_entries
+from services.billing.write_offs.entries import book_write_offs
 from shared.codec import decode_credit
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
 from shared.terms import BUILT_IN_VERSION
@@ -63,3 +64,16 @@ def review_built_in_credits(engine: Engine, clock: Clock) -> None:
     for start in range(0, len(credits), MAX_IN_QUERY):
         with write_transaction(engine) as connection:
             update_reviews(connection, credits[start : start + MAX_IN_QUERY], clock)
+
+
+def decline_credits(engine: Engine, credits: Collection[str], author: str, clock: Clock) -> list[str]:
+    """Writes off those of the credits that are held as unpromised, and returns their ids."""
+    subscriptions = {credit_subscription(one) for one in credits}
+    with write_transaction(engine) as connection:
+        lock_names(connection, subscriptions)
+        balances = compute_balances(read_entries(connection, *subscriptions))
+        declined = [
+            one for one in balances if one.credit in credits and one.held and one.review == "unpromised"
+        ]
+        book_write_offs(connection, [(one, one.open) for one in declined], clock(), declined_by=author)
+    return [one.credit for one in declined]

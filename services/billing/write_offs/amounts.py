@@ -21,8 +21,9 @@ def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list
     debt = -sum(min(one.open + one.written_off, 0) for one in usable)
     changes = []
     for balance in sorted(usable, key=lambda one: one.written_off > 0):
-        left = max(balance.open + balance.written_off, 0) if balance.forfeits and is_over else 0
-        covering = min(left, debt)
+        is_lost = balance.is_declined or (balance.forfeits and is_over)
+        left = max(balance.open + balance.written_off, 0) if is_lost else 0
+        covering = 0 if balance.is_declined else min(left, debt)
         debt -= covering
         if difference := left - covering - balance.written_off:
             changes.append((balance, difference))

@@ -16,8 +16,11 @@ from services.billing.write_offs.amounts import WriteOff
 from shared.time import Instant
 
 
-def book_write_offs(connection: Connection, changes: Iterable[WriteOff], now: Instant) -> None:
+def book_write_offs(
+    connection: Connection, changes: Iterable[WriteOff], now: Instant, declined_by: str | None = None
+) -> None:
     """Adds a ledger entry for each change. The caller holds the lock of the subscription."""
+    note = "declined: never promised" if declined_by else "forfeited at the end of the subscription"
     for balance, amount in changes:
         names = ("account", "subscription", "credit", "cause", "period", "currency")
         entry = insert(ledger_entries).values(
@@ -25,7 +28,8 @@ def book_write_offs(connection: Connection, changes: Iterable[WriteOff], now: In
             amount=-amount,
             booked_at=now,
             settlement_key=f"write-off/{uuid4()}",
-            note="forfeited at the end of the subscription" if amount > 0 else "write-off reversed",
+            author=declined_by,
+            note=note if amount > 0 else "write-off reversed",
             **{name: getattr(balance, name) for name in names},
         )
         sequence = connection.execute(entry.returning(ledger_entries.c.sequence)).scalar_one()

@@ -99,7 +99,8 @@ def name_entry(entry: dict[str, Any]) -> str:
     if entry["kind"] == "deduction" and not is_less:
         return "taken_back"
     if entry["kind"] == "write-off":
-        return "written_off" if is_less else "write_off_reversed"
+        written_off = "declined" if entry.get("author") else "written_off"
+        return written_off if is_less else "write_off_reversed"
     return str(entry["kind"])
 
 
@@ -133,6 +134,14 @@ def release(request: StaffRequest, credit: str) -> Response:
             request.announce("credits", record["subscription"])
             return request.redirect(address_of(credit), request.locale.text("released"))
     return _render(request, record)
+
+
+@SCREEN.post("/{credit:path}/decline", Role.BILLING)
+def decline(request: StaffRequest, credit: str) -> Response:
+    """Writes off a held credit that the vendor never promised."""
+    request.billing.post("/declines", {"credits": [credit], "author": request.person.id})
+    request.announce("credits")
+    return request.redirect(address_of(credit))
 
 
 @SCREEN.post("/{credit:path}/settle", Role.BILLING)
