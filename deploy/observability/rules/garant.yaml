@@ -282,7 +282,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: A credit has been held for {{ $value | humanizeDuration }}.
-          description: It went beyond a daily limit. The customer does not get it until somebody releases it.
+          description: It went beyond a daily limit, or needs a review. The customer does not get it until somebody releases it.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantCreditsHeld.md
       - alert: GarantCreditsNotTransferred
         expr: max by (namespace) (garant_billing_transfer_problems) > 0
