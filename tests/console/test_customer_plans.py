@@ -97,7 +97,21 @@ def test_the_credits_of_a_backdated_plan_are_previewed_without_changing_it(billi
     page = send(console, CHANGE, effective_on="2025-11-01", plan="gold", preview="credits").text
     assert all(text in page for text in ('id="credit-preview"', "3.29", '<option value="gold" selected>'))
     assert "have this plan" in send(console, CHANGE, effective_on="2025-11-01", plan="tin", preview="1").text
+    backdated = {"effective_on": "2025-11-01", "plan": "gold"}
+    amount = re.search('name="plan_confirmed" value="(CHF.3.29)"', send(console, CHANGE, **backdated).text)[1]
     assert plan_on("2025-11-01") is None
+    send(console, CHANGE, **backdated, plan_confirmed=amount)
+    assert plan_on("2025-11-01") == "gold"
+
+
+def test_a_correction_of_the_past_does_not_backdate_today_s_price(billing, console):
+    billing.start()
+    billing.change_price("2026-01-01", "1300.00")
+    past = f"{CHANGE}?on=2025-11-03"
+    assert all(text in console.get(past).text for text in ('value="1200.00"', f'action="{past}"'))
+    send(console, past, effective_on="2025-11-03", picked="")
+    then = BILLING.get("/subscriptions/S-1", on="2025-11-03")
+    assert (then["price"], then["targets"]) == ("1200.00", [])
 
 
 def test_a_credit_that_rests_on_an_unknown_target_leads_to_its_correction(billing, topics, console):

@@ -15,11 +15,12 @@ from services.console.screens.customers.new_ids import check_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
 from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff_request import RequestContext, StaffRequest
+from services.sla.audit.credit_preview import CreditPreview
 from shared.api_client import RequestRefused, quote_path
 from shared.calendar import local_date
 from shared.codec import decode_event, encode
 from shared.locale import LANGUAGES
-from shared.money import parse_amount
+from shared.money import format_amount, parse_amount
 from shared.plan_names import fetch_plans
 from shared.terms_drafts.quota_currency import fetch_quota_mismatch
 from shared.user_input.numbers import read_currency
@@ -106,8 +107,14 @@ def start(request: StaffRequest, account: str = "") -> Response:
 @SCREEN.get("/subscriptions/{subscription}/change")
 def show_change(request: StaffRequest, subscription: str) -> Response:
     """The form for another price, deployment, targets or plan."""
-    details = request.billing.get(_path(subscription))
+    details = _read_shown(request, subscription)
     return _render_change(request, subscription, TargetPicker(request, details["targets"]))
+
+
+def _read_shown(request: RequestContext, subscription: str) -> Any:
+    """The subscription as its form shows it: today, or on the date in the address. A correction of the past
+    must not start from today's price and targets."""
+    return request.billing.get(_path(subscription), on=request.request.query_params.get("on") or None)
 
 
 def _render_change(
@@ -119,6 +126,7 @@ def _render_change(
         subscription,
         deployments=_name_deployments(request),
         picker=picker,
+        on=request.request.query_params.get("on"),
         name_plans=partial(_name_plans, request),
         **preview,
     )
@@ -126,10 +134,10 @@ def _render_change(
 
 @SCREEN.post("/subscriptions/{subscription}/change", Role.BILLING)
 def change(request: StaffRequest, subscription: str) -> Response:
-    """Changes from a date on what was typed differently from what the form showed, which is so today. Where
-    only the date was typed, what is so today is so from that date on. The button `preview` changes nothing,
-    and shows the credits that would follow."""
-    form, before = request.form, _with_plan(request.billing.get(_path(subscription)))
+    """Changes from a date on what was typed differently from what the form showed. Where only the date was
+    typed, what it showed applies from that date on. The button `preview` changes nothing, and shows
+    the credits that would follow."""
+    form, before = request.form, _with_plan(_read_shown(request, subscription))
     effective_on = _day_after_start(request, "effective_on", before)
     picker, price = TargetPicker(request, before["targets"]), _price(request, before["currency"])
     typed = {"price": price, "deployment": form.choice("deployment", _DEPLOYMENTS), "targets": picker.read()}
@@ -143,14 +151,25 @@ def change(request: StaffRequest, subscription: str) -> Response:
         body = {name: value for name, value in differs.items() if value != before[name]} or differs
         if body.keys() & {"price", "plan"} and "preview" not in form.values:
             _question_quota(request, on_that_day | body, effective_on)
+        dated = {**body, "effective_on": effective_on}
         if not body:
             form.refuse("", "nothing_changed")
         elif "preview" in form.values:
-            preview = _preview(request, subscription, {**body, "effective_on": effective_on})
-            return _render_change(request, subscription, picker, **preview)
-        elif not form.errors and _record(request, before, "changes", {**body, "effective_on": effective_on}):
+            return _render_change(request, subscription, picker, **_preview(request, subscription, dated))
+        elif "plan" in body and effective_on < str(local_date(request.now, request.zone)):
+            preview = _preview(request, subscription, dated)
+            _question_credits(request, preview.get("credits", CreditPreview()), before["currency"])
+            if form.errors:
+                return _render_change(request, subscription, picker, **preview)
+        if not form.errors and _record(request, before, "changes", dated):
             return request.redirect(address_of(before["account"]), request.locale.text("changed"))
     return _render_change(request, subscription, picker)
+
+
+def _question_credits(request: RequestContext, credits: CreditPreview, currency: str) -> None:
+    """Asks before a backdated plan pays out: an invoice or credit note may follow within a minute."""
+    if more := sum(max(one.payable, one.difference, 0) for one in credits.changes if not one.needs_claim):
+        request.form.ask("plan", request.locale.money(format_amount(more), currency), "cost_question")
 
 
 def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -> dict[str, Any]:
@@ -218,7 +237,7 @@ def _record(request: RequestContext, before: Mapping[str, Any], part: str, body:
 
 
 def _render(request: RequestContext, template: str, subscription: str, **values: Any) -> Response:
-    details = request.billing.get(_path(subscription))
+    details = _read_shown(request, subscription)
     last_event = _last_event(request, details)["sequence"]
     next_term = _next_term(request, subscription)
     return request.render(
