@@ -311,5 +311,5 @@ def _why_not_deducted(credit: dict[str, Any]) -> str:
     if credit["status"] == "claimable":
         return f"to be claimed by {credit['claim_until']}" if credit["claim_until"] else "to be claimed"
     if credit["held"]:
-        return "beyond a limit"
+        return credit.get("review") or "beyond a limit"
     return "incomplete" if credit["incomplete"] else ""

@@ -85,6 +85,8 @@ class LedgerEntry(Struct, frozen=True):
 
 class _Conditions(NamedTuple):
     revision: int
+    is_grant: bool
+    """Whether the revision raised the credit from zero."""
     needs_claim: bool
     claim_until: date | None
     forfeits: bool
@@ -227,10 +229,13 @@ def _add_revision(before: CreditBalance | None, entry: LedgerEntry) -> CreditBal
 
 def _add_conditions(before: CreditBalance, entry: LedgerEntry) -> CreditBalance:
     """Of the conditions of the first and the last revision, those that are best for the customer count. So a
-    backdated change of plan takes away nothing that a credit was granted with, and can be undone."""
-    added = _Conditions(entry.revision or 0, entry.needs_claim, entry.claim_until, entry.forfeits)
+    backdated change of plan takes away nothing that a credit was granted with, and can be undone. A credit
+    that was withdrawn begins anew."""
+    added = _Conditions(
+        entry.revision or 0, entry.amount == entry.total, entry.needs_claim, entry.claim_until, entry.forfeits
+    )
     conditions = tuple(sorted((*before.conditions, added), key=lambda one: one.revision))
-    first, last = conditions[0], conditions[-1]
+    first, last = next((one for one in reversed(conditions) if one.is_grant), conditions[0]), conditions[-1]
     return replace(
         before,
         needs_claim=first.needs_claim and last.needs_claim,

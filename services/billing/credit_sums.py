@@ -43,9 +43,10 @@ def sum_open(subscription: ColumnElement[str], credit: ColumnElement[str]) -> Sc
 
 _condition, _other = credit_conditions.c, ledger_entries.alias("other_entry").c
 _earned = _other.subscription == _entry.subscription, _other.credit == _entry.credit, _other.total != 0
+_last_grant = func.max(_other.revision).filter(_other.amount == _other.total)
 _is_first, _is_last = (
-    ~select(_other.sequence).where(*_earned, beyond).correlate(ledger_entries).exists()
-    for beyond in (_other.revision < _entry.revision, _other.revision > _entry.revision)
+    _entry.revision == select(revision).where(*_earned).correlate(ledger_entries).scalar_subquery()
+    for revision in (func.coalesce(_last_grant, func.min(_other.revision)), func.max(_other.revision))
 )
 _to_claim = (
     select(

@@ -23,7 +23,7 @@ from shared.http import AnyId
 from shared.money import Amount, format_amount, parse_amount
 
 Revision = tuple[AnyId, AnyId, AnyId, SignedMoney]
-NewConditions = tuple[SignedMoney, bool, bool]
+NewConditions = tuple[SignedMoney, bool, date | None, bool]
 
 
 class ProposedRevisions(BaseModel):
@@ -31,8 +31,8 @@ class ProposedRevisions(BaseModel):
     revisions: list[Revision] = Field(description="Each with account, credit, currency and amount, in order")
     conditions: dict[AnyId, NewConditions] = Field(
         default={},
-        description="By the id of a booked credit: its new total, whether that needs a claim, and whether it "
-        "is forfeited at the end",
+        description="By the id of a booked credit: its new total, whether that needs a claim, by which day, "
+        "and whether it is forfeited at the end",
     )
 
 
@@ -43,7 +43,9 @@ class LimitPreviewResponse(BaseModel):
         default={},
         description="By credit, how much the `conditions` would make payable; below zero, no longer",
     )
-    unclaimed: dict[str, bool] = Field(default={}, description="Whether each of them would wait for a claim")
+    unclaimed: dict[str, str | None] = Field(
+        default={}, description="For each of them: claimable, expired, or null if it waits for no claim"
+    )
 
 
 def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRouter:
@@ -63,7 +65,9 @@ def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> 
                 payable={
                     after.credit: format_amount(_made_payable(before, after)) for before, after in revised
                 },
-                unclaimed={after.credit: after.is_unclaimed for _, after in revised},
+                unclaimed={
+                    after.credit: after.status_on(today) if after.claimable else None for _, after in revised
+                },
             )
 
     return routes
@@ -77,14 +81,21 @@ def _apply_conditions(
     entries = [one for one in entries if one.credit in conditions]
     balances, added = compute_balances(entries), []
     for one in balances:
-        text, needs_claim, forfeits = conditions[one.credit]
+        text, needs_claim, until, forfeits = conditions[one.credit]
         total, ids = parse_amount(text), (one.account, one.subscription, one.credit)
         entry = LedgerEntry(
             0, "credit", *ids, Amount(total - one.granted), one.currency, one.booked_at, one.cause, one.period
         )
         revision = max(one.revisions) + 1
         added.append(
-            replace(entry, revision=revision, total=total, needs_claim=needs_claim, forfeits=forfeits)
+            replace(
+                entry,
+                revision=revision,
+                total=total,
+                needs_claim=needs_claim,
+                claim_until=until,
+                forfeits=forfeits,
+            )
         )
     return zip(balances, compute_balances([*entries, *added]), strict=True)
 

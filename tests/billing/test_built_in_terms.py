@@ -99,3 +99,5 @@ def test_a_declined_credit_waits_for_nobody_and_is_never_approved(billing, progr
     assert [garant("credit decline --all --by anna") for _ in range(2)] == ["declined: 1\n", "declined: 0\n"]
     consume(billing, story.record(changed("2026-11-01", price="600.00")))
     assert (billing.unsettled(), billing.open_amounts(), approved(billing)) == ([], {CREDIT: "0.00"}, [])
+    consume(billing, story.record(changed("2026-11-01", price="2400.00")))
+    assert billing.held_amounts() == {CREDIT: "6.58"}

@@ -96,8 +96,8 @@ def test_the_best_conditions_of_the_first_and_the_last_revision_count(
 ):
     revisions = [
         credit("10.00", **first),
-        credit("-10.00", total="0.00", revision=2),
-        credit("7.00", revision=3, **third),
+        credit("-5.00", total="5.00", revision=2, **first),
+        credit("2.00", total="7.00", revision=3, **third),
     ]
     for one in revisions[::order]:
         billing.book(one)
@@ -250,8 +250,19 @@ def test_a_preview_shows_what_another_plan_makes_payable(billing, http, capsys, 
     assert [(one.difference, one.payable) for one in preview.totals] == [(0, payable)]
     print_credits(preview)
     assert ("CHF 100.00 becomes payable" in capsys.readouterr().out) == bool(payable)
-    assert [one.unclaimed_again for one in preview_plan(billing, http, story, None).totals] == [payable]
+    billing.clock.now += 30 * DAY
+    undone = preview_plan(billing, http, story, None)
+    assert (undone.totals[0].unclaimed_again, undone.changes[0].is_expired) == (payable, not is_claimed)
     assert billing.open_amounts() == {earned.credit: "100.00" if is_claimed else "0.00"}
+
+
+@ON_BOTH
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_credit_that_was_withdrawn_has_the_conditions_of_its_new_grant(billing, http, order):
+    withdrawn = credit("10.00"), credit("-10.00", total="0.00", revision=2)
+    for one in (*withdrawn, credit("7.00", revision=3, claim=OVER))[::order]:
+        billing.book(one)
+    assert [one["status"] for one in http.get("/credits?status=expired").json()] == ["expired"]
 
 
 def drop_the_claim(billing):

@@ -17,9 +17,11 @@ def plan_write_offs(balances: Iterable[CreditBalance], *, is_over: bool) -> list
     A credit that was lowered after it had been deducted is covered first: the customer must not owe what they
     would have had credit for, had it not been written off.
     """
+    balances = list(balances)
     usable = [one for one in balances if is_deductible(one, one.account, one.currency)]
     debt = -sum(min(one.open + one.written_off, 0) for one in usable)
-    changes = []
+    # A declined credit that has risen is held as a whole again, since a release pays all of it.
+    changes = [(one, -one.written_off) for one in balances if one.is_declined and one.held]
     for balance in sorted(usable, key=lambda one: one.written_off > 0):
         is_lost = balance.is_declined or (balance.forfeits and is_over)
         left = max(balance.open + balance.written_off, 0) if is_lost else 0

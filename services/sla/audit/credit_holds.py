@@ -36,10 +36,11 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
     revisions = [
         [each.account, each.credit, each.currency, format_amount(each.amount)] for each in preview.revisions
     ]
+    booked = {one.credit for one in preview.revisions if one.revision > 1}
     conditions = {
-        one.credit: [format_amount(one.after), one.needs_claim, one.forfeits]
+        one.credit: [format_amount(one.after), one.needs_claim, one.claim_until, one.forfeits]
         for one in preview.changes
-        if one.kind in ("changed", "temporary") and one.before
+        if one.credit in booked and one.after
     }
     body = {"revisions": revisions} | ({"conditions": conditions} if conditions else {})
     try:
@@ -48,10 +49,14 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
         return preview
     held, changes = set(answer.get("held", ())), []
     for one in preview.changes:
-        needs_claim = answer.get("unclaimed", {}).get(one.credit, one.needs_claim)
-        payable = int(parse_amount(answer.get("payable", {}).get(one.credit, "0")))
+        needs_claim, is_expired = one.needs_claim, one.is_expired
+        if one.credit in (unclaimed := answer.get("unclaimed", {})):
+            needs_claim, is_expired = unclaimed[one.credit] is not None, unclaimed[one.credit] == "expired"
+        payable = int(parse_amount(answer.get("payable", {}).get(one.credit, "0"))) if one.before else 0
         # A credit that needs a claim uses up the limits when it is booked, but is held only once claimed.
         needs_review = (one.is_due_to_gaps or not one.is_promised) and one.after > 0
         is_held = (one.credit in held or needs_review) and not needs_claim
-        changes.append(replace(one, held=is_held, needs_claim=needs_claim, payable=payable))
+        changes.append(
+            replace(one, held=is_held, needs_claim=needs_claim, is_expired=is_expired, payable=payable)
+        )
     return replace(preview, changes=changes, knows_holds=True)

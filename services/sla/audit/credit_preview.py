@@ -45,7 +45,7 @@ class CreditChange(Struct, frozen=True):
     `month` is like "2026-11"; of a quarter, its last. `is_due_to_gaps`: it would be smaller if the unmeasured
     time of its period had been up. `held`: billing would hold it, for that reason or because of a daily
     limit. `has_ended`: its subscription has, so no invoice will deduct it. `needs_claim`: the customer has to
-    ask for it, by the local date `claim_until` if there is one; `is_expired`: it is new, and that date is
+    ask for it, by the local date `claim_until` if there is one; `is_expired`: nobody has, and that date is
     over. `forfeits`: what is left of it at the subscription's end is written off. `payable`: how much becomes
     payable because these conditions change; below zero, how much waits for a claim again.
     """
