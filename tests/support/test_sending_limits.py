@@ -67,7 +67,7 @@ def test_only_a_providers_relay_is_limited_by_default(
 
 
 def test_people_come_first_however_long_bulk_email_has_waited(engine: Engine) -> None:
-    order = ["reply", "invoice", "status-change", "status-confirm"]
+    order = ["reply", "invoice", "status-change", "statement", "status-confirm"]
     for days, purpose in enumerate(order):
         queue(engine, purpose, at=NOW - days * DAY)
     assert send_due(engine, NO_LIMITS) == order

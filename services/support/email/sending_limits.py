@@ -14,10 +14,12 @@ from sqlalchemy import Connection, func, select
 from services.support.tables import outgoing_emails
 from shared.time import DAY, MINUTE
 
-TO_CUSTOMERS = ("invoice", "credit-note", "terms", "statement", "credit")
+_DOCUMENTS = ("invoice", "credit-note", "terms")
+_REPORTS = ("statement", "credit")
+TO_CUSTOMERS = _DOCUMENTS + _REPORTS
 TO_SUBSCRIBERS = ("status-change", "status-incident", "status-maintenance", "status-corrected")
 CONFIRMATIONS = ("status-confirm",)
-BULK_ORDER = (TO_CUSTOMERS, TO_SUBSCRIBERS, CONFIRMATIONS)
+BULK_ORDER = (_DOCUMENTS, TO_SUBSCRIBERS, _REPORTS, CONFIRMATIONS)
 """The purposes of bulk email, in the order in which they are sent."""
 BULK = TO_CUSTOMERS + TO_SUBSCRIBERS + CONFIRMATIONS
 
