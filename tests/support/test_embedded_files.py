@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import tracemalloc
 
 import pytest
 import trustme
@@ -10,7 +11,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.serialization import pkcs7
 
-from services.support.email.attachments import list_attachments, read_attachment
+from services.support.email import attachments
+from services.support.email.attachments import count_attachments, list_attachments, read_attachment
 from services.support.email.parse_email import parse_email
 from tests.support.test_body_text import FILE, html, leaf, multi, plain
 
@@ -75,3 +77,26 @@ def test_parts_that_are_nested_too_deeply_are_a_file() -> None:
         email = multi("mixed", email)
     ((_, content),) = read_files(email)
     assert FILE.encode() in content
+
+
+@pytest.mark.parametrize("is_signed", [False, True])
+def test_a_large_pasted_file_takes_little_memory(is_signed: bool) -> None:
+    email = html(f'<img src="data:image/svg+xml,{"%20&lt;😀 a long text" * 90_000}">')
+    raw = (sign(email, "application/pkcs7-mime") if is_signed else email).encode()
+    tracemalloc.start()
+    try:
+        content = read_attachment(raw, count_attachments(raw))
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert peak < 4 * len(raw)
+    assert content == " <😀 a long text".encode() * 90_000
+
+
+def test_parts_that_are_too_large_to_open_are_files(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(attachments, "_OPENED_MOST", 60)
+    page = f'<img src="{URL}">'
+    email = multi(
+        "mixed", *[leaf("text/html", page)] * 2, sign(FILE, "application/pkcs7-mime; name=smime.p7m")
+    )
+    assert read_files(email)[1:] == [("pasted-1.png", PICTURE), ("message.html", page.encode())]

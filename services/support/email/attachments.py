@@ -5,23 +5,24 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from itertools import islice
-from mimetypes import guess_extension
-from urllib.parse import quote, unquote, unquote_to_bytes
+from urllib.parse import quote, unquote
 
 from fastapi import Response
+from msgspec.structs import replace
 from pydantic import BaseModel, Field
 
 from services.support.email.compose_email import AttachedFile
-from services.support.email.encoded_words import decode_base64, decode_text, decode_words, sanitize_header
-from services.support.email.html_to_text import find_data_urls
-from services.support.email.mime_parts import Headers, Part, content_parameters, iterate_parts, parse_headers
+from services.support.email.encoded_words import decode_words, sanitize_header
+from services.support.email.mime_parts import Part, content_parameters, iterate_parts, parse_headers
+from services.support.email.pasted_files import PastedFile, find_pasted_files
 from services.support.email.text_formats import read_signed_content
 from shared.errors import NotFound
 
 _NAME_LENGTH = 150
 _FILES_MOST = 1_000
 _SIGNATURES_MOST = 3
-_DATA_HEAD = re.compile(r"data:([\w.+-]{1,80}/[\w.+-]{1,80})([^,]{0,300}),", re.ASCII | re.IGNORECASE)
+_OPENED_MOST = 50_000_000
+"""How many bytes of an email's parts are copied to look for files in them. Other parts stay whole files."""
 _CHARSET_AND_LANGUAGE = re.compile(r"([\w-]*)'[\w-]*'")
 
 
@@ -85,32 +86,21 @@ def _find_attachments(raw: bytes) -> Iterator[tuple[int, tuple[bytes, Part]]]:
 def _find_files(raw: bytes) -> Iterator[tuple[bytes, Part]]:
     """Each file, with the bytes that it is a part of. Every part that is not text is one, whether or not we
     can open it. Files inside other parts come last, so that links to the outer ones keep their numbers."""
-    sources = [raw]
+    sources, room, seen = [raw], _OPENED_MOST, set[bytes]()
     for source in sources:
         parts = list(iterate_parts(source, *parse_headers(source)))
         yield from ((source, part) for part in parts if part.attached)
-        yield from _find_pasted_files(source, parts)
-        signed = [part for part in parts if part.is_smime][: _SIGNATURES_MOST + 1 - len(sources)]
-        sources += [read_signed_content(_decode(source, part)) for part in signed]
-
-
-def _find_pasted_files(raw: bytes, parts: list[Part]) -> Iterator[tuple[bytes, Part]]:
-    """The files that the HTML parts hold in `data:` URLs (RFC 2397), each once."""
-    pages = (
-        decode_text(_decode(raw, part), part.parameters.get("charset", ""))
-        for part in parts
-        if part.kind == "text/html" and not part.attached
-    )
-    urls = dict.fromkeys(islice((url for page in pages for url in find_data_urls(page)), _FILES_MOST))
-    for number, head in enumerate(filter(None, map(_DATA_HEAD.match, urls)), 1):
-        kind, content = (
-            head[1].lower(),
-            unquote_to_bytes(head.string[head.end() :].encode("utf-8", "replace")),
-        )
-        if head[2].strip().lower().endswith("base64"):
-            content = decode_base64(content)
-        name = f"pasted-{number}{guess_extension(kind, strict=False) or ''}"
-        yield content, Part(kind, {"name": name}, Headers(()), 0, len(content))
+        for part in parts:
+            length, is_page = part.end - part.start, part.kind == "text/html" and not part.attached
+            if is_page and length > room:
+                yield source, replace(part, parameters={"name": "message.html"})
+            elif is_page:
+                room -= length
+                page, charset = _decode(source, part), part.parameters.get("charset", "")
+                yield from ((page, file) for file in find_pasted_files(page, charset, seen))
+            elif part.is_smime and length <= room and len(sources) <= _SIGNATURES_MOST:
+                room -= length
+                sources.append(read_signed_content(_decode(source, part)))
 
 
 def _decode(raw: bytes, part: Part) -> bytes:
@@ -119,6 +109,8 @@ def _decode(raw: bytes, part: Part) -> bytes:
 
 def _estimate_size(part: Part) -> int:
     """Without decoding it. A line of base64 has 78 bytes for 57."""
+    if isinstance(part, PastedFile):
+        return part.size
     length = part.end - part.start
     is_base64 = (part.headers.first("content-transfer-encoding") or "").lower() == "base64"
     return length * 57 // 78 if is_base64 else length

@@ -10,6 +10,8 @@ from __future__ import annotations
 import binascii
 import codecs
 import re
+from collections.abc import Iterable
+from io import BytesIO
 
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
 """What no header may contain: control characters, and the separators of lines and paragraphs."""
@@ -33,6 +35,7 @@ _CODECS = {
 _CHARSET = re.compile("utf|iso|cp|koi|mac|gb|big5|shift|euc|hz|tis")
 """How the names of Python's codecs begin that are charsets of emails, unlike idna and rot13."""
 _NESTED = 8
+_NOT_BASE64 = re.sub(rb"[A-Za-z0-9+/]", b"", bytes(range(256)))
 
 
 def decode_text(data: bytes, charset: str) -> str:
@@ -62,9 +65,20 @@ def _find_codec(charset: str) -> str | None:
 
 def decode_base64(data: bytes) -> bytes:
     """Decode base64 with anything between its characters, and with any ending."""
-    clean = re.sub(rb"[^A-Za-z0-9+/]", b"", data)
-    clean = clean[: len(clean) - 1] if len(clean) % 4 == 1 else clean
-    return binascii.a2b_base64(clean + b"=" * (-len(clean) % 4))
+    return decode_base64_pieces([data])
+
+
+def decode_base64_pieces(pieces: Iterable[bytes]) -> bytes:
+    """Like `decode_base64`, with only one piece in memory at a time. They may be cut anywhere."""
+    decoded, rest = BytesIO(), b""
+    for piece in pieces:
+        clean = rest + piece.translate(None, _NOT_BASE64)
+        whole = len(clean) // 4 * 4
+        decoded.write(binascii.a2b_base64(clean[:whole]))
+        rest = clean[whole:]
+    if len(rest) > 1:
+        decoded.write(binascii.a2b_base64(rest.ljust(4, b"=")))
+    return decoded.getvalue()
 
 
 def decode_words(value: str) -> str:

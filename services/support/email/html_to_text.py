@@ -26,7 +26,6 @@ _LINES = {
     *("main", "aside", "option", "textarea", "legend"),
 }
 _LINK = re.compile(r"(?:https?://|ftp://|mailto:|tel:)(\S+)", re.IGNORECASE)
-_DATA_URL = re.compile(r"""\A\s*+(data:.*)|url\(\s*+["']?(data:[^"')]*+)""", re.DOTALL | re.IGNORECASE)
 _INVISIBLE = re.compile("[\u00ad\u034f\u200b\ufeff]")
 _MARKUP_MOST = 100_000
 _TEXT_MOST = 300_000
@@ -52,13 +51,14 @@ def html_to_text(source: str, *, with_targets: bool = True) -> str:
     return "\n".join(line.rstrip() for line in "".join(page.pieces).split("\n")).strip("\n")
 
 
-def find_data_urls(source: str) -> Iterator[str]:
-    """The `data:` URLs in the attributes of `source`, such as pasted pictures."""
-    tags = (found["attributes"] or "" for found in islice(_MARKUP.finditer(source), _MARKUP_MOST))
-    attributes = (one for tag in tags if "data:" in tag.lower() for one in _ATTRIBUTE.finditer(tag))
-    for one in islice(attributes, _MARKUP_MOST):
-        for url in _DATA_URL.finditer(_unescape(one[2] or one[3] or one[4] or "")):
-            yield url[1] or url[2]
+def find_attribute_values(source: bytes) -> Iterator[tuple[int, int]]:
+    """Where the value of each attribute begins and ends. Nothing is copied: one may hold a large file."""
+    markup, attribute = (
+        re.compile(one.pattern.encode(), one.flags & ~re.UNICODE) for one in (_MARKUP, _ATTRIBUTE)
+    )
+    tags = (found.span("attributes") for found in islice(markup.finditer(source), _MARKUP_MOST))
+    for one in islice((one for tag in tags for one in attribute.finditer(source, *tag)), _MARKUP_MOST):
+        yield max(map(one.span, (2, 3, 4)))
 
 
 @dataclass
@@ -86,7 +86,7 @@ class _Page:
 
     def write(self, source: str) -> None:
         """Add the text between two tags."""
-        text = _unescape(source[: _TEXT_MOST * 2])
+        text = unescape(source[: _TEXT_MOST * 2])
         if self._pres:
             for number, line in enumerate(re.split(r"\r\n?|\n", text)):
                 self._line_ends += number > 0
@@ -194,11 +194,12 @@ def _find_attribute(attributes: str, name: str) -> str:
     """The attribute's value on one line; empty without one."""
     for found in _ATTRIBUTE.finditer(attributes):
         if found[1].lower() == name:
-            return " ".join(_unescape((found[2] or found[3] or found[4] or "")[:2_000]).split())
+            return " ".join(unescape((found[2] or found[3] or found[4] or "")[:2_000]).split())
     return ""
 
 
-def _unescape(text: str) -> str:
+def unescape(text: str) -> str:
+    """The text with its character references resolved, and without invisible characters."""
     try:
         return _INVISIBLE.sub("", html.unescape(text))
     except ValueError:  # a character reference of thousands of digits

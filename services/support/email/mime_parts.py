@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from services.support.email.encoded_words import decode_base64, decode_text
+from services.support.email.encoded_words import decode_base64_pieces, decode_text
 
 _HEAD_MOST = 4_194_304
 _PART_HEAD_MOST = 65_536
@@ -22,6 +22,7 @@ _VALUE_MOST = 1_048_576
 _DEPTH_MOST = 20
 _PARTS_MOST = 1_000
 _HITS_MOST = 50_000
+_STEP = 65_536
 _SMIME = ("application/pkcs7-mime", "application/x-pkcs7-mime")
 _FIELD = re.compile(rb"([!-9;-~]{1,200})[ \t]*:")
 _KIND = re.compile(r"\s*([\w!#$&^.+-]{1,80}/[\w!#$&^.+-]{1,80})")
@@ -74,9 +75,12 @@ class Part(Struct, frozen=True):
         """The decoded content; of a long one at least the first `most` bytes."""
         encoding = (self.headers.first("content-transfer-encoding") or "").lower().strip('"')
         if encoding.startswith("base64"):
-            return decode_base64(raw[self.start : min(self.end, self.start + most * 2)])
+            end = min(self.end, self.start + most * 2)
+            return decode_base64_pieces(
+                raw[at : min(at + _STEP, end)] for at in range(self.start, end, _STEP)
+            )
         if encoding.startswith("quoted"):
-            return a2b_qp(raw[self.start : min(self.end, self.start + most * 4)])
+            return a2b_qp(memoryview(raw)[self.start : min(self.end, self.start + most * 4)])
         return raw[self.start : min(self.end, self.start + most)]
 
 

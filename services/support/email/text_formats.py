@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from io import BytesIO
 from itertools import groupby
 
 _EVENT_FIELDS = {
@@ -71,15 +72,15 @@ def read_signed_content(data: bytes) -> bytes:
     at = data.find(_DATA, 0, 1_000)
     if at < 0 or _SIGNED_DATA not in data[:at]:
         return b""
-    at, pieces = at + len(_DATA), list[bytes]()
+    at, content = at + len(_DATA), BytesIO()
     for _ in range(_PIECES_MOST):
-        if at + 2 > len(data) or not (data[at] == _OCTETS or (data[at] in _WRAPPERS and not pieces)):
+        if at + 2 > len(data) or not (data[at] == _OCTETS or (data[at] in _WRAPPERS and not content.tell())):
             break
         tag, length, at = data[at], data[at + 1], at + 2
         if length & 0x80:
             size = length & 0x7F
             length, at = int.from_bytes(data[at : at + size]), at + size
         if tag == _OCTETS:
-            pieces.append(data[at : at + length])
+            content.write(memoryview(data)[at : at + length])
             at += length
-    return b"".join(pieces)
+    return content.getvalue()
