@@ -106,6 +106,13 @@ def _publish(plan: ImportPlan, author: str) -> None:
 
 
 def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str]) -> None:
+    print_plan(preview.plan, ignored_columns)
+    click.echo()
+    print_credits(preview.credits)
+
+
+def print_plan(plan: ImportPlan, ignored_columns: Sequence[str]) -> None:
+    """Prints what an import does for each target."""
     rows = [
         {
             "target": each.target,
@@ -113,12 +120,15 @@ def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str]) -> No
             "downtime": format_duration(each.down_ms) if each.down_ms else "",
             "new_history": _format_length(each.new_ms),
         }
-        for each in preview.plan.targets
+        for each in plan.targets
     ]
     print_rows(rows, ("target", "outages", "downtime", "new_history"))
     if ignored_columns:
         click.echo(f"Columns that are not read: {one_line(list(ignored_columns))}")
-    for each in preview.plan.targets:
+    for each in plan.targets:
+        for one in each.long_outages:
+            span = f"{_format_length(one.ends_at - one.starts_at)} from {format_instant(one.starts_at)}"
+            click.echo(f"{each.target}: down for {span}; check that the outage lasted that long")
         if each.replaced_ms:
             click.echo(f"{each.target}: replaces {format_duration(each.replaced_ms)} of an earlier import")
         for kept in sorted(each.kept, key=lambda one: -one.differs_ms)[:_KEPT_MOST]:
@@ -129,8 +139,6 @@ def _print_preview(preview: ImportPreview, ignored_columns: Sequence[str]) -> No
             click.echo(f"{each.target}: {span} is kept, because {_KEPT_BECAUSE[kept.because]}{differs}")
         if len(each.kept) > _KEPT_MOST:
             click.echo(f"{each.target}: {len(each.kept) - _KEPT_MOST} more are kept; --json lists them")
-    click.echo()
-    print_credits(preview.credits)
 
 
 def _format_length(ms: int) -> str:
@@ -145,8 +153,12 @@ def _target_as_json(plan: TargetPlan) -> dict[str, Any]:
         }
         for each in plan.kept
     ]
+    long = [
+        {"starts_at": format_instant(each.starts_at), "ends_at": format_instant(each.ends_at)}
+        for each in plan.long_outages
+    ]
     names = ("target", "outages", "down_ms", "new_ms", "replaced_ms")
-    return {**{name: getattr(plan, name) for name in names}, "kept": kept}
+    return {**{name: getattr(plan, name) for name in names}, "kept": kept, "long_outages": long}
 
 
 def _now() -> int:

@@ -36,7 +36,7 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     expect(olga.get_by_text("Gaps in monitoring cause 1 of these credits")).to_be_visible()
     olga.get_by_role("link", name="Import the outages with the whole observed period").click()
 
-    table = f"Monitor;From;Duration\nArchiv;{day} 09:00;5 min\nArchiv;{day} 12:00;30 h\n"
+    table = f"Monitor;From;Duration\nArchiv;{day} 09:00;5 min\nArchiv;{day} 12:00;96 h\n"
     olga.get_by_label("File", exact=True).set_input_files(
         {"name": "outages.csv", "mimeType": "text/csv", "buffer": table.encode()}
     )
@@ -49,6 +49,7 @@ def test_outages_are_checked_previewed_and_imported(olga: Page) -> None:
     olga.get_by_label("Additional targets").fill("Archiv=archive")
     olga.get_by_role("button", name="Preview credits").click()
     expect(olga.locator("#credit-preview tbody tr")).to_have_count(2)
+    expect(olga.locator("#import-plan")).to_contain_text("archive was down for 4 days")
     assert find_accessibility_problems(olga) == []
     assert STATUS.get("/targets/archive")["outages"] == []
 

@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from cli.outages import review
 from cli.outages.credit_report import print_credits
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.outage_import.plan import KeptSpan, ObservedSpan, plan_import
@@ -190,3 +191,9 @@ def test_the_preview_says_that_ended_subscriptions_get_credit_notes(capsys):
     assert (found.credited, [one.subscription for one in found.refunded]) == ({"S-1", "S-2", "S-3"}, ["S-1"])
     print_credits(found)
     assert "have ended: 1. If Garant issues your invoices, it issues and emails" in capsys.readouterr().out
+
+
+def test_the_preview_points_out_outages_of_more_than_three_days(capsys):
+    review.print_plan(Importer(customers()).plan(history((2, 3 * DAY), (242, 4 * DAY))), ())
+    (line,) = (one for one in capsys.readouterr().out.splitlines() if one.startswith("app: "))
+    assert line.startswith("app: down for 4 days from 2026-10-11T00:00:00.000Z; check")

@@ -212,3 +212,24 @@ def test_a_date_as_the_end_of_the_period_includes_its_day():
 def test_the_console_has_a_text_for_each_problem():
     texts = read_translations("services.console", "templates/targets", "en")
     assert {f"problem_{kind}" for kind in MESSAGES if kind != "value"} <= texts.keys()
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        "shop,2026-06-10 13:59,pending\nshop,2026-06-10 14:00,down\nshop,2026-06-10 14:05,up",
+        "shop,2026-06-10 13:59,maintenance\nshop,2026-06-10 14:05,up",
+        "Ping,2026-06-10 14:00,up",
+        "".join(f"shop,2026-03-0{day} 09:00,down\n" for day in "567") + "shop,2026-03-07 09:05,up",
+    ],
+    ids=["pending", "maintenance", "another monitor", "every day"],
+)
+def test_an_outage_of_days_needs_an_up_of_its_own_monitor(rows):
+    found = problems(log_of(["00:00 up", "09:00 down"]) + rows, named=["Ping=shop"])
+    assert found[0].startswith("line 3: an 'up' is missing between this 'down' and line 4")
+
+
+@pytest.mark.parametrize(("earlier", "end"), [("up", OUTAGE[2]), ("down", "2026-06-04T09:00:00.000Z")])
+def test_an_up_under_another_name_ends_an_outage_unless_it_ends_one_of_its_own(earlier, end):
+    rows = f"Old,2026-03-04 09:00,{earlier}\nOld,2026-03-04 10:30,up\nshop,2026-06-04 09:00,up"
+    assert spans(log_of(["09:00 down"]) + rows, named=["Old=shop"]) == [(*OUTAGE[:2], end)]

@@ -48,8 +48,9 @@ def hours(text, state):
         ("umpuupmuu", [], [(1, 3), (5, 7)]),
         ("udd     uu", [(1, 2)], [(2, 8)]),
         ("uddd", [(1, 3)], []),
+        ("uud     uu", [], [(2, 8)]),
     ],
-    ids=["up after pending", "maintenance", "paused while down", "paused for good"],
+    ids=["up after pending", "maintenance", "paused while down", "paused for good", "paused at once"],
 )
 def test_the_query_has_every_change(beats, down, unmeasured):
     assert (hours(export(beats), "down"), hours(export(beats), "unmeasured")) == (down, unmeasured)

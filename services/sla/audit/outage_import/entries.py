@@ -42,15 +42,24 @@ def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], 
     logs = defaultdict(list)
     for entry in in_order:
         logs[entry.monitor].append(entry)
+    changes = {
+        other.line for log in logs.values() for one, other in pairwise(log) if one.state != other.state
+    }
     ended, problems = [], []
     for log in logs.values():
         repeat_ms = _find_longest_repeat(log)
-        later = bisect_right(in_order, log[-1].start, key=lambda entry: entry.start)
-        successor = in_order[later] if later < len(in_order) and log[-1].end is None else None
-        for entry, following in zip(log, [*log[1:], successor], strict=True):
+        longest_ms = max(DAY, repeat_ms)
+        for entry, following in zip(log, [*log[1:], None], strict=True):
             end = entry.end
+            later = bisect_right(in_order, entry.start, key=lambda one: one.start)
+            if end is None and later < len(in_order):
+                successor = in_order[later]
+                # An "up" that ends nothing of its own may be this monitor's, under another name.
+                may_end = (entry.state, successor.state) == ("down", "up") and successor.line not in changes
+                if following is None or (may_end and following.start - entry.start > longest_ms):
+                    following = successor
             if following is None:
-                if entry.state == "down" and end is None and until - entry.start > max(DAY, repeat_ms):
+                if entry.state == "down" and end is None and until - entry.start > longest_ms:
                     problems.append(Problem("no_last_up", entry.line))
             else:
                 is_repeated, is_later = following.state == entry.state, following.start > entry.start
@@ -65,10 +74,11 @@ def end_log_entries(entries: Iterable[Entry], until: int) -> tuple[list[Entry], 
 
 def _find_longest_repeat(log: Sequence[Entry]) -> int:
     """How far apart (ms) two "down" rows of one outage can be. A log of changes does not repeat a state,
-    while most rows in a log of every heartbeat do."""
+    while most rows in a log of every heartbeat do. Repeated "down" rows alone may be separate outages."""
     pairs = [(one, other) for one, other in pairwise(log) if one.start < other.start]
-    repeats = [other.start - one.start for one, other in pairs if one.state == other.state]
-    if 2 * len(repeats) > len(pairs) and (interval := median_low(repeats)) <= DAY + HOUR:
+    repeats = [(one, other) for one, other in pairs if one.state == other.state]
+    intervals = [other.start - one.start for one, other in repeats if one.state != "down"]
+    if intervals and 2 * len(repeats) > len(pairs) and (interval := median_low(intervals)) <= DAY + HOUR:
         return max(_SILENCE_MS, 2 * interval)
     return _RETRY_MS
 
@@ -80,7 +90,9 @@ def _is_up_missing(down: Entry, following: Entry, repeat_ms: int) -> bool:
         return following.state != "down" and gap > 2 * (down.end - down.start) + _RETRY_MS
     if following.state == "down":
         return bool(following.is_change) or gap > repeat_ms
-    return following.state == "up" and following.is_change is False
+    if following.state == "up" and following.is_change is False:
+        return True
+    return (following.state, following.monitor) != ("up", down.monitor) and gap > max(DAY, repeat_ms)
 
 
 def join_entries(target: str, entries: Iterable[Entry], period: tuple[int, int]) -> list[ObservedSpan]:

@@ -21,10 +21,11 @@ from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, spans_between
 from shared import calendar
 from shared.events import State
-from shared.time import HOUR
+from shared.time import DAY, HOUR
 
 CorrectionKey = tuple[str, int, int, int]
 """Target, start, end, and when it was stated."""
+_LONG_MS = 3 * DAY
 _STATES = {TimelineState.UP: "up", TimelineState.DOWN: "down"}
 
 
@@ -50,7 +51,8 @@ class KeptSpan(Struct, frozen=True):
 
 class TargetPlan(Struct, frozen=True):
     """What an import does for one target. The former monitor has seen `outages` of `down_ms` in all.
-    `new_ms` of its time change, and `replaced_ms` of these had another state in an earlier import."""
+    `new_ms` of its time change, and `replaced_ms` of these had another state in an earlier import.
+    `long_outages` last so long that somebody should check them."""
 
     target: str
     outages: int
@@ -58,6 +60,7 @@ class TargetPlan(Struct, frozen=True):
     new_ms: int
     replaced_ms: int
     kept: list[KeptSpan]
+    long_outages: list[ObservedSpan] = []
 
 
 class ImportPlan(Struct, frozen=True):
@@ -133,7 +136,8 @@ def _plan_target(
             if piece.state == "down":
                 _append(downs, piece)
     outages = [each.ends_at - each.starts_at for each in wanted if each.state == "down"]
-    return TargetPlan(wanted[0].target, len(outages), sum(outages), new_ms, replaced_ms, kept)
+    long = [each for each in wanted if each.state == "down" and each.ends_at - each.starts_at > _LONG_MS]
+    return TargetPlan(wanted[0].target, len(outages), sum(outages), new_ms, replaced_ms, kept, long)
 
 
 def _in_safe_order(outages: Iterable[ObservedSpan], zone: str) -> list[ObservedSpan]:
