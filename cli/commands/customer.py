@@ -9,6 +9,7 @@ import click
 from cli.commands.options import LANGUAGES, author_option, json_option
 from cli.commands.output import print_fields, print_json, print_rows
 from cli.commands.typed_values import ADDRESS, COUNTRY
+from services.billing.statements.printable import PRINTED_AS
 from shared.api_client import BILLING, SUPPORT, quote_path
 
 app = click.Group(help="Manage the billing details of your customers.")
@@ -28,7 +29,11 @@ app = click.Group(help="Manage the billing details of your customers.")
 @click.option("--email", type=ADDRESS, help="Billing email. Without it, invoices are not emailed.")
 def put_customer(account: str, **details: Any) -> None:
     """Add the billing details of an account, or replace them."""
-    print_fields(BILLING.put(f"/customers/{quote_path(account)}", details))
+    stored = BILLING.put(f"/customers/{quote_path(account)}", details)
+    printed_as = stored.pop("printed_as", {})
+    print_fields(stored)
+    for name, printed in printed_as.items():
+        click.echo(f"Warning: {name}: {PRINTED_AS.format(printed=printed)}", err=True)
 
 
 @app.command("list")

@@ -20,10 +20,21 @@ from services.billing.invoice_emails import cancel_emails
 from services.billing.invoice_pdf import render_pdf
 from services.billing.invoices import read_document
 from services.billing.parties import Customer, check_real_country
+from services.billing.statements.printable import find_transliterated
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound
 from shared.http import AnyId, Text
 from shared.paging import PAGED, CutPage, PageById
+
+
+class StoredCustomer(Customer):
+    """Billing details as they were stored."""
+
+    printed_as: dict[str, str] = Field(
+        default={},
+        exclude_if=lambda fields: not fields,
+        description="How PDFs print the fields whose script their font lacks; absent if there are none",
+    )
 
 
 class CustomerQuery(PageById):
@@ -88,12 +99,13 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
         return cut(found, page, lambda one: one.account)
 
     @routes.put("/customers/{account}")
-    def put(account: Annotated[Id, Path()], body: PutCustomer) -> Customer:
+    def put(account: Annotated[Id, Path()], body: PutCustomer) -> StoredCustomer:
         """Stores the billing details of an account: name, address and what else its invoices need."""
         with write_transaction(engine) as connection:
             _check_address_is_kept(connection, account, body)
             put_customer(connection, account, body, clock)
-        return body
+        details = body.model_dump()
+        return StoredCustomer.model_construct(**details, printed_as=find_transliterated(details))
 
     @routes.get("/customers/{account}")
     def show(account: AnyId) -> Customer:

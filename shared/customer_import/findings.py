@@ -19,6 +19,10 @@ MESSAGES = {
         "{column} can be {first!r} (column {chosen!r}) or {second!r} (column {header!r}); rename the column "
         "that means something else"
     ),
+    "periods_disagree": (
+        "the billing period can be {first!r} (column {chosen!r}) or {second!r} (column {header!r}); name the "
+        "column that the price is for 'billing period', and the other one 'remarks'"
+    ),
     "cannot_change": (
         "the {column} of {subscription} is {current} and cannot change to {wanted}; correct the row, or "
         "end this subscription and start one with a new ID"

@@ -226,8 +226,9 @@ class _Import:
             result = results[row.result.line]
             if row.source.repeats is not None:
                 result.problems = result.problems or results[row.source.repeats].problems
-            counted.update(one.code for one in result.warnings if one.code in _COUNTED)
-            result.warnings = [one for one in result.warnings if one.code not in _COUNTED]
+            kinds = [(one.values.get("kind", one.code), one) for one in result.warnings]
+            counted.update(kind for kind, _ in kinds)
+            result.warnings = [one for kind, one in kinds if kind not in _COUNTED]
         warnings = [finding(code, count=counted[code]) for code in _COUNTED if counted[code]]
         return Report(list(results.values()), self._warnings + warnings)
 

@@ -27,7 +27,7 @@ from shared.user_input.numbers import (
     read_currency,
 )
 from shared.user_input.tables import Row, Table, read_table
-from shared.user_input.words import fold_text, nearest, read_choice, read_language
+from shared.user_input.words import nearest, read_choice, read_language
 
 MAX_CONTACTS = 100
 """In one row."""
@@ -40,6 +40,10 @@ _LENGTH = re.compile(
     r"(?!1 ?m)\d|unbe(frist|stimmt)|unlimited|indefinite|open.ended|ind[eé]termin|illimit", re.IGNORECASE
 )
 """How "12 months" or "unbefristet" begins. A contract of one month can only be billed monthly."""
+_OTHER_PERIOD = re.compile(
+    r"(quart(er|al)|(viertel|halb)j|(tri|se)mestr|semi.?annual|half.?year)\w*", re.IGNORECASE
+)
+"""Billing periods that we do not offer."""
 _MAX_PRICE = 10**14
 _MAX_TEXT = 300
 
@@ -70,8 +74,10 @@ def read_sheet(data: bytes, has_plans: Callable[[], bool] = lambda: False) -> Sh
     table = read_table(data, COLUMNS, required=("subscription",))
     plan = PLAN_COLUMN if KnownColumns(PLAN_COLUMN).count(table.ignored_columns) and has_plans() else {}
     lengths = _find_contract_lengths(table)
-    if plan or lengths:
-        table = read_table(data, COLUMNS | plan, required=("subscription",), skip=lengths)
+    periods = [] if lengths else _find_unknown_periods(table)
+    if plan or lengths or periods:
+        columns = COLUMNS | plan | {"term": (*COLUMNS["term"], *periods)}
+        table = read_table(data, columns, required=("subscription",), skip=lengths)
     readers = _choose_readers(table)
     rows = _mark_duplicates([_read_row(row, table, readers) for row in table.rows])
     return Sheet(rows, list(_warn_of_columns(table, lengths)))
@@ -80,8 +86,7 @@ def read_sheet(data: bytes, has_plans: Callable[[], bool] = lambda: False) -> Sh
 def _find_contract_lengths(table: Table) -> list[str]:
     """The headers that look like the billing period's, but have values such as "12 months" below them."""
     headers = table.headers.get("term", ())
-    # "term" is our own name for the billing period. It is that, unless another column is.
-    if not headers or list(map(fold_text, headers)) == ["term"]:
+    if len(headers) < 2:  # it is the billing period, unless another column is
         return []
     known = KnownColumns({"term": LENGTH_HEADERS})
     rows = [(row.cells["term"], *row.alternatives.get("term", ())) for row in table.rows if not row.problem]
@@ -90,6 +95,22 @@ def _find_contract_lengths(table: Table) -> list[str]:
         for place, header in enumerate(headers)
         if known.count([header]) and any(_LENGTH.match(cells[place]) for cells in rows)
     ]
+
+
+def _find_unknown_periods(table: Table) -> list[str]:
+    """The unknown headers above values such as "monthly", if no header clearly names the billing period. They
+    may be about notice or reports, so they can contradict the period but never set it."""
+    headers, known = table.headers.get("term", ()), KnownColumns({"term": LENGTH_HEADERS})
+    if not headers or not all(known.count([header]) for header in headers):
+        return []
+    return [header for header, cells in table.samples.items() if all(map(_is_period, cells))]
+
+
+def _is_period(text: str) -> bool:
+    try:
+        return bool(_OTHER_PERIOD.fullmatch(text) or read_choice(text, TERMS))
+    except UnreadableValue:
+        return False
 
 
 def _warn_of_columns(table: Table, lengths: list[str]) -> Iterator[Finding]:
@@ -174,8 +195,9 @@ def _read_row(row: Row, table: Table, readers: dict[str, Callable[[str], Any]]) 
             problems.append(describe_error(name, error))
     for name in filter(row.alternatives.get, _INVOICED_COLUMNS):
         (chosen, *headers), first = table.headers[name], row.cells[name]
+        code = "periods_disagree" if name == "term" else "columns_disagree"
         problems += [
-            finding("columns_disagree", name, chosen=chosen, first=first, header=header, second=second)
+            finding(code, name, chosen=chosen, first=first, header=header, second=second)
             for header, second in zip(headers, row.alternatives[name], strict=True)
             if second and not _mean_the_same(first, second, readers[name])
         ]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import compress, count, pairwise
 from typing import NamedTuple
@@ -29,6 +30,7 @@ MAX_LINE = 20_000
 _OTHER_FORMATS = {b"\xd0\xcf\x11\xe0": "an old or encrypted Excel workbook", b"%PDF": "a PDF"}
 _SPREADSHEET_ROWS = 2**20
 """Spreadsheets save every row that once had a format, up to their last one."""
+_SAMPLES = 20
 _LINE_STEPS = 5
 _TOTALS = re.compile(
     r"((grand |sub)?totale?( general| complessivo)?|sum|somme|somma|gesamt|(gesamt)?(summe|ergebnis))"
@@ -62,6 +64,8 @@ class Table(Struct, frozen=True):
     rows: Sequence[Row]
     headers: dict[str, tuple[str, ...]] = {}
     """The file's headers that could mean each of the `columns`. The first is the one that is read."""
+    samples: dict[str, set[str]] = {}
+    """The first few different values under each header that is unknown."""
 
     def column(self, name: str) -> list[str]:
         """The cells of a column that are not empty, from the rows without a problem."""
@@ -101,7 +105,7 @@ def read_table(
     names = [" ".join(name.split()) for name in header]
     found = known.find_all(["" if name in skip else name for name in names])
     rows, filled = _read_rows(grid, header, found)
-    ignored = _find_ignored(names, found, filled)
+    ignored = _find_ignored(names, found, set(filled))
     for name in required:
         if name not in found:
             close = nearest(name, ignored)
@@ -109,7 +113,9 @@ def read_table(
                 f"has no column {name}; " + (f"is it {close!r}? Rename it" if close else "add it")
             )
     headers = {name: tuple(names[column.place] for column in found[name]) for name in found}
-    return Table(tuple(found), ignored, rows, headers)
+    unknown = filled.keys() - {column.place for columns in found.values() for column in columns}
+    samples = {name: filled[place] for place, name in enumerate(names) if name and place in unknown}
+    return Table(tuple(found), ignored, rows, headers, samples)
 
 
 def _read_csv(data: bytes, known: KnownColumns) -> _Grid | None:
@@ -171,23 +177,29 @@ def _count_known(cells: Sequence[str], known: KnownColumns, budget: WorkBudget) 
     return known.count(names)
 
 
-def _read_rows(grid: _Grid, header: Sequence[str], found: _Found) -> tuple[list[Row], set[int]]:
-    """The rows, and the places in which one of them has something. Only our columns are kept in memory."""
+def _read_rows(grid: _Grid, header: Sequence[str], found: _Found) -> tuple[list[Row], dict[int, set[str]]]:
+    """The rows, and a few values from each place that has any. Only our columns are kept whole."""
     rows: list[Row] = []
-    filled: set[int] = set()
+    filled = defaultdict[int, set[str]](set)
     last: Sequence[str] = ()
     for line, typed in grid.rows:
         cells = [cell and _clean_cell(cell) for cell in typed]
         if any(cells) and cells != header:
             if rows and not rows[-1].problem:
-                filled.update(compress(count(), last))
+                _add_samples(filled, last)
             rows.append(_read_row(line, cells, header, found, grid.delimiter))
             last = cells
     if rows and _is_total(last, rows[-1]):
         del rows[-1]
     elif rows and not rows[-1].problem:
-        filled.update(compress(count(), last))
+        _add_samples(filled, last)
     return rows, filled
+
+
+def _add_samples(samples: defaultdict[int, set[str]], cells: Sequence[str]) -> None:
+    for place in compress(count(), cells):
+        if len(samples[place]) < _SAMPLES:
+            samples[place].add(cells[place])
 
 
 def _clean_cell(cell: str) -> str:

@@ -10,7 +10,7 @@ from shared.api_client import BILLING, RequestRefused
 from tests.billing.customer_imports import SOLD, codes, open_vendor
 from tests.billing.seller import move_to
 from tests.billing.test_invoice_documents import scan_qr_code, text_of
-from tests.commands.helper import garant
+from tests.commands.helper import garant, run
 
 HEADER, ROW = f"{SOLD},invoice_from", "S-1,A-1,100,year,2026-01-01,2026-01-01"
 
@@ -83,3 +83,32 @@ def test_only_a_real_country_is_imported_but_a_stored_one_opens(vendor):
     assert BILLING.get("/customers/A-1")["country"] == "SW"
     answer = BILLING.post("/imports", {"rows": [{"subscription": "S-1", "customer": {"country": "SW"}}]})
     assert [one["column"] for one in answer["rows"][0]["problems"]] == ["country"]
+
+
+def test_a_missing_address_has_a_code_that_released_clients_know(vendor, monkeypatch):
+    monkeypatch.setattr("shared.customer_import.run_import._COUNTED", ())
+    (warning,) = vendor.apply(f"{HEADER},name", f"{ROW},Lakeshore").rows[0].warnings
+    assert (warning.code, warning.message) == ("invalid", "postal_code: invoices wait for a complete address")
+
+
+@pytest.mark.parametrize(
+    ("cells", "column", "names"),
+    [("Kranich,DE136695976", "vat_number", ["Kranich"]), ("K" * 71 + ",", "name", [])],
+)
+def test_a_wrong_field_of_an_incomplete_address_is_left_out(vendor, cells, column, names):
+    (row,) = vendor.apply(f"{HEADER},name,vat_number", f"{ROW},{cells}").rows
+    assert (row.is_new, row.problems) == (True, [])
+    assert row.warnings[0].message.startswith(f"{column}: it is not stored")
+    assert [one["name"] for one in BILLING.get("/customers")] == names
+
+
+def test_whoever_enters_a_name_learns_how_it_is_printed(vendor):
+    (row,) = vendor.apply(f"{HEADER},name,town,country", f"{ROW},東京,Αθήνα,GR").rows
+    assert [(one.code, one.column, one.values["printed"]) for one in row.warnings] == [
+        ("invalid", "name", "DongJing")
+    ]
+    assert (
+        "town: PDFs print it as 'DongJing'"
+        in run("customer put A-1 --name Sato --town 東京 --country JP").stderr
+    )
+    assert "printed_as" not in BILLING.put("/customers/A-2", {"name": "Müller"})

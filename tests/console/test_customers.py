@@ -378,6 +378,18 @@ def test_a_country_is_picked_and_shows_its_vat(page: Page) -> None:
     assert (stored["country"], stored["email"]) == ("CH", "eva@mueller.example")
 
 
+def test_the_address_form_says_how_another_script_is_printed(page: Page) -> None:
+    id = start_subscription()
+    page.goto(f"/customers/{id}/address")
+    page.locator("#field-name").fill("東京")
+    send(page)
+    expect(page.get_by_text("print ‘DongJing’ instead")).to_be_visible()
+    page.locator("#field-name").fill("Tokyo")
+    send(page)
+    page.wait_for_url(f"**/customers/{id}")
+    assert BILLING.get(f"/customers/{id}")["name"] == "Tokyo"
+
+
 def test_a_contact_is_pasted_from_a_mail_program(page: Page) -> None:
     id = start_subscription()
     page.goto(f"/customers/{id}/contacts/new")

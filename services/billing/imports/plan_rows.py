@@ -17,6 +17,7 @@ from services.billing.imports.messages import ImportRow
 from services.billing.imports.quota_check import PricedSubscription, check_quota
 from services.billing.parties import Customer, check_real_country, iso_country
 from services.billing.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
+from services.billing.statements.printable import PRINTED_AS, find_transliterated
 from services.billing.subscription_state import Subscription, apply_event
 from services.billing.subscriptions import read_subscriptions
 from services.billing.tables import customers, invoice_starts
@@ -210,10 +211,14 @@ def _warn_of_quota(plan: RowPlan, today: date, versions: TermsVersions) -> None:
     )
     if mismatch := check_quota(sold, versions, today):
         values = structs.asdict(mismatch)
-        # Released clients fail on a code that they do not know, so this is a kind of one that they do.
-        result.warnings.append(
-            finding("invalid", "price", kind="quota", reason=QUOTA_WARNING.format(**values), **values)
-        )
+        _warn(plan, "price", "quota", QUOTA_WARNING, **values)
+
+
+def _warn(plan: RowPlan, column: str, kind: str, message: str, /, **values: object) -> None:
+    """Released clients fail on a code that they do not know, so a new warning is a kind of a known one."""
+    plan.result.warnings.append(
+        finding("invalid", column, kind=kind, reason=message.format(**values), **values)
+    )
 
 
 def _plan_invoice_from(plan: RowPlan, stored: dict[str, date | None]) -> None:
@@ -239,7 +244,8 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | N
     """The account's billing details after its rows, if they change. Each row may have a part of them."""
     given = {name: value for plan in plans for name, value in plan.row.customer.items() if value}
     with_address = [plan for plan in plans if any(plan.row.customer.values())]
-    details = stored | given
+    left_out = _leave_out_invalid(plans, stored | given)
+    details = stored | {name: value for name, value in given.items() if name not in left_out}
     if "name" not in details:
         for plan in with_address:
             columns = ", ".join(name for name, value in plan.row.customer.items() if value)
@@ -253,10 +259,7 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | N
     try:
         customer = Customer.model_validate(details)
     except ValidationError as error:
-        problems = [
-            finding("invalid", str(one["loc"][0]), reason=one["msg"].removeprefix("Value error, "))
-            for one in error.errors()
-        ]
+        problems = [finding("invalid", name, reason=reason) for name, reason in _list_reasons(error).items()]
         for plan in with_address + with_language:
             plan.result.problems = list(problems)
         return None
@@ -264,13 +267,37 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | N
     before = {"country": "CH"} | stored if stored else {}
     for plan in with_address:
         for name in filter(plan.row.customer.get, plan.row.customer):
-            if (after := getattr(customer, name)) != before.get(name, ""):
+            if name not in left_out and (after := getattr(customer, name)) != before.get(name, ""):
                 plan.result.changes.append(Change(name, before.get(name, ""), after))
-    if list_missing_parts(details):
-        plans[0].result.warnings.append(finding("address_needed"))
+        changed = {
+            one.column: getattr(customer, one.column) for one in plan.result.changes if one.column in given
+        }
+        for name, printed in find_transliterated(changed).items():
+            _warn(plan, name, "printed_as", PRINTED_AS, printed=printed)
+    if missing := list_missing_parts(details):
+        _warn(plans[0], missing[0], "address_needed", "invoices wait for a complete address")
     elif list_missing_parts(stored) and "country" not in details:
         with_address[0].result.warnings.append(finding("country_assumed"))
     return None if customer.model_dump(exclude_defaults=True) == stored else customer
+
+
+def _leave_out_invalid(plans: list[RowPlan], details: dict[str, str]) -> set[str]:
+    """Warns of the invalid fields of an incomplete address, and returns their names. No invoice goes to such
+    an address, so they need not keep a subscription out."""
+    try:
+        if "name" in details and list_missing_parts(details):
+            Customer.model_validate(details)
+    except ValidationError as error:
+        reasons = _list_reasons(error)
+        for plan in plans:
+            for name in filter(plan.row.customer.get, reasons):
+                _warn(plan, name, "left_out", "it is not stored: {why}", why=reasons[name])
+        return set(reasons)
+    return set()
+
+
+def _list_reasons(error: ValidationError) -> dict[str, str]:
+    return {str(one["loc"][0]): one["msg"].removeprefix("Value error, ") for one in error.errors()}
 
 
 def _name_kept_values(plans: list[RowPlan], stored: dict[str, str], given: dict[str, str]) -> None:

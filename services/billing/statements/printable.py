@@ -5,11 +5,13 @@ from __future__ import annotations
 
 import struct
 import unicodedata
+from collections.abc import Mapping
 from functools import cache
 from importlib.resources import files
 
 MISSING = "□"
 """What stands for a character that the font lacks."""
+PRINTED_AS = "PDFs print it as {printed!r}; if that is wrong, enter it in Latin letters"
 
 
 def printable(text: str) -> str:
@@ -27,6 +29,15 @@ def transliterate(text: str) -> str:
 
     # Vowel signs, as in Thai or Hindi, are marks that `printable` would drop.
     return printable("".join(one if _print(one) not in ("", MISSING) else anyascii(one) for one in text))
+
+
+def find_transliterated(details: Mapping[str, str | None]) -> dict[str, str]:
+    """How PDFs print those of a customer's billing details that have letters which the font lacks."""
+    return {
+        name: transliterate(text)
+        for name, text in details.items()
+        if text and name != "email" and MISSING in printable(text)
+    }
 
 
 def _print(character: str) -> str:

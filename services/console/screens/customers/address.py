@@ -61,8 +61,8 @@ def describe_vat(request: RequestContext, country: str) -> str:
     return request.locale.text(message, country=name, percent=request.locale.percent(percent))
 
 
-def _render_form(request: RequestContext, account: str, country: str | None) -> Response:
-    """`country` is the one that was sent."""
+def _render_form(request: RequestContext, account: str, country: str | None, printed: str = "") -> Response:
+    """`country` is the one that was sent, and `printed` what PDFs make of a script that they lack."""
     empty = dict.fromkeys((*_REQUIRED, *_OPTIONAL, "email"), "") | {"country": "CH"}
     details, text = read_address(request, account) or empty, request.locale.text
     if country:
@@ -71,6 +71,7 @@ def _render_form(request: RequestContext, account: str, country: str | None) -> 
         "address.html",
         account=account,
         details=details,
+        printed=printed,
         language_choices=[("", text("language_of_subscription")), *LANGUAGE_CHOICES],
         countries=[("", "–"), *country_names(request.locale.language).items()],
         vat=describe_vat(request, request.form.values.get("country", details["country"])),
@@ -89,8 +90,10 @@ def save_address(request: StaffRequest, account: str) -> Response:
     if not form.errors:
         with form.sending():
             try:
-                request.billing.put(_path(account), {**body, "language": body["language"] or None})
+                stored = request.billing.put(_path(account), {**body, "language": body["language"] or None})
                 request.announce("subscriptions", account)
+                if printed := ", ".join(stored.get("printed_as", {}).values()):
+                    return _render_form(request, account, body["country"], printed)
                 return request.redirect(address_of(account), request.locale.text("address_saved"))
             except RequestRefused as refusal:
                 if not refusal.fields:
