@@ -212,6 +212,7 @@ def test_a_held_credit_is_listed_and_released(billing: Billing, http: TestClient
             "granted": "0.00",
             "day": "2026-01-15",
             "held_at": "2026-01-15T12:00:00.000Z",
+            "review": None,
         }
     ]
     (balance,) = http.get("/subscriptions/S-1/credits").json()

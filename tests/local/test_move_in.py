@@ -141,7 +141,7 @@ def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
         follow(3)
         terms = Path("terms.yaml")
         terms.write_text(re.sub(r"(longer_than_hours:) \d+", r"\1 12", terms.read_text()))
-        assert re.search(r"longer.than.*24.*12", follow(4)[0])
+        assert re.search(r"old \(none\)(?s:.*)longer.than.*12", follow(4)[0])
         follow(5)
         eventually(lambda: STATUS.get("/probing")["locations"])
         follow(6)
