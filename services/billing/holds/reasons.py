@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from sqlalchemy import Connection, func, select
 
+from services.billing.accepted_terms import accepted_terms
 from services.billing.credit_balances import ReviewReason
 from services.billing.holds.unmeasured import rest_on_gaps
 from services.billing.holds.unpromised import rest_on_built_in_terms
@@ -20,7 +21,9 @@ from shared.events import Credit
 def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> list[ReviewReason | None]:
     """The reason for each revision, or None. A total that a person has released needs no second review, nor
     does a lower one."""
-    found = zip(rest_on_built_in_terms(connection, credits), rest_on_gaps(connection, credits), strict=True)
+    terms = accepted_terms(connection)
+    built_in = rest_on_built_in_terms(connection, credits, terms)
+    found = zip(built_in, rest_on_gaps(connection, credits, terms), strict=True)
     reasons: list[ReviewReason | None] = [
         "unpromised" if is_built_in else "unmeasured" if has_gaps else None for is_built_in, has_gaps in found
     ]

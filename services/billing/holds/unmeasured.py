@@ -12,7 +12,6 @@ from typing import NamedTuple
 from msgspec import json
 from sqlalchemy import Connection, select
 
-from services.billing.accepted_terms import accepted_terms
 from services.billing.tables import closed_months
 from shared.calendar import day_start, quarter_name
 from shared.credit_periods import period_dates
@@ -31,12 +30,12 @@ class _Period(NamedTuple):
     down_ms: int
 
 
-def rest_on_gaps(connection: Connection, credits: Sequence[Credit]) -> list[bool]:
+def rest_on_gaps(connection: Connection, credits: Sequence[Credit], versions: TermsVersions) -> list[bool]:
     """Whether each of the revisions rests on unmeasured time."""
     of_periods = [one for one in credits if period_dates(one.period)]
     if not of_periods:
         return [False] * len(credits)
-    versions, periods = accepted_terms(connection), _read_periods(connection, of_periods)
+    periods = _read_periods(connection, of_periods)
     return [_rests_on_gaps(one, periods.get((one.subscription, one.period)), versions) for one in credits]
 
 

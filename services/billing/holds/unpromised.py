@@ -13,17 +13,19 @@ from shared.codec import decode_credit, decode_event
 from shared.credit_periods import is_credit_promised
 from shared.events import Credit, SubscriptionStarted
 from shared.terms import BUILT_IN_VERSION
+from shared.terms_versions import TermsVersions
 
 _entry = ledger_entries.c
 
 
-def rest_on_built_in_terms(connection: Connection, credits: Sequence[Credit]) -> list[bool]:
+def rest_on_built_in_terms(
+    connection: Connection, credits: Sequence[Credit], terms: TermsVersions
+) -> list[bool]:
     """Whether only such terms would pay each of the revisions.
 
     That includes a credit which they granted, and which backdated terms grant only on a condition, such as a
     claim: the ledger keeps the better conditions of its first revision.
     """
-    terms = accepted_terms(connection)
     if terms.is_promised(BUILT_IN_VERSION):
         return [False] * len(credits)
     subscriptions = {one.subscription for one in credits}
