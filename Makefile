@@ -22,7 +22,7 @@ TESTS ?= $(filter-out $(CLUSTER) $(WITHOUT) tests/__pycache__,$(patsubst %/,%,$(
 SUITE ?= all
 test test-scenarios test-postfix: WITHOUT += $(PLATFORM) $(INSTALLED)
 # What asks most of Kafka and PostgreSQL themselves.
-CONTAINER_TESTS ?= tests/shared/test_kafka.py tests/shared/test_database.py tests/shared/test_leader_election.py \
+CONTAINER_TESTS ?= tests/shared/kafka/test_kafka.py tests/shared/database/test_database.py tests/shared/database/test_leader_election.py \
   tests/sla/test_service.py tests/billing/test_service.py tests/billing/test_other_producers.py
 THOROUGH_TESTS = $(shell grep -rl --include 'test_*.py' tests.effort tests) \
   tests/local/test_demo_history.py tests/faults/test_faults.py

@@ -17,18 +17,17 @@ from typing import Any
 
 from sqlalchemy import Engine, Table, delete, select, text, update
 
-from services.billing.closed_months import store_closed_months
-from services.billing.credit_ledger import book_credit
-from services.billing.credit_notes import issue_credit_notes
-from services.billing.credit_transfers import plan_transfers
-from services.billing.customers import put_customer
-from services.billing.issue_invoices import issue_through
-from services.billing.parties import Customer, Seller
-from services.billing.seller.store import store_seller
+from services.billing.credits.ledger import book_credit
+from services.billing.credits.settlements import settle_credit
+from services.billing.customers.parties import Customer, Seller
+from services.billing.customers.seller.store import store_seller
+from services.billing.customers.store import put_customer
+from services.billing.invoices.credit_notes import issue_credit_notes
+from services.billing.invoices.issue import issue_through
 from services.billing.settings import BillingSettings
-from services.billing.settlements import settle_credit
 from services.billing.statements.emails.tables import credit_queue, email_switches
-from services.billing.subscriptions import record_event
+from services.billing.subscriptions.closed_months import store_closed_months
+from services.billing.subscriptions.store import record_event
 from services.billing.tables import (
     BILLING_DATABASE,
     credit_outbox,
@@ -37,8 +36,8 @@ from services.billing.tables import (
     metadata,
     outbox,
 )
+from services.billing.transfers.jobs import plan_transfers
 from shared.calendar import add_months, day_start, local_date, month_of
-from shared.codec import encode
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
 from shared.events import (
     CreditAdjusted,
@@ -49,6 +48,7 @@ from shared.events import (
     SubscriptionChanged,
     SubscriptionStarted,
 )
+from shared.events.codec import encode
 from shared.money import Amount
 from shared.time import Instant
 

@@ -37,11 +37,10 @@ from bench.billing_history import ORIGINALS, copy_originals, write_originals
 from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
-from services.billing.connectors import InvoicedBy
-from services.billing.credit_balances import compute_balances
-from services.billing.credit_ledger import read_entries
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.ledger import read_entries
 from services.billing.settings import BillingSettings
-from services.billing.subscriptions import list_subscription_ids
+from services.billing.subscriptions.store import list_subscription_ids
 from services.billing.tables import (
     BILLING_DATABASE,
     CREDIT_OUTBOX,
@@ -50,12 +49,13 @@ from services.billing.tables import (
     invoices,
     ledger_entries,
 )
-from services.billing.transfer_schedule import CHECK_EVERY_MS
+from services.billing.transfers.connectors import InvoicedBy
+from services.billing.transfers.schedule import CHECK_EVERY_MS
 from shared.calendar import local_date
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.time import DAY
-from shared.topic_admin import ensure_topics
 from tests.broker import running_broker
 from tests.postgres_server import PostgresServer
 

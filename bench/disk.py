@@ -23,9 +23,9 @@ from services.probe.check_result import SlotResults
 from services.probe.publisher import Publisher, encode_record
 from services.probe.spool import Spool
 from shared.events import CheckOutcome
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.time import MINUTE, Instant, parse_instant
-from shared.topic_admin import ensure_topics
 from shared.topics import PROBE_RESULTS
 
 CHECKS = ("https:/", "icmp", "tcp:443")

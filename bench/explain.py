@@ -33,19 +33,21 @@ from bench.workload import GARANT
 from bench.year import FIRST_YEAR, Recorded, Vendor
 from services.sla.checkpoints.store import CheckpointReader
 from services.sla.checkpoints.writer import update_checkpoints
+from services.sla.fetching.range_reader import open_range_reader
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared import calendar, events, logs
-from shared.cloudevents import ORIGIN
-from shared.codec import encode, encode_entry
-from shared.kafka import partition_offsets, service_broker
+from shared import calendar, events
+from shared.events.codec import encode, encode_entry
+from shared.kafka.blocking_reader import partition_offsets
+from shared.kafka.cloudevents import ORIGIN
+from shared.kafka.ordered_producer import OutgoingRecord, append_records
+from shared.kafka.publish import service_broker
+from shared.kafka.topic_admin import ensure_topics, open_admin
 from shared.money import Amount
-from shared.ordered_producer import OutgoingRecord, append_records
-from shared.range_reader import open_range_reader
+from shared.runtime import logs
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
-from shared.topic_admin import ensure_topics, open_admin
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 
 GOAL_S = 2.0

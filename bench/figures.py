@@ -25,12 +25,12 @@ from structlog.testing import capture_logs
 from bench import tickets
 from bench.figures_services import Services, fill_billing, give_each_a_server
 from bench.row import Row
-from services.status.short_collections import short_collections
+from services.status.runtime.short_collections import short_collections
 from services.support.api import build_api as build_support
 from services.support.settings import SupportSettings
-from shared import logs
 from shared.calendar import add_months, local_date, month_of
 from shared.clock import wall_clock
+from shared.runtime import logs
 from shared.time import SECOND
 from tests.billing.helper import billing_database
 from tests.commands.helper import TOKEN, serve_api

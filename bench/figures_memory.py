@@ -25,15 +25,15 @@ from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import Snapshot
 from services.sla.state_store import StateStore
 from shared.calendar import local_date
-from shared.cloudevents import event_headers
-from shared.codec import encode, encode_entry, encode_state
 from shared.events import Event, SubscriptionStarted, TargetsObserved, TargetStateChanged
-from shared.kafka import send_record, service_broker
+from shared.events.codec import encode, encode_entry, encode_state
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.publish import send_record, service_broker
+from shared.kafka.topic_admin import ensure_topics
 from shared.money import Amount
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import DAY, Instant
-from shared.topic_admin import ensure_topics
 from shared.topics import JOURNAL, SLA_STATE
 
 _READY_S, _SETTLE_S, _REST_S = 600, 15, 30

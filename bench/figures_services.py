@@ -33,27 +33,27 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api as build_status
-from services.status.event_publisher import EventPublisher
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes
 from services.status.figures.report_api import report_routes
 from services.status.history.projection import PageProjection
+from services.status.publishing.event_publisher import EventPublisher
 from services.status.settings import DATABASE
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
 from services.status.targets.routes import target_routes
 from services.status.targets.target_view import TargetViews
-from services.status.terms_api import terms_routes
+from services.status.terms.api import terms_routes
 from shared import events
-from shared.api_client import STATUS, SUPPORT
-from shared.codec import decode_event, encode, encode_entry
+from shared.contracts.client import STATUS, SUPPORT
+from shared.contracts.support.client import SupportClient
 from shared.database import read_transaction, write_transaction
-from shared.http import add_health, add_portal_routes, new_api
+from shared.events.codec import decode_event, encode, encode_entry
 from shared.settings import KafkaSettings
-from shared.support_client import SupportClient
 from shared.time import DAY, HOUR, MINUTE, Instant
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
+from shared.web.api import add_health, add_portal_routes, new_api
 from tests.commands.helper import TOKEN, serve_api
 from tests.databases import SetClock, migrated_database
 from tests.status.projected_page import SILENT_AFTER, page_config

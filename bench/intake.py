@@ -21,8 +21,8 @@ from services.support.email.mailbox import FetchedEmail, MailboxState, receive_e
 from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.message_store import read_position
 from services.support.tables import messages, outbox, tickets
-from shared import logs
 from shared.database import read_transaction, wall_clock
+from shared.runtime import logs
 from tests.databases import SetClock
 from tests.mail.servers import mail_server
 from tests.support.helper import add_customers, email, mailbox_settings, support_database

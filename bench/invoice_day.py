@@ -41,18 +41,18 @@ from sqlalchemy import Engine, func, select
 from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
-from services.billing.closed_months import store_closed_months
-from services.billing.credit_ledger import MAX_IN_QUERY, ReceivedCredit, book_credits
-from services.billing.credit_limits import CreditLimits
+from services.billing.credits.ledger import MAX_IN_QUERY, ReceivedCredit, book_credits
+from services.billing.credits.limits import CreditLimits
 from services.billing.imports.messages import ImportRow
 from services.billing.imports.store_rows import import_rows
+from services.billing.subscriptions.closed_months import store_closed_months
 from services.billing.tables import BILLING_DATABASE, invoice_lines
 from shared.calendar import add_months, local_date, month_of
-from shared.codec import encode
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
+from shared.events.codec import encode
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.time import HOUR
-from shared.topic_admin import ensure_topics
 from tests.billing.helper import credit, month_closed
 from tests.billing.invoice_kinds import SELLER
 from tests.broker import running_broker

@@ -44,15 +44,13 @@ from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
-from services.billing.credit_ledger import MAX_IN_QUERY
+from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.imports.messages import ImportRow
 from services.billing.imports.store_rows import import_rows
 from services.billing.tables import BILLING_DATABASE, closed_months, credit_outbox, ledger_entries, outbox
 from services.sla.journal_entries import encode_record, read_entry
 from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS
-from shared import logs
 from shared.calendar import add_months, day_start, local_date, month_of, next_month, term_of
-from shared.codec import decode_credit, decode_emitted_event
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.events import (
     Event,
@@ -63,12 +61,15 @@ from shared.events import (
     TermsPublished,
     TicketOpened,
 )
-from shared.kafka import partition_offsets, read_topic, service_broker
-from shared.ordered_producer import OutgoingRecord, append_to_partitions
+from shared.events.codec import decode_credit, decode_emitted_event
+from shared.kafka.blocking_reader import partition_offsets, read_topic
+from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
+from shared.kafka.publish import service_broker
+from shared.kafka.topic_admin import ensure_topics
+from shared.runtime import logs
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN, WEEKDAYS, Week
+from shared.terms.model import BUILT_IN, WEEKDAYS, Week
 from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
-from shared.topic_admin import ensure_topics
 from shared.topics import CREDITS, DEADLINES, JOURNAL
 from tests.broker import running_broker
 from tests.databases import migrated_database

@@ -25,10 +25,10 @@ from services.sla.projections.subscriptions import share_strings
 from services.sla.projections.uptime_projection import apply_probe_event
 from services.sla.uptime_worker import UptimePartition
 from shared.calendar import local_date
-from shared.codec import decode_probe_event, encode, encode_entry, encode_state, state_decoder
 from shared.events import SubscriptionStarted, TargetDeclared, TargetObserved, TargetStateChanged
+from shared.events.codec import decode_probe_event, encode, encode_entry, encode_state, state_decoder
 from shared.money import Amount
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import HOUR, Instant, parse_instant
 
 PARTITIONS = 3

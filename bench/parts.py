@@ -35,8 +35,8 @@ from bench import (
 )
 from bench.row import Row
 from bench.throughput import Line, alone
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 
 _DATABASES = ("sqlite", "postgresql")
 

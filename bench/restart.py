@@ -30,12 +30,12 @@ from services.sla.projections import history, state_codec
 from services.sla.projections.state_codec import encode_states
 from services.sla.sla_snapshots import Snapshot
 from services.sla.state_store import StateStore
-from shared.cloudevents import event_headers
-from shared.codec import encode, encode_entry, encode_state
 from shared.events import ClockAdvanced
-from shared.kafka import send_record, service_broker
+from shared.events.codec import encode, encode_entry, encode_state
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.publish import send_record, service_broker
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE, UPTIME_STATE, Topic
 
 SLOTS = 3

@@ -22,7 +22,7 @@ import msgspec
 
 from bench.row import Row
 from shared import events
-from shared.codec import encode
+from shared.events.codec import encode
 from shared.money import Amount
 from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 

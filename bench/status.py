@@ -16,11 +16,11 @@ from typing import Any
 
 from bench.row import Row
 from services.status.history.projection import PageProjection, ProjectionState
-from services.status.page_config import ComponentConfig, GroupConfig, PageConfig
-from services.status.snapshot import encode_snapshot
-from shared.codec import encode, state_decoder
+from services.status.history.snapshot import encode_snapshot
+from services.status.site.config import ComponentConfig, GroupConfig, PageConfig
 from shared.events import Evidence, TargetEvent, TargetsObserved, TargetStateChanged
-from shared.locale import LANGUAGES
+from shared.events.codec import encode, state_decoder
+from shared.locales.locale import LANGUAGES
 from shared.time import DAY, HOUR, MINUTE, Instant, parse_instant
 from shared.topics import UPTIME_CHANGES
 

@@ -26,11 +26,11 @@ from bench.row import Row
 from bench.throughput import Line, _median, _round, alone
 from bench.workload import CHECKS, LOCATIONS, OUTAGE_EVERY
 from cli.local.jars import JarsUnavailable, fetch_jars
-from shared.codec import decode_event
 from shared.events import TargetStateChanged
-from shared.kafka import read_topic
+from shared.events.codec import decode_event
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
 from tests.broker import running_broker
 

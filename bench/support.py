@@ -20,10 +20,10 @@ from services.sla.projections.history import EMPTY_DIGEST, History, extend_diges
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.support_hours import SupportHours
 from shared import events
-from shared.codec import decode_entry_with_event, encode, encode_entry
 from shared.events import Severity
+from shared.events.codec import decode_entry_with_event, encode, encode_entry
 from shared.money import Amount
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import HOUR, Instant, parse_instant
 
 _MONDAY = parse_instant("2026-11-23T07:00:00.000Z")

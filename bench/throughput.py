@@ -25,9 +25,9 @@ from bench.workload import CHECKS, INTERVAL, LOCATIONS, fleet, record
 from services.sla.projections.probe_records import apply_probe_records
 from services.sla.projections.uptime_projection import TargetState
 from services.sla.uptime_worker import UptimeWorker
-from shared.kafka import service_broker
+from shared.kafka.publish import service_broker
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from shared.topics import MAX_RECORD_BYTES, PROBE_RESULTS, Topic
 
 T = TypeVar("T")

@@ -39,10 +39,10 @@ from services.support.tables import (
     work_entries,
 )
 from services.support.tickets.full_text import join_words
-from shared import logs
-from shared.codec import encode
 from shared.database import wall_clock, write_transaction
 from shared.events import TicketOpened
+from shared.events.codec import encode
+from shared.runtime import logs
 from shared.time import DAY, HOUR, Instant, format_instant
 from tests.console.console import new_console, sign_in
 from tests.support.helper import TOKEN, SetClock, serve_api, support_database

@@ -7,8 +7,6 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from shared.cloudevents import event_headers
-from shared.codec import encode
 from shared.events import (
     Check,
     CheckOutcome,
@@ -18,7 +16,9 @@ from shared.events import (
     ProbeResults,
     TargetDeclared,
 )
-from shared.ordered_producer import partition_of
+from shared.events.codec import encode
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.ordered_producer import partition_of
 from shared.time import MINUTE, Instant
 
 GARANT = str(Path(sys.executable).with_name("garant"))

@@ -36,11 +36,11 @@ from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.support_hours import SupportHours
 from shared import calendar, events
-from shared.codec import encode, encode_entry, encode_state
 from shared.events import Event, Source
+from shared.events.codec import encode, encode_entry, encode_state
+from shared.kafka.ordered_producer import partition_of
 from shared.money import Amount
-from shared.ordered_producer import partition_of
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 
 TARGETS, SUBSCRIPTIONS, OUTAGES, TICKETS = 1_000, 800, 2_000, 20_000

@@ -16,7 +16,7 @@ def load_command(source: str) -> click.Command:
     """Imports the command at `source` ("module:name"), and sets up logs if it needs them."""
     module, _, name = source.partition(":")
     if not source.startswith(_WITHOUT_LOGS):
-        from shared import logs
+        from shared.runtime import logs
 
         logs.configure()
     command: click.Command = getattr(import_module(module), name)

@@ -10,8 +10,8 @@ import click
 
 from cli.format1.successors.dispatch import run_command_line
 from cli.lazy_group import LazyGroup
-from shared.checkout import link_docs
 from shared.errors import OperatorError
+from shared.runtime.checkout import link_docs
 
 app = LazyGroup(
     {

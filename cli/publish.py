@@ -17,8 +17,6 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
-from shared.cloudevents import event_headers
-from shared.codec import Undecodable, decode_event, encode
 from shared.errors import OperatorError
 from shared.events import (
     ClockAdvanced,
@@ -35,12 +33,14 @@ from shared.events import (
     TargetStateChanged,
     TermsPublished,
 )
-from shared.kafka import send_record, service_broker
-from shared.kafka_permissions import PERMISSION_ERRORS, Access, explain_error
-from shared.ordered_producer import count_partitions, split_by_partition
+from shared.events.codec import Undecodable, decode_event, encode
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.ordered_producer import count_partitions, split_by_partition
+from shared.kafka.permissions import PERMISSION_ERRORS, Access, explain_error
+from shared.kafka.publish import send_record, service_broker
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.terms_drafts.draft_json import DraftInvalid
-from shared.topic_admin import ensure_topics
+from shared.terms.drafts.draft_json import DraftInvalid
 from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable

@@ -10,12 +10,12 @@ import click
 import msgspec
 
 from cli.commands.terms_preview import format_warning
-from shared.api_client import STATUS, RequestRefused
+from shared.contracts.client import STATUS, RequestRefused
 from shared.errors import OperatorError
 from shared.events import TermsPublished, TermsPublishedV2
-from shared.terms_drafts.draft_json import DraftInvalid, Mistake, read_draft
-from shared.terms_drafts.preview import request_body
-from shared.terms_drafts.traps import find_traps
+from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
+from shared.terms.drafts.preview import request_body
+from shared.terms.drafts.traps import find_traps
 
 _TYPES = (TermsPublished.__name__, TermsPublishedV2.__name__)
 

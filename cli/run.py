@@ -15,10 +15,10 @@ from typing import Any
 
 import click
 
-from shared import logs
-from shared.optional_imports import hide_package
+from shared.runtime import logs
+from shared.runtime.optional_imports import hide_package
+from shared.runtime.stop_signal import stop_deadline
 from shared.settings import HomeSettings, KafkaSettings
-from shared.stop_signal import stop_deadline
 from shared.tracing import spans
 
 
@@ -155,9 +155,9 @@ def status_web(port: int | None, workers: int, folder: Path | None) -> None:
 
     This needs neither Kafka nor a database, and may run beside `garant run status` for more visitors.
     """
-    from services.status.page_config import load
     from services.status.public.static_server import serve_only
     from services.status.settings import StatusSettings
+    from services.status.site.config import load
 
     settings = StatusSettings()
     address = settings.public_url or load(settings.config).url

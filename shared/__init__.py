@@ -1,0 +1,5 @@
+"""What several services need."""
+
+from shared.old_paths.finder import install
+
+install()

@@ -21,7 +21,7 @@ from pydantic_settings import BaseSettings, SettingsConfigDict, SettingsError
 
 from shared.calendar import spell_zone
 from shared.errors import OperatorError
-from shared.private_files import DEFAULT_HOME, home_folder
+from shared.security.private_files import DEFAULT_HOME, home_folder
 from shared.topics import Spread, Topic
 
 

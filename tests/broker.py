@@ -17,8 +17,8 @@ from rich.console import Console
 
 from cli.local.local_kafka import fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
-from shared.kafka import wait_for_broker
-from shared.kafka_security import blocking_arguments
+from shared.kafka.security import blocking_arguments
+from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
 from tests.containers import KAFKA_IMAGE, choose_image, kafka_container
 from tests.memory_folder import make_memory_folder

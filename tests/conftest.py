@@ -16,8 +16,8 @@ from rich.console import Console
 from cli.local import ports
 from cli.local.local_kafka import LocalKafka, fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from tests.broker import (
     FEW_PARTITIONS,
     OUR_PREFIXES,

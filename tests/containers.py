@@ -17,7 +17,8 @@ from testcontainers.core.docker_client import DockerClient
 
 from cli.local.local_kafka import BrokerFailed, broker_properties
 from cli.local.ports import HOST, free_port
-from shared.kafka import BrokerUnreachable, wait_for_broker
+from shared.kafka.blocking_reader import BrokerUnreachable
+from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
 from tests.waiting import eventually
 

@@ -8,8 +8,8 @@ from typing import Any, Literal, NamedTuple
 
 from confluent_kafka import Producer
 
-from shared.codec import encode
-from shared.kafka import partition_offsets
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import partition_offsets
 from shared.settings import KafkaSettings
 from shared.topics import Topic, key_of
 from tests.waiting import WITHIN_S, eventually

@@ -5,10 +5,10 @@ from itertools import count
 
 from sqlalchemy import MetaData
 
-from shared.codec import encode
 from shared.database import write_transaction
+from shared.events.codec import encode
 from shared.events.terms import terms_event
-from shared.stored_terms import TermsRecord, read_records, store_records, terms_records_table
+from shared.terms.store import TermsRecord, read_records, store_records, terms_records_table
 
 TABLE = terms_records_table(MetaData())
 _TIMES = count()  # as on a broker, a record that replaces another has a time of its own

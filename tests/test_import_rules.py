@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import pytest
 
-from shared.kafka_permissions import ACCESS
+from shared.kafka.permissions import ACCESS
 from shared.topics import TOPICS
 from tests.source_files import Source, module, read_product, read_source, sources
 
@@ -20,8 +20,14 @@ pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 PROJECTIONS = "services/sla/projections"
 PURE_SHARED = (
-    *("shared/events", "shared/calendar.py", "shared/codec.py", "shared/money.py", "shared/target_lists.py"),
-    *("shared/promise_rules.py", "shared/terms.py", "shared/terms_versions.py"),
+    *(
+        "shared/events",
+        "shared/calendar.py",
+        "shared/events/codec.py",
+        "shared/money.py",
+        "shared/events/target_lists.py",
+    ),
+    *("shared/terms/rules.py", "shared/terms/model.py", "shared/terms/versions.py"),
 )
 """What a projection may use of `shared`, with `shared/time.py`: values and their bytes."""
 IMPURE = {
@@ -56,19 +62,19 @@ def test_projections_import_only_the_standard_library_msgspec_and_each_other(pat
 BILLING_PURE = [
     f"services/billing/{name}.py"
     for name in (
-        "credit_balances",
-        "credit_limits",
-        "invoice_draft",
-        "subscription_state",
-        "vat",
-        "write_offs/amounts",
+        "credits/balances",
+        "credits/limits",
+        "invoices/draft",
+        "subscriptions/state",
+        "customers/vat",
+        "credits/write_offs/amounts",
     )
 ]
 
 
 @pytest.mark.parametrize("path", BILLING_PURE)
 def test_what_billing_computes_needs_no_clock_and_no_database(path: str) -> None:
-    allowed = PURE_MODULES | {"shared.errors", "shared.credit_periods"} | set(map(module, BILLING_PURE))
+    allowed = PURE_MODULES | {"shared.errors", "shared.terms.credit_periods"} | set(map(module, BILLING_PURE))
     for name in imported(path):
         top = name.partition(".")[0]
         if top in ("services", "shared"):
@@ -210,13 +216,13 @@ def find_parsed_fields(source: Source) -> Iterator[str]:
 
 
 RULES = {
-    "figures come from the SLA projection or shared.promise_rules": Rule(
+    "figures come from the SLA projection or shared.terms.rules": Rule(
         find_calculations,
         (
-            *("services/sla/", "shared/promise_rules.py", "shared/terms.py"),
-            "shared/terms_wording/",  # it only converts units
+            *("services/sla/", "shared/terms/rules.py", "shared/terms/model.py"),
+            "shared/terms/wording/",  # it only converts units
             # Warnings about a draft, which judge no customer's month.
-            *("shared/terms_drafts/traps.py", "shared/terms_drafts/example_credits.py"),
+            *("shared/terms/drafts/traps.py", "shared/terms/drafts/example_credits.py"),
         ),
         (
             "allowed = ms * (100 - uptime.target_percent) / 100",
@@ -231,15 +237,15 @@ RULES = {
             if (node.args or node.keywords)
             and re.search(r"\.Terms(Versions?|Rejected)$", source.full_name(node.func) or "")
         ),
-        ("services/sla/", "shared/terms_versions.py"),
-        ("from shared.terms_versions import TermsVersion\nTermsVersion('1', day, terms, 1)",),
+        ("services/sla/", "shared/terms/versions.py"),
+        ("from shared.terms.versions import TermsVersion\nTermsVersion('1', day, terms, 1)",),
     ),
     "records are fetched by TopicReader": Rule(
         uses(r"\.(getmany|getone|get_one)", r"(aio)?kafka\.protocol\.fetch"),
-        ("shared/topic_reader.py",),
+        ("shared/kafka/topic_reader.py",),
         ("await consumer.getmany()", "await subscriber.get_one()"),
     ),
-    "consumers are opened by shared.topic_reader, or only to look up offsets": Rule(
+    "consumers are opened by shared.kafka.topic_reader, or only to look up offsets": Rule(
         lambda source: (
             ast.unparse(node.func)
             for node in source.nodes(ast.Call)
@@ -247,10 +253,10 @@ RULES = {
             or getattr(node.func, "attr", "") == "subscriber"
         ),
         (
-            "shared/topic_reader.py",
+            "shared/kafka/topic_reader.py",
             "shared/kafka/subscribe.py",
-            "shared/read_topic.py",
-            "shared/open_transactions.py",
+            "shared/kafka/blocking_reader.py",
+            "shared/kafka/open_transactions.py",
         ),
         (
             "from aiokafka import AIOKafkaConsumer as C\nC()",
@@ -269,7 +275,7 @@ RULES = {
     ),
     "consumers and their records are typed": Rule(
         find_untyped_readers,
-        ("shared/codec.py", "shared/topics.py"),  # their records are events of any type
+        ("shared/events/codec.py", "shared/topics.py"),  # their records are events of any type
         ("def f(consumer: Any): pass", "def f(records: list[Any]): pass"),
     ),
     "tables, YAML, dates and numbers are read by shared.user_input": Rule(
@@ -318,17 +324,17 @@ RULES = {
         uses(
             r"services\.(?!status\.public\b)\w+",
             "aiokafka|kafka|faststream|sqlalchemy",
-            r"shared\.(kafka\w*|database|api_client|support_client|tokens|http|service_runner)",
+            r"shared\.(kafka\w*|database|contracts|security\.tokens|web\.api|runtime\.service_runner)",
         ),
         (),
-        ("from services.status.terms_api import terms_routes", "from shared.kafka import send_record"),
+        ("from services.status.terms.api import terms_routes", "from shared.kafka import send_record"),
         within="services/status/public/",
     ),
     "the portal has no staff routes and no producer": Rule(
         uses(
-            r"services\.console\.(app|staff_request|screen|menu)",
+            r"services\.console\.(app|staff)",
             r".*\.(SCREEN|service_broker|send_record|\w*KafkaProducer)",
-            r"shared\.(ordered_producer|event_outbox|database)",
+            r"shared\.(kafka\.ordered_producer|database)",
         ),
         (),
         ("from services.console.screens.terms import SCREEN", "from shared.kafka import service_broker"),

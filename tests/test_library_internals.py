@@ -55,7 +55,7 @@ USES = {
         "53c72b7e2401",
         "tests/sla/test_consumer_group.py",
     ),
-    "shared/consumer_stop.py": Use(
+    "shared/kafka/consumer_stop.py": Use(
         "Fetcher _client _pending_tasks close start stop",
         (
             "aiokafka.consumer.fetcher",
@@ -64,26 +64,26 @@ USES = {
             "aiokafka.admin.client",
         ),
         "3e14b4af7731",
-        "tests/shared/test_cancellation.py",
+        "tests/shared/kafka/test_cancellation.py",
     ),
-    "shared/header_names.py": Use(
+    "shared/kafka/header_names.py": Use(
         "DefaultRecordBatch MemoryRecords _DefaultRecordBatchPy _MemoryRecordsPy _maybe_uncompress "
         "_next_slice fetcher",
         ("aiokafka.consumer.fetcher", "aiokafka.record.memory_records", "aiokafka.record.default_records"),
         "7c65f953a030",
-        "tests/shared/test_topic_reader.py",
+        "tests/shared/kafka/test_topic_reader.py",
     ),
-    "shared/health.py": Use(
-        "uvicorn.Server", ("uvicorn.server",), "c1be9d133467", "tests/shared/test_http_limits.py"
+    "shared/runtime/health.py": Use(
+        "uvicorn.Server", ("uvicorn.server",), "c1be9d133467", "tests/shared/web/test_http_limits.py"
     ),
-    "shared/http_limits.py": Use(
+    "shared/web/limits.py": Use(
         "HttpToolsProtocol",
         ("uvicorn.protocols.http.httptools_impl",),
         "1d4e1c579df4",
-        "tests/shared/test_http_limits.py",
+        "tests/shared/web/test_http_limits.py",
     ),
     "shared/kafka/publish.py": Use(
-        "stop", ("faststream.kafka.broker.broker",), "ebd25ac0585c", "tests/shared/test_cancellation.py"
+        "stop", ("faststream.kafka.broker.broker",), "ebd25ac0585c", "tests/shared/kafka/test_cancellation.py"
     ),
     "shared/kafka/subscribe.py": Use(
         "get_log_context get_msg",
@@ -91,36 +91,36 @@ USES = {
         "b45861954715",
         "tests/billing/test_service.py",
     ),
-    "shared/kafka_oauth.py": Use(
+    "shared/kafka/oauth.py": Use(
         "OAuthAuthenticator _build_oauth_client_request conn",
         ("aiokafka.conn",),
         "b841c4f64a97",
         "tests/platform/test_kafka_oauth.py",
     ),
-    "shared/kafka_security.py": Use(
-        "create_conn", ("aiokafka.conn:create_conn",), "673276cbddb4", "tests/shared/test_kafka.py"
+    "shared/kafka/security.py": Use(
+        "create_conn", ("aiokafka.conn:create_conn",), "673276cbddb4", "tests/shared/kafka/test_kafka.py"
     ),
-    "shared/ordered_producer.py": Use(
+    "shared/kafka/ordered_producer.py": Use(
         "_producer",
         ("faststream.kafka.publisher.producer", "faststream.kafka.publisher.state"),
         "c04714e926e4",
-        "tests/shared/test_ordered_producer.py",
+        "tests/shared/kafka/test_ordered_producer.py",
     ),
-    "shared/read_topic.py": Use(
+    "shared/kafka/blocking_reader.py": Use(
         "Future OffsetRequest _client _fetcher _handle_offset_response _send_offset_request",
         ("kafka:KafkaConsumer", "kafka.consumer.fetcher", "kafka.protocol.offset", "kafka.future"),
         "ec7045f26029",
-        "tests/shared/test_topic_reader.py",
+        "tests/shared/kafka/test_topic_reader.py",
     ),
-    "shared/record_runs.py": Use(
+    "services/sla/fetching/record_runs.py": Use(
         "DefaultRecordBatch MemoryRecords _MemoryRecordsPy _aborted_producers _consume_aborted_up_to "
         "_contains_abort_marker _next_slice _partition_records _read _records _records_iterator _tp "
         "fetcher",
         ("aiokafka.consumer.fetcher", "aiokafka.record.memory_records", "aiokafka.record.default_records"),
         "7c65f953a030",
-        "tests/shared/test_record_runs.py",
+        "tests/sla/test_record_runs.py",
     ),
-    "shared/topic_reader.py": Use(
+    "shared/kafka/topic_reader.py": Use(
         "_client _create_fetch_waiter _fetch_max_wait_ms _records _subscription",
         (
             "aiokafka:AIOKafkaConsumer",
@@ -129,7 +129,7 @@ USES = {
             "aiokafka.client",
         ),
         "53c2c05a252d",
-        "tests/shared/test_topic_reader.py",
+        "tests/shared/kafka/test_topic_reader.py",
     ),
 }
 STANDARD_LIBRARY = {"services/probe/web/tls.py": {"_sslobj"}}

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from typing import Literal
 
-from services.billing import restore_database as billing
+from services.billing.restore import database as billing
 from services.support import restore_database as support
-from shared.outbox_restore import NotAligned as NotAligned
+from shared.database.outbox_restore import NotAligned as NotAligned
 from shared.settings import HomeSettings, KafkaSettings
 
 Service = Literal["billing", "support"]

@@ -14,8 +14,8 @@ from contextlib import AsyncExitStack
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.errors import KafkaTimeoutError
 
-from shared.kafka import open_consumer
-from shared.kafka_security import aiokafka_arguments
+from shared.kafka.security import aiokafka_arguments
+from shared.kafka.topic_reader import open_consumer
 from shared.settings import KafkaSettings
 
 _MARKER_TIMEOUT_S = 60.0

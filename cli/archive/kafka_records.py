@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from cli.archive.record_files import ArchivedRecord
-from shared.kafka import read_ranges
+from shared.kafka.blocking_reader import read_ranges
 from shared.settings import KafkaSettings
 from shared.topics import Topic
 

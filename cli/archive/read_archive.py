@@ -11,7 +11,7 @@ from cli.archive.manifest import ArchivedFile, ArchivedPartition, Manifest, read
 from cli.archive.record_files import ArchivedRecord, extend_digest, read_records
 from cli.archive.storage import ArchiveDamaged, Storage
 from services.sla.audit.journal import JournalMissing
-from shared.kafka import Record
+from shared.kafka.blocking_reader import Record
 from shared.topics import JOURNAL, PROBE_RESULTS, Topic
 
 

@@ -16,8 +16,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from msgspec import Struct, structs
 
-from shared.codec import Undecodable, decode_probe_event, encode
 from shared.events import CheckOutcome, ProbeResult, ProbeResults, TargetDeclared
+from shared.events.codec import Undecodable, decode_probe_event, encode
 from shared.time import Instant
 
 ROW_GROUP_BYTES = 32 * 1024 * 1024

@@ -30,11 +30,11 @@ from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
 from cli.archive.storage import Storage
 from cli.archive.write_archive import HISTORY, Report
 from shared.errors import OperatorError
-from shared.kafka import partition_offsets
-from shared.kafka_permissions import permission_missing
-from shared.kafka_security import aiokafka_arguments
+from shared.kafka.blocking_reader import partition_offsets
+from shared.kafka.permissions import permission_missing
+from shared.kafka.security import aiokafka_arguments
+from shared.kafka.topic_admin import change_topic_settings, describe_topic_settings, ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import change_topic_settings, describe_topic_settings, ensure_topics
 from shared.topics import MAX_RECORD_BYTES, TOPICS, Topic
 
 _MAX_FILLERS_PER_BATCH = 100_000

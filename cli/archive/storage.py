@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from pyarrow import fs
 
 from shared.errors import OperatorError
-from shared.private_files import write_atomically
+from shared.security.private_files import write_atomically
 
 _SCHEME = "s3://"
 _CONNECT_TIMEOUT_S, _REQUEST_TIMEOUT_S, _MAX_ATTEMPTS = 5.0, 60.0, 4

@@ -32,8 +32,8 @@ from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
 from cli.archive.repair_archive import FileRepair, adopt_files, list_record_files, read_unchecked
 from cli.archive.storage import ArchiveDamaged, Storage
 from shared.errors import OperatorError
-from shared.kafka import RecordsMissing, open_reader, partition_offsets
-from shared.read_topic import OffsetLookup
+from shared.kafka.blocking_reader import OffsetLookup, open_reader, partition_offsets
+from shared.kafka.topic_reader import RecordsMissing
 from shared.settings import KafkaSettings
 from shared.time import format_instant
 from shared.topics import (

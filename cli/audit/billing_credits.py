@@ -13,14 +13,14 @@ from sqlalchemy import Engine, select
 
 from cli.audit.findings import Difference, Findings, counted, differing_fields
 from cli.audit.topic_source import TopicSource
-from services.billing.credit_balances import PRICE, CreditBalance, LedgerEntry, compute_balances
-from services.billing.credit_ledger import read_entries
+from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.ledger import read_entries
 from services.billing.tables import CREDIT_OUTBOX, credit_events, credit_outbox, ledger_entries
-from shared.cloudevents import ORIGIN, parse_origin
-from shared.codec import Undecodable, decode_billing_event
 from shared.database import read_transaction
 from shared.events import BillingEvent, CreditApproved, CreditSettled
-from shared.kafka import Record
+from shared.events.codec import Undecodable, decode_billing_event
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN, parse_origin
 from shared.money import format_amount
 from shared.topics import BILLING_CREDITS
 

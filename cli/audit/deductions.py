@@ -15,8 +15,9 @@ from msgspec import Struct
 from sqlalchemy import Engine, Row
 
 from cli.audit.verification import Difference
-from services.billing.connectors import ANSWERING, InvoicedBy, open_connector
-from services.billing.connectors.connector import (
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.transfers.connectors import ANSWERING, InvoicedBy, open_connector
+from services.billing.transfers.connectors.connector import (
     Connector,
     CreditLine,
     CreditWaits,
@@ -25,8 +26,7 @@ from services.billing.connectors.connector import (
     PlacedCredit,
     RationsReads,
 )
-from services.billing.credit_transfers import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
-from services.billing.subscriptions import read_subscriptions
+from services.billing.transfers.jobs import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
 from shared.database import read_transaction
 from shared.errors import OperatorError
 from shared.money import Amount, format_amount

@@ -10,8 +10,8 @@ from cli.audit.credit_totals import describe_credits
 from cli.audit.open_journal import open_journal
 from cli.format1.locations import readable_archive
 from services.sla.audit.evidence.replay_file import make_evidence
-from shared import logs
-from shared.codec import encode
+from shared.events.codec import encode
+from shared.runtime import logs
 from shared.time import format_instant
 
 

@@ -17,7 +17,7 @@ from cli.local.find_broker import connect_kafka, report_waiting
 from services.sla.audit.credit_proof import prove_credit
 from services.sla.audit.explanation import Explanation
 from services.sla.audit.probe_evidence import ConfirmedChange, ReadArchive, find_evidence
-from shared.codec import encode
+from shared.events.codec import encode
 
 _WIDTH = 100
 """The width of the text, also when it is written to a file."""

@@ -16,9 +16,9 @@ from services.sla.audit.explanation import Explanation, TargetPeriod
 from services.sla.audit.format_values import format_duration, format_fraction, format_local_time
 from services.sla.audit.probe_evidence import ConfirmedChange
 from services.sla.projections.subscriptions import MonthFigures
-from shared.credit_periods import is_quarter
 from shared.money import format_amount
-from shared.promise_rules import excluded_is_up
+from shared.terms.credit_periods import is_quarter
+from shared.terms.rules import excluded_is_up
 from shared.time import format_instant
 
 _MAX_PERIODS = 40

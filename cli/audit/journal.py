@@ -15,9 +15,9 @@ from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.journal_repair import AddedEntry, apply_repair, plan_repair
 from services.sla.journal_writer import now_ms
 from services.sla.projections.sla_projection import JournalCorrupted
-from shared.codec import encode
 from shared.errors import OperatorError
-from shared.kafka_permissions import PERMISSION_ERRORS, explain_error
+from shared.events.codec import encode
+from shared.kafka.permissions import PERMISSION_ERRORS, explain_error
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 

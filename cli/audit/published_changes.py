@@ -10,10 +10,10 @@ from msgspec import Struct
 
 from cli.audit.findings import Difference
 from services.sla.projections.uptime_projection import UptimeEvent
-from shared.cloudevents import ORIGIN, Origin, parse_origin
-from shared.codec import Undecodable, decode_event
 from shared.events import DowntimeCorrected, Event, TargetObserved, TargetsObserved, TargetStateChanged
-from shared.kafka import Record
+from shared.events.codec import Undecodable, decode_event
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN, Origin, parse_origin
 from shared.time import format_instant, plausible_instant
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
 

@@ -30,13 +30,13 @@ from cli.format1.locations import readable_archive
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
-from shared.codec import Undecodable, decode_probe_event, encode, encode_entry, line_as_entry
 from shared.events import DecodedEntry, ProbeEvent
+from shared.events.codec import Undecodable, decode_probe_event, encode, encode_entry, line_as_entry
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
-    from shared.kafka import Record
+    from shared.kafka.blocking_reader import Record
 
 _PROBE_TYPE = re.compile(rb'"(TargetDeclared|ProbeResults?)"')
 _PROBE_EVENTS = frozenset(get_args(ProbeEvent))
@@ -218,7 +218,7 @@ class FileJournal(Struct, frozen=True):
 
     def read_partition(self, partition: int, start: int = 0) -> Iterator[Record]:
         """Yields the entries from offset `start` on. Raises InvalidLine."""
-        from shared.kafka import Record
+        from shared.kafka.blocking_reader import Record
 
         with self.file.open("rb", _BUFFER_BYTES) as lines:
             for offset, entry in islice(enumerate(journal_entries(_read_lines(lines))), start, None):
@@ -239,7 +239,7 @@ def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | N
     from cli.audit.open_journal import open_journal
     from services.sla.audit.journal import KafkaJournal
     from services.sla.audit.partition_replay import new_history, replay_partitions
-    from shared import logs
+    from shared.runtime import logs
 
     logs.configure()
     journal = open_journal(archive)

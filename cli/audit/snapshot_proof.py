@@ -14,11 +14,10 @@ from services.sla.audit.journal import KafkaJournal
 from services.sla.projections.history import EMPTY_DIGEST, History, extend_digest
 from services.sla.sla_snapshots import restore_history
 from services.sla.state_store import StateUnusable, read_manifest
-from shared.codec import decode_emitted_event
 from shared.errors import OperatorError
 from shared.events import JournalPosition
-from shared.kafka import offsets_since, open_reader, read_topic
-from shared.read_topic import OffsetLookup
+from shared.events.codec import decode_emitted_event
+from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader, read_topic
 from shared.settings import KafkaSettings
 from shared.time import DAY, HOUR
 from shared.topics import CREDITS, DEADLINES, MONTHS, NOTICES, QUOTA, REJECTED, SLA_STATE, Topic

@@ -31,10 +31,10 @@ from services.sla.audit.worker_processes import run_tasks
 from services.sla.projections.quorum import QuorumPolicy
 from services.sla.projections.state_codec import STATE_VERSION, decode_states
 from services.sla.projections.uptime_projection import UptimeEvent
-from shared.codec import Undecodable, decode_probe_event, encode
 from shared.events import ProbeResults, TargetDeclared, TargetsObserved, TargetStateChanged
-from shared.kafka import Record
-from shared.kafka_permissions import PermissionMissing
+from shared.events.codec import Undecodable, decode_probe_event, encode
+from shared.kafka.blocking_reader import Record
+from shared.kafka.permissions import PermissionMissing
 from shared.time import DAY, format_instant, plausible_instant
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
 

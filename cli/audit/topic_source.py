@@ -8,7 +8,14 @@ from typing import NamedTuple, Protocol
 
 from services.sla.audit.journal import Journal, KafkaJournal
 from services.sla.state_store import StateUnusable, read_state
-from shared.kafka import Record, offsets_since, open_reader, partition_offsets, read_partition, read_topic
+from shared.kafka.blocking_reader import (
+    Record,
+    offsets_since,
+    open_reader,
+    partition_offsets,
+    read_partition,
+    read_topic,
+)
 from shared.settings import KafkaSettings
 from shared.topics import Topic
 

@@ -33,10 +33,10 @@ from services.sla.audit.journal import Journal
 from services.sla.audit.partition_replay import new_history, replay_partitions
 from services.sla.checkpoints.check import CheckedCheckpoints
 from services.sla.projections.history import History
-from shared.codec import Undecodable, decode_emitted_event, encode
-from shared.consumer_offsets import partition_name, read_offsets
 from shared.database import read_transaction
+from shared.database.consumer_offsets import partition_name, read_offsets
 from shared.events import CreditGranted, EmittedEvent, JournalPosition
+from shared.events.codec import Undecodable, decode_emitted_event, encode
 from shared.money import Amount
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, TOPIC_OF, Topic

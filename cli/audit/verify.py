@@ -17,9 +17,9 @@ from cli.commands.options import processes_option
 from cli.commands.typed_values import TypedValue
 from cli.format1.locations import readable_archive
 from services.sla.projections.sla_projection import JournalCorrupted
-from shared.checkout import link_docs
-from shared.codec import encode
 from shared.errors import OperatorError
+from shared.events.codec import encode
+from shared.runtime.checkout import link_docs
 from shared.user_input.durations import read_seconds
 
 _LATEST_STATED = 20

@@ -23,8 +23,8 @@ from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE
 from services.sla.journal_routing import INPUT_TOPICS
 from shared.database import DatabaseUnusable, open_read_only
-from shared.kafka_permissions import PermissionMissing
-from shared.open_transactions import find_open_transactions
+from shared.kafka.open_transactions import find_open_transactions
+from shared.kafka.permissions import PermissionMissing
 from shared.settings import HomeSettings
 from shared.time import DAY
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, Topic

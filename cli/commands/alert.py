@@ -9,7 +9,7 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_fields, print_json, print_rows
-from shared.api_client import STATUS, quote_path
+from shared.contracts.client import STATUS, quote_path
 from shared.errors import OperatorError
 
 app = click.Group(help="See the alerts that staff were sent, and send a test.")

@@ -11,9 +11,9 @@ import click
 from cli.commands.options import json_option
 from cli.commands.output import one_line, print_json, print_rows
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
-from shared.api_client import STATUS, RequestRefused, quote_path
+from shared.contracts.client import STATUS, RequestRefused, quote_path
 from shared.errors import OperatorError
-from shared.format_duration import format_downtime
+from shared.locales.durations import format_downtime
 
 Row = dict[str, Any]
 

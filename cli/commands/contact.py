@@ -9,7 +9,7 @@ import click
 from cli.commands.options import LANGUAGES, account_option, json_option
 from cli.commands.output import print_rows
 from cli.commands.typed_values import ADDRESSES, SENDER
-from shared.api_client import SUPPORT, quote_path
+from shared.contracts.client import SUPPORT, quote_path
 
 app = click.Group(help="Manage the contacts who write to support and receive notifications.")
 

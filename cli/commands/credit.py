@@ -11,7 +11,7 @@ from cli.commands.invoice import print_invoices
 from cli.commands.options import account_option, author_option, json_option, required_key_option
 from cli.commands.output import print_json, print_rows
 from cli.commands.typed_values import AMOUNT, DATE
-from shared.api_client import BILLING, quote_path
+from shared.contracts.client import BILLING, quote_path
 from shared.errors import OperatorError
 from shared.money import format_amount, parse_amount
 

@@ -9,8 +9,8 @@ import click
 from cli.commands.options import LANGUAGES, author_option, json_option
 from cli.commands.output import print_fields, print_json, print_rows
 from cli.commands.typed_values import ADDRESS, COUNTRY
-from services.billing.statements.printable import PRINTED_AS
-from shared.api_client import BILLING, SUPPORT, quote_path
+from services.billing.invoices.documents.printable import PRINTED_AS
+from shared.contracts.client import BILLING, SUPPORT, quote_path
 
 app = click.Group(help="Manage the billing details of your customers.")
 

@@ -11,7 +11,7 @@ import click
 
 from cli.local.run_state import read_run
 from shared.errors import OperatorError
-from shared.private_files import home_folder
+from shared.security.private_files import home_folder
 
 _STOP_S = 90.0
 """Most services stop at once, but each may take 20 seconds."""

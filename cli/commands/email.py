@@ -9,7 +9,7 @@ import click
 from cli.commands.options import SEVERITIES, json_option
 from cli.commands.output import one_line, print_rows, print_text_record
 from cli.commands.typed_values import DATE, INSTANT, SENDER
-from shared.api_client import SUPPORT
+from shared.contracts.client import SUPPORT
 
 app = click.Group(help="View received emails; review the quarantine.")
 

@@ -15,7 +15,7 @@ from cli.commands.page_texts import (
     texts_by_language,
     title_option,
 )
-from shared.api_client import STATUS, quote_path
+from shared.contracts.client import STATUS, quote_path
 
 app = click.Group(help="Open, update and resolve incidents on the status page.")
 

@@ -12,8 +12,8 @@ from cli.commands.options import LANGUAGES, account_option, author_option, json_
 from cli.commands.output import print_json, print_rows
 from cli.commands.seller import fetch_seller
 from cli.commands.typed_values import AMOUNT, DATE
-from shared.api_client import BILLING, quote_path
-from shared.locale import Language
+from shared.contracts.client import BILLING, quote_path
+from shared.locales.locale import Language
 
 app = click.Group(help="View, issue and void invoices.")
 
@@ -65,9 +65,9 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
 
     With a file about the seller, no service is needed.
     """
-    from services.billing.invoice_document import sample_invoice  # only this command needs it
-    from services.billing.invoice_pdf import render_pdf
-    from services.billing.parties import Seller, read_seller
+    from services.billing.customers.parties import Seller, read_seller
+    from services.billing.invoices.documents.document import sample_invoice  # only this command needs it
+    from services.billing.invoices.documents.pdf import render_pdf
 
     settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller()["seller"])
     currency = currency or ("CHF" if "CHF" in settings.accounts else next(iter(settings.accounts)))
@@ -160,7 +160,7 @@ def _decide_waiting(decision: str, subscription: str | None, every: bool, author
 def _today() -> date:
     """Today in the time zone of the terms; without any, on this machine."""
     from shared.calendar import zone
-    from shared.terms_zone import ask_zone
+    from shared.terms.zone import ask_zone
 
     return datetime.now(zone(name) if (name := ask_zone()) else None).date()
 

@@ -17,7 +17,7 @@ from cli.commands.page_texts import (
     title_option,
     until_option,
 )
-from shared.api_client import STATUS, quote_path
+from shared.contracts.client import STATUS, quote_path
 
 app = click.Group(help="Schedule, change and cancel maintenance on the status page.")
 

@@ -6,7 +6,7 @@ import click
 
 from cli.commands.options import account_option, json_option
 from cli.commands.output import print_rows, print_text_record
-from shared.api_client import SUPPORT, quote_path
+from shared.contracts.client import SUPPORT, quote_path
 
 app = click.Group(help="View and resend sent emails.")
 

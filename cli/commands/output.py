@@ -5,19 +5,26 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, TypeVar
 
 import click
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+T = TypeVar("T")
+
+
+def print_table(rows: Iterable[T], as_json: bool = False, /, **columns: Callable[[T], object]) -> None:
+    """Prints a service's answers as a table with these columns, or whole as JSON."""
+    print_rows(rows, columns, as_json, **columns)
+
 
 def print_rows(
-    rows: Iterable[dict[str, Any]],
+    rows: Iterable[Any],
     columns: Iterable[str],
     as_json: bool = False,
-    **computed: Callable[[dict[str, Any]], object],
+    **computed: Callable[[Any], object],
 ) -> None:
     """Prints the `columns` of rows as a table, or whole rows as JSON. `computed` are columns that the service
     does not have, or not in a readable form.

@@ -8,7 +8,7 @@ import click
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import print_rows
-from shared.api_client import SUPPORT
+from shared.contracts.client import SUPPORT
 
 app = click.Group(help="View and resolve rejected or unreadable events.")
 

@@ -10,11 +10,11 @@ import click
 from cli.commands.options import json_option
 from cli.commands.output import print_json, print_rows
 from cli.commands.typed_values import MONTH
-from shared.api_client import BILLING, STATUS, RequestRefused
+from shared.contracts.client import BILLING, STATUS, RequestRefused
 from shared.errors import OperatorError
 from shared.figures.report_csv import CSV_FORMATS, SEVERITIES, write_report_csv
-from shared.format_duration import format_minutes
-from shared.tokens import TokenMissing
+from shared.locales.durations import format_minutes
+from shared.security.tokens import TokenMissing
 
 Row = dict[str, Any]
 

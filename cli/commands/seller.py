@@ -9,7 +9,7 @@ import click
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import print_fields, print_json
-from shared.api_client import BILLING
+from shared.contracts.client import BILLING
 
 app = click.Group(help="Set and see who sends the invoices.")
 
@@ -98,7 +98,7 @@ def fetch_seller() -> dict[str, Any]:
 
 
 def _read_file(file: Path) -> dict[str, Any]:
-    from services.billing.parties import read_seller
+    from services.billing.customers.parties import read_seller
 
     return read_seller(file).model_dump(mode="json")
 

@@ -10,7 +10,7 @@ import click
 from cli.commands.options import LANGUAGES, json_option
 from cli.commands.output import print_json
 from cli.commands.typed_values import MONTH
-from shared.api_client import BILLING, quote_path
+from shared.contracts.client import BILLING, quote_path
 
 
 @click.command()

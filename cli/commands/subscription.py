@@ -11,8 +11,8 @@ from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_op
 from cli.commands.output import is_interactive, print_json, print_rows
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from cli.commands.typed_values import AMOUNT, CURRENCY, DATE
-from shared.api_client import BILLING, STATUS, SUPPORT, RequestRefused, quote_path
-from shared.plan_names import fetch_plans, promises_uptime
+from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused, quote_path
+from shared.terms.plan_names import fetch_plans, promises_uptime
 
 app = click.Group(help="Start, change and end subscriptions.")
 
@@ -219,7 +219,7 @@ def change_subscription(
 def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None:
     """Warns of values that are valid but probably not meant. A check that fails must not fail the command,
     which has done its work by now."""
-    from shared.terms_drafts.quota_currency import QUOTA_WARNING, fetch_quota_mismatch
+    from shared.terms.drafts.quota_currency import QUOTA_WARNING, fetch_quota_mismatch
 
     warn_of_unmonitored(entered["targets"] or (), UNMONITORED_EFFECT)
     if priced := {name: entered[name] for name in ("price", "plan") if entered.get(name) is not None}:
@@ -233,7 +233,7 @@ def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None
 
 def _print_credits(event: dict[str, Any]) -> None:
     from cli.outages import credit_report  # these load the projections
-    from shared.codec import decode_event, encode
+    from shared.events.codec import decode_event, encode
 
     preview = credit_report.try_preview([decode_event(encode(event))])
     if preview is None:

@@ -25,7 +25,7 @@ from cli.commands.target_options import (
 )
 from cli.commands.target_safeguards import confirm_removal, read_host_and_checks, warn_of_unmonitored
 from cli.outages.options import dry_run_option, yes_option
-from shared.api_client import STATUS, quote_path
+from shared.contracts.client import STATUS, quote_path
 from shared.errors import OperatorError
 from shared.time import MINUTE, parse_instant
 
@@ -204,8 +204,8 @@ def check_targets(config: Path, location: str | None) -> None:
     from services.probe.check_runner import check_once
     from services.probe.config import load
     from services.probe.icmp import PingNotPermitted, open_socket
-    from shared import logs
-    from shared.yaml_files import ConfigurationInvalid
+    from shared.runtime import logs
+    from shared.user_input.yaml_text import ConfigurationInvalid
 
     logs.configure()
     try:
@@ -292,7 +292,7 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
 
 def _publish(type: str, **fields: Any) -> None:
     from cli.publish import publish_lines  # Kafka's client takes a second to import
-    from shared import logs
+    from shared.runtime import logs
 
     logs.configure()
     publish_lines([json.dumps({"type": type, **fields}).encode()])

@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 import click
 
 from cli.commands.typed_values import SECONDS, TypedValue
-from shared.check_options import COMMON_OPTIONS, read_certificates, split_header
 from shared.errors import OperatorError
+from shared.targets.check_options import COMMON_OPTIONS, read_certificates, split_header
 from shared.time import SECOND
 
 Command = TypeVar("Command", bound=Callable[..., Any])
@@ -101,7 +101,7 @@ def probing_options(command: Command) -> Command:
 
 def name_check(typed: str) -> str:
     """The name under which the service knows a check."""
-    from shared.probe_checks import parse_check
+    from shared.targets.checks import parse_check
 
     try:
         return parse_check(typed).name

@@ -10,9 +10,9 @@ import click
 from click.core import ParameterSource
 
 from cli.commands.output import is_interactive, one_line, print_rows
-from shared.api_client import BILLING, STATUS, RequestRefused
+from shared.contracts.client import BILLING, STATUS, RequestRefused
 from shared.errors import OperatorError
-from shared.tokens import TokenMissing
+from shared.security.tokens import TokenMissing
 from shared.user_input.errors import UnreadableValue
 
 _NAMED_MOST = 1_000
@@ -28,7 +28,7 @@ UNMONITORED_EFFECT = (
 def read_host_and_checks(typed: str, checks: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     """The host in a host or URL, and what to check. A URL is probed as it is, in place of the default of
     --check and beside those that were given."""
-    from shared.target_address import check_of_address, read_target_address
+    from shared.targets.address import check_of_address, read_target_address
 
     try:
         address = read_target_address(typed)

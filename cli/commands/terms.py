@@ -11,12 +11,12 @@ import click
 
 from cli.commands.options import json_option
 from cli.commands.output import is_interactive, print_fields, print_json, print_rows
-from shared.api_client import BILLING, STATUS, SUPPORT, RequestRefused
+from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
 from shared.errors import OperatorError
 
 if TYPE_CHECKING:
     from shared.events import TermsPublished
-    from shared.terms import Terms
+    from shared.terms.model import Terms
     from shared.user_input.holiday_lines import Holiday
 
 Value = TypeVar("Value")
@@ -65,10 +65,10 @@ def print_template(
     false`, so that no customer is emailed about terms that they already have.
     """
     from shared.calendar import add_months, month_of
-    from shared.terms import BUILT_IN
-    from shared.terms_drafts.shapes import SHAPES, shape_terms, with_holidays
-    from shared.terms_drafts.zones import read_zone
-    from shared.terms_zone import ask_zone
+    from shared.terms.drafts.shapes import SHAPES, shape_terms, with_holidays
+    from shared.terms.drafts.zones import read_zone
+    from shared.terms.model import BUILT_IN
+    from shared.terms.zone import ask_zone
     from shared.user_input.holiday_lines import date_and_hours
     from shared.user_input.terms_values import read_day
     from shared.user_input.words import read_choice
@@ -99,7 +99,7 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
     import msgspec
 
     from shared.events import terms_event
-    from shared.terms import Terms
+    from shared.terms.model import Terms
     from shared.user_input.terms_values import read_day
 
     first_day = _read_option("--effective-on", read_day, effective_on) if effective_on else None
@@ -126,7 +126,7 @@ def print_holidays(region: str, years: str | None) -> None:
 
     REGION is like CH-ZH, Zürich, DE-BY or France. A half day has the hours from 08:00 until it begins.
     """
-    from shared.terms import BUILT_IN
+    from shared.terms.model import BUILT_IN
     from shared.user_input.holiday_lines import format_holiday
 
     for holiday, name in _list_holidays(region, years, _today(BUILT_IN.zone), "REGION"):
@@ -143,7 +143,7 @@ def _dated_draft(terms: Terms, first_day: date) -> TermsPublished:
 
 
 def _print_draft(draft: TermsPublished, as_yaml: bool, holiday_names: dict[date, str]) -> None:
-    from shared.terms_drafts.template import file_fields, format_yaml
+    from shared.terms.drafts.template import file_fields, format_yaml
 
     if as_yaml:
         click.echo(format_yaml(draft, holiday_names))
@@ -155,8 +155,8 @@ def _list_holidays(
     typed: str, typed_years: str | None, first_day: date, option: str = "--holidays"
 ) -> list[tuple[Holiday, str]]:
     """Also says, on standard error, which region and years it has understood."""
-    from shared.terms import BUILT_IN, BUILT_IN_SUPPORT
-    from shared.terms_drafts import public_holidays
+    from shared.terms.drafts import public_holidays
+    from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT
 
     region = _read_option(option, public_holidays.read_region, typed)
     years = public_holidays.default_years(first_day, _today(BUILT_IN.zone))
@@ -204,8 +204,8 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
     from msgspec.structs import replace
 
     from cli.commands.terms_preview import format_preview
-    from shared.terms_drafts.preview import check_terms, preview_terms, request_body
-    from shared.terms_drafts.terms_file import read_terms_document
+    from shared.terms.drafts.preview import check_terms, preview_terms, request_body
+    from shared.terms.drafts.terms_file import read_terms_document
 
     try:
         draft, document = read_terms_document(file)
@@ -266,6 +266,6 @@ def _describe_verdict(terms: dict[str, Any]) -> str:
 def read_terms(file: Path, **defaults: object) -> TermsPublished:
     """Reads a file like that of `garant terms template`, in JSON or YAML. `defaults` are for fields that it
     leaves out. Raises ConfigurationInvalid, which names the line of each mistake."""
-    from shared.terms_drafts.terms_file import read_terms_file
+    from shared.terms.drafts.terms_file import read_terms_file
 
     return read_terms_file(file, **defaults)

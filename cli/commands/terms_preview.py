@@ -10,9 +10,9 @@ from msgspec import UNSET
 
 from cli.commands.output import one_line
 from shared.events import TermsPublished, TermsPublishedV2
-from shared.terms import Claim, Exact, Interval, MaintenanceLimit, PerDay, StartedDay, Tier, Tiers
-from shared.terms_drafts.findings import Finding
-from shared.terms_drafts.preview import Preview, Row
+from shared.terms.drafts.findings import Finding
+from shared.terms.drafts.preview import Preview, Row
+from shared.terms.model import Claim, Exact, Interval, MaintenanceLimit, PerDay, StartedDay, Tier, Tiers
 from shared.user_input.terms_values import format_decimal, format_hours
 from shared.user_input.yaml_document import Document, find_line, format_path
 

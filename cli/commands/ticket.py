@@ -18,7 +18,7 @@ from cli.commands.options import SEVERITIES, account_option, at_option, json_opt
 from cli.commands.output import one_line, print_json, print_rows, print_text
 from cli.commands.typed_values import ADDRESSES, INSTANT, MINUTES
 from cli.commands.worklist import format_sla_status, format_worklist
-from shared.api_client import SUPPORT, RequestRefused, quote_path
+from shared.contracts.client import SUPPORT, RequestRefused, quote_path
 
 app = click.Group(help="View, reply to, classify and close tickets; log time.")
 

@@ -65,7 +65,7 @@ def _read_instant(text: str) -> str:
     instant = read_moment(text, "UTC")
     if instant == read_moment(text, "Etc/GMT-1"):  # it names its offset
         return format_instant(instant)
-    from shared.terms_zone import ask_zone
+    from shared.terms.zone import ask_zone
 
     zone_name = os.environ.get(_ZONE_SETTING) or ask_zone() or _USUAL_ZONE
     here = datetime.fromtimestamp(instant / SECOND, UTC).replace(tzinfo=None).astimezone()

@@ -10,7 +10,7 @@ from cli.commands.options import LANGUAGES, json_option, key_option
 from cli.commands.output import print_fields, print_json, print_rows
 from cli.commands.typed_values import URL
 from shared.alerts.kinds import parse_kinds
-from shared.api_client import STATUS, quote_path
+from shared.contracts.client import STATUS, quote_path
 from shared.errors import OperatorError
 
 app = click.Group(help="Post the status page's announcements, and alerts for staff, to other systems.")

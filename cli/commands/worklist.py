@@ -10,7 +10,7 @@ from rich.table import Table
 from rich.text import Text
 
 from cli.commands.output import one_line
-from shared.format_duration import format_distance, format_minutes
+from shared.locales.durations import format_distance, format_minutes
 
 _STYLES = {"overdue": "bold red", "at-risk": "bold yellow"}
 _SUBJECT_WIDTH = 60

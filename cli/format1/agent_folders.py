@@ -22,10 +22,10 @@ from cli.format1.events import convert_event
 from services.probe.check_result import SlotResults
 from services.probe.publisher import WaitingEvent, encode_record
 from services.probe.spool import Spool, has_unconverted_records, split_records
-from shared.codec import Undecodable, decode_event
 from shared.errors import OperatorError
 from shared.events import CheckOutcome, ProbeResult, TargetDeclared
-from shared.private_files import make_private_folder, write_atomically
+from shared.events.codec import Undecodable, decode_event
+from shared.security.private_files import make_private_folder, write_atomically
 
 
 def is_old_agent_folder(folder: Path) -> bool:

@@ -30,11 +30,11 @@ from services.sla.projections.uptime_projection import apply_probe_event
 from services.sla.state_store import PIECE_BYTES
 from services.sla.uptime_publisher import SOURCE
 from services.sla.uptime_worker import UptimePartition
-from shared.cloudevents import Origin, event_headers
-from shared.codec import Undecodable, decode_entry, decode_probe_event, encode
 from shared.events import ClockAdvanced, Source
-from shared.failpoints import failpoint
-from shared.kafka import Record
+from shared.events.codec import Undecodable, decode_entry, decode_probe_event, encode
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import Origin, event_headers
+from shared.runtime.failpoints import failpoint
 from shared.topics import JOURNAL, PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE, Spread, Topic, key_of
 
 

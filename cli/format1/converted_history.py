@@ -17,8 +17,8 @@ from cli.format1.events import RENAMED_EVENTS, convert_entry, convert_event
 from cli.format1.old_topics import NotConverted, OldTopics
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
-from shared.codec import Undecodable, decode_emitted_event, type_of
 from shared.events import EventRejected
+from shared.events.codec import Undecodable, decode_emitted_event, type_of
 from shared.topics import CREDITS, DEAD_LETTERS, DEADLINES, JOURNAL, MONTHS, NOTICES, QUOTA, REJECTED, Topic
 
 _OUTPUTS = (REJECTED, CREDITS, MONTHS, DEADLINES, QUOTA, NOTICES)

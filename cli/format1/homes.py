@@ -6,9 +6,9 @@ from pathlib import Path
 
 from cli.local.empty.installation import DEMO_PROBES_NAME
 from shared.errors import OperatorError
-from shared.private_files import create_atomically, write_atomically
+from shared.runtime.unconverted import CONVERT
+from shared.security.private_files import create_atomically, write_atomically
 from shared.settings import KAFKA_DEFAULTS_NAME
-from shared.unconverted import CONVERT
 
 _KEPT_FILES = ("billing.token", "support.token", "status.token", DEMO_PROBES_NAME)
 """Callers keep their tokens, and a demonstration stays known as one."""

@@ -16,12 +16,12 @@ from cli.archive.restore_archive import restore_archive
 from cli.archive.storage import Storage
 from cli.archive.write_archive import Report
 from cli.format1.old_topics import NotConverted
-from shared.failpoints import failpoint
-from shared.kafka import partition_offsets
+from shared.kafka.blocking_reader import partition_offsets
+from shared.kafka.topic_admin import create_topics, open_admin
+from shared.runtime.failpoints import failpoint
+from shared.runtime.unconverted import UNFINISHED
 from shared.settings import KafkaSettings
-from shared.topic_admin import create_topics, open_admin
 from shared.topics import TOPICS
-from shared.unconverted import UNFINISHED
 
 _WITHIN_S = 120.0
 

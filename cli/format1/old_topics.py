@@ -9,9 +9,9 @@ from cli.archive.kafka_records import KafkaPartition
 from cli.archive.record_files import ArchivedRecord
 from cli.archive.write_archive import HISTORY
 from shared.errors import OperatorError
-from shared.kafka import partition_offsets
+from shared.kafka.blocking_reader import partition_offsets
+from shared.kafka.topic_admin import open_admin
 from shared.settings import KafkaSettings
-from shared.topic_admin import open_admin
 from shared.topics import BILLING_CREDITS, JOURNAL, PROBE_TARGETS, Topic
 
 OLD_TOPICS = tuple(topic for topic in HISTORY if topic not in (BILLING_CREDITS, PROBE_TARGETS))

@@ -24,7 +24,7 @@ from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from cli.local.run_state import lock_home, read_run
 from shared.clock import wall_clock
-from shared.failpoints import failpoint
+from shared.runtime.failpoints import failpoint
 from shared.time import format_instant
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE
 

@@ -17,11 +17,12 @@ from cli.local.child_process import ends_with_starter, stop_process
 from cli.local.jars import fetch_jars
 from cli.local.java import java_command, record_start
 from cli.local.ports import HOST, accepts, free_port
-from shared.checkout import DEPLOY_FILES
 from shared.errors import OperatorError
-from shared.health import check_port
-from shared.kafka import BrokerUnreachable, wait_for_broker
-from shared.private_files import make_private_folder
+from shared.kafka.blocking_reader import BrokerUnreachable
+from shared.kafka.wait import wait_for_broker
+from shared.runtime.checkout import DEPLOY_FILES
+from shared.runtime.health import check_port
+from shared.security.private_files import make_private_folder
 from shared.settings import KafkaSettings
 
 DEPLOY = DEPLOY_FILES / "kafka"

@@ -30,9 +30,9 @@ from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
 from services.probe.config import load
 from shared.errors import OperatorError
+from shared.security.tokens import service_token
 from shared.settings import KafkaSettings
-from shared.tokens import service_token
-from shared.yaml_files import ConfigurationInvalid
+from shared.user_input.yaml_text import ConfigurationInvalid
 
 DEMO_PROBES = Path(__file__).parent / "demo" / "probes.yaml"
 DEMO_SELLER = Path(__file__).parent / "demo" / "seller.yaml"

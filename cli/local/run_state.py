@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec import DecodeError, Struct, ValidationError, json
 
 from shared.errors import OperatorError
-from shared.private_files import make_private_folder
+from shared.security.private_files import make_private_folder
 
 
 class AlreadyRuns(OperatorError):

@@ -14,9 +14,9 @@ from rich.console import Console
 from cli.local.child_process import ForkedProcess, ends_with_starter, stop_process
 from cli.local.ports import HOST, accepts
 from cli.local.run_state import Component
-from shared.api_client import send_request
-from shared.health import check_port
-from shared.private_files import make_private_folder
+from shared.contracts.client import send_request
+from shared.runtime.health import check_port
+from shared.security.private_files import make_private_folder
 
 _STOP_S = 30.0
 _FIRST_PAUSE_S = 0.5

@@ -18,7 +18,7 @@ from cli.local.demo.settings import DemoSettings
 from cli.local.local_kafka import broker_command, broker_properties
 from cli.local.mail_server import CUSTOMER, STAFF, SUPPORT, mail_command, mail_environment
 from shared.errors import OperatorError
-from shared.private_files import home_folder, make_private_folder
+from shared.security.private_files import home_folder, make_private_folder
 from shared.settings import Settings
 
 KAFKA_PORT, POSTGRES_PORT = 9092, 5432

@@ -38,12 +38,12 @@ from cli.local.programs import demo_history, garant_programs, mail_server, porta
 from cli.local.run_state import Run, lock_home, write_run
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program, Supervisor
-from shared.api_client import SUPPORT
+from shared.contracts.client import SUPPORT
 from shared.errors import OperatorError
-from shared.kafka import wait_for_broker
-from shared.private_files import home_folder
+from shared.kafka.topic_admin import ensure_topics
+from shared.kafka.wait import wait_for_broker
+from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 
 _STARTING_S, _RUNNING_S = 0.05, 1.0
 """How often programs are checked."""
@@ -57,8 +57,8 @@ _USED_BY_SERVICES = (
     "jinja2",
     "psycopg",
     "shared.database",
-    "shared.service_runner",
-    "shared.event_outbox",
+    "shared.runtime.service_runner",
+    "shared.database.event_outbox",
     "sqlalchemy.dialects.sqlite",
     "uvicorn.lifespan.off",
     "uvicorn.loops.auto",

@@ -16,16 +16,16 @@ import msgspec
 from cli.commands.output import one_line
 from services.probe.config import Configuration, Target
 from services.probe.configured_targets import read_target
+from services.probe.prometheus.client import QueryFailed
 from services.probe.prometheus.config import PrometheusLocation
 from services.probe.prometheus.history import TargetHistory
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused
 from services.sla.audit.outage_import.targets import read_known_targets
 from services.sla.projections.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
-from shared.api_client import STATUS, quote_path
+from shared.contracts.client import STATUS, quote_path
 from shared.errors import OperatorError
 from shared.events import State, TargetConfigured
-from shared.prometheus_query import QueryFailed
 
 
 def choose_source(configuration: Configuration, location: str | None) -> PrometheusLocation:

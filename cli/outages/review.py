@@ -22,9 +22,9 @@ from services.sla.audit.outage_import.run import (
     publish_import,
 )
 from services.sla.audit.outage_import.targets import read_known_targets
-from shared import logs
-from shared.api_client import BILLING, STATUS, RequestRefused
+from shared.contracts.client import BILLING, STATUS, RequestRefused
 from shared.errors import OperatorError
+from shared.runtime import logs
 from shared.time import DAY, format_instant
 
 _KEPT_BECAUSE = {"measured": "Garant measured it", "corrected": "somebody corrected it"}

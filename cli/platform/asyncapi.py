@@ -16,7 +16,6 @@ import msgspec
 import yaml
 
 from cli.platform.generated_files import REPOSITORY, write_or_check
-from shared.cloudevents import DEAD_LETTER_REASON, ORIGIN
 from shared.events import (
     ClockAdvanced,
     JournalEntry,
@@ -26,11 +25,12 @@ from shared.events import (
     TermsPublishedV2,
     TicketEvent,
 )
-from shared.kafka_permissions import ACCESSES, Access
+from shared.kafka.cloudevents import DEAD_LETTER_REASON, ORIGIN
+from shared.kafka.permissions import ACCESSES, Access
+from shared.kafka.topic_admin import topic_config
 from shared.money import Amount
 from shared.settings import KafkaSettings
 from shared.time import Instant
-from shared.topic_admin import topic_config
 from shared.topics import DEAD_LETTERS, HOLD_MANY_TARGETS, TOPICS, Spread, Topic
 from shared.tracing.context import TRACEPARENT
 

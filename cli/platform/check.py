@@ -32,13 +32,14 @@ from shared.database import (
     wanted_schema,
 )
 from shared.errors import OperatorError
-from shared.kafka import BrokerUnreachable, wait_for_broker
-from shared.kafka_permissions import ACCESS, permission_missing
-from shared.kafka_security import SECURITY_GUIDE, UNREACHABLE
+from shared.kafka.blocking_reader import BrokerUnreachable
+from shared.kafka.permissions import ACCESS, permission_missing
+from shared.kafka.security import SECURITY_GUIDE, UNREACHABLE
+from shared.kafka.topic_admin import describe_layout, layout_problems
+from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
-from shared.topic_admin import describe_layout, layout_problems
 from shared.topics import TOPICS
-from shared.yaml_files import ConfigurationInvalid
+from shared.user_input.yaml_text import ConfigurationInvalid
 
 _TRANSACTIONS_AT_ONCE = 6
 """What billing cannot do without: four leaders, the lock of a transfer, and one to work with."""

@@ -8,7 +8,7 @@ from services.probe.web.authorities import list_authorities
 from services.support.email.server_certificates import list_mail_servers
 from services.support.settings import SupportSettings
 from shared.clock import wall_clock
-from shared.diagnosis import Diagnosis
+from shared.runtime.diagnosis import Diagnosis
 from shared.security.certificate_sources import CertificateFile, list_common_sources
 from shared.security.certificate_watch import RUNBOOK, read_expiries
 from shared.time import format_instant

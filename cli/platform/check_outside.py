@@ -15,8 +15,8 @@ from services.billing.settings import BillingSettings
 from services.console.settings import ConsoleSettings
 from services.probe.config import Configuration
 from services.support.settings import SupportSettings
-from shared.diagnosis import Diagnosis
 from shared.errors import OperatorError
+from shared.runtime.diagnosis import Diagnosis
 from shared.tracing.spans import ENDPOINT
 
 _CONNECTORS = {
@@ -74,7 +74,10 @@ def _systems_of(
         case Configuration():
             yield "network", partial(_diagnose, "services.probe.diagnose", settings, location)
         case ConsoleSettings() if settings.oidc_issuer:
-            yield "identity provider", partial(_diagnose, "services.console.diagnose_sign_in", settings)
+            yield (
+                "identity provider",
+                partial(_diagnose, "services.console.access.diagnose_sign_in", settings),
+            )
 
 
 def _diagnose(module: str, *arguments: object) -> list[Diagnosis]:
@@ -84,7 +87,7 @@ def _diagnose(module: str, *arguments: object) -> list[Diagnosis]:
 
 def _diagnose_connector(kind: str, secrets: Secrets) -> list[Diagnosis]:
     _, module, settings_class, diagnosis = _CONNECTORS[kind]
-    package = "services.billing.connectors"
+    package = "services.billing.transfers.connectors"
     settings = secrets.settings("billing", getattr(import_module(f"{package}.{module}"), settings_class))
     return _diagnose(f"{package}.{diagnosis}", settings)
 

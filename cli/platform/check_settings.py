@@ -18,14 +18,14 @@ from services.console.portal.settings import PortalSettings
 from services.console.settings import ConsoleSettings
 from services.sla.settings import SlaSettings
 from services.status import settings as status
-from services.status.page_config import load as load_page
+from services.status.site.config import load as load_page
 from services.support import settings as support
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import DatabaseConfig
 from shared.errors import OperatorError
-from shared.kafka_permissions import user
+from shared.kafka.permissions import user
+from shared.security.tokens import PORTAL_TOKEN, Token
 from shared.settings import HomeSettings, KafkaSettings, Settings
-from shared.tokens import PORTAL_TOKEN, Token
 
 
 class SecretMissing(OperatorError):

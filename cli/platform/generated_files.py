@@ -7,8 +7,8 @@ from pathlib import Path
 
 import click
 
-from shared.checkout import CHECKOUT
 from shared.errors import OperatorError
+from shared.runtime.checkout import CHECKOUT
 
 REPOSITORY = CHECKOUT or Path()
 """Where there is no clone, the current folder: never among the installed packages."""

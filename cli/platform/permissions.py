@@ -25,11 +25,11 @@ from cli.commands.options import json_option
 from cli.commands.output import print_rows
 from cli.local.find_broker import connect_kafka, find_kafka
 from shared.errors import OperatorError
-from shared.kafka_permissions import ACCESS, Grant, grants, permission_missing, user
-from shared.kafka_security import SECURITY_GUIDE
+from shared.kafka.permissions import ACCESS, Grant, grants, permission_missing, user
+from shared.kafka.security import SECURITY_GUIDE
+from shared.kafka.topic_admin import open_admin
+from shared.kafka.topic_policy import MANAGED_GUIDE, broker_reason
 from shared.settings import KafkaSettings
-from shared.topic_admin import open_admin
-from shared.topic_policy import MANAGED_GUIDE, broker_reason
 
 _OPERATION = {
     "Read": ACLOperation.READ,

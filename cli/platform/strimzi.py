@@ -14,14 +14,14 @@ from msgspec import Struct
 from cli.platform.generated_files import REPOSITORY, write_or_check
 from cli.platform.permissions import group_by_resource
 from shared.errors import OperatorError
-from shared.kafka_permissions import ACCESSES, Access, grants, user
+from shared.kafka.permissions import ACCESSES, Access, grants, user
+from shared.kafka.topic_admin import topic_config
 from shared.settings import KafkaSettings
-from shared.topic_admin import topic_config
 from shared.topics import TOPICS, Topic
 
 STRIMZI = REPOSITORY / "deploy" / "kafka" / "strimzi"
 _HEAD = """\
-# Written by `garant platform strimzi` from shared/topics.py, shared/kafka_permissions.py and the settings.
+# Written by `garant platform strimzi` from shared/topics.py, shared/kafka/permissions.py and the settings.
 # Do not edit it (docs/how-to/kafka-on-kubernetes.md).
 """
 _MIB = 1024 * 1024

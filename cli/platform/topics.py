@@ -24,10 +24,9 @@ from cli.commands.options import json_option
 from cli.commands.output import print_rows
 from cli.local.find_broker import connect_kafka
 from shared.errors import OperatorError
-from shared.kafka_permissions import permission_missing
-from shared.kafka_security import SECURITY_GUIDE, identity
-from shared.settings import KafkaSettings
-from shared.topic_admin import (
+from shared.kafka.permissions import permission_missing
+from shared.kafka.security import SECURITY_GUIDE, identity
+from shared.kafka.topic_admin import (
     BrokerLayout,
     change_topic_settings,
     create_topics,
@@ -37,7 +36,8 @@ from shared.topic_admin import (
     may_not_create,
     topic_config,
 )
-from shared.topic_policy import COMPACTION_SETTINGS, TopicsRefused, broker_reason, explain_need
+from shared.kafka.topic_policy import COMPACTION_SETTINGS, TopicsRefused, broker_reason, explain_need
+from shared.settings import KafkaSettings
 from shared.topics import TOPICS, Topic
 
 _RETENTION = ("retention.ms", "retention.bytes")

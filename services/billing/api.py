@@ -1,7 +1,7 @@
 """Billing's HTTP API: subscriptions, invoices and credits.
 
 Every route except health and metrics requires `Authorization: Bearer TOKEN`. Long lists come in pages
-(see `shared.paging`).
+(see `shared.web.paging`).
 """
 
 from __future__ import annotations
@@ -19,41 +19,41 @@ from sqlalchemy import Connection, Engine, Row
 from services.billing import api_requests as requests
 from services.billing import api_responses as responses
 from services.billing import metrics
-from services.billing.accepted_terms import accepted_terms
-from services.billing.change_cache import ChangeCache
-from services.billing.claims.api import claim_routes
-from services.billing.closed_months import describe_months, list_months
-from services.billing.connectors.connector import Connector
-from services.billing.credit_balances import LedgerEntry
-from services.billing.credits_api import credit_routes, ledger_routes, review_routes
-from services.billing.customer_api import customer_routes
-from services.billing.final_invoices import find_final_invoice
-from services.billing.holds.api import decline_routes
+from services.billing.credits.api import credit_routes, ledger_routes, review_routes
+from services.billing.credits.balances import LedgerEntry
+from services.billing.credits.claims.api import claim_routes
+from services.billing.credits.holds.api import decline_routes
+from services.billing.customers.api import customer_routes
+from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.api import seller_routes
+from services.billing.customers.seller.currencies import find_default_currencies
+from services.billing.customers.vat_api import vat_routes
 from services.billing.imports.api import import_routes, waiting_invoice_routes
 from services.billing.imports.quota_check import quota_check_routes
-from services.billing.invoice_draft import InvoiceDraft
-from services.billing.invoice_email_api import invoice_email_routes
-from services.billing.invoice_preview import preview_invoice
-from services.billing.invoice_schedule import (
+from services.billing.invoices.draft import InvoiceDraft
+from services.billing.invoices.email_api import invoice_email_routes
+from services.billing.invoices.final_invoices import find_final_invoice
+from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
+from services.billing.invoices.preview import preview_invoice
+from services.billing.invoices.price_waivers import list_waivers, waive_price_rises
+from services.billing.invoices.schedule import (
     list_pending_ids,
     list_pending_invoices,
     next_term,
     scan_pending_invoices,
 )
-from services.billing.invoices import Invoice, list_invoices, read_invoice
-from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
+from services.billing.invoices.store import Invoice, list_invoices, read_invoice
 from services.billing.overview import overview_routes
-from services.billing.parties import InvoicingRules
-from services.billing.plans import PlanMissing, check_plan, list_plans
 from services.billing.portal_api import portal_routes
-from services.billing.price_waivers import list_waivers, waive_price_rises
-from services.billing.restore_api import restore_routes
-from services.billing.seller.api import seller_routes
-from services.billing.seller.currencies import find_default_currencies
+from services.billing.restore.api import restore_routes
+from services.billing.runtime.change_cache import ChangeCache
 from services.billing.settings import TOKEN
 from services.billing.statements.emails.api import customer_email_routes
-from services.billing.subscription_state import apply_event
-from services.billing.subscriptions import (
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.closed_months import describe_months, list_months
+from services.billing.subscriptions.plans import PlanMissing, check_plan, list_plans
+from services.billing.subscriptions.state import apply_event
+from services.billing.subscriptions.store import (
     check_account,
     check_subscription,
     list_events,
@@ -64,15 +64,16 @@ from services.billing.subscriptions import (
     record_event,
     set_invoice_from,
 )
-from services.billing.taken_ids import taken_id_routes
-from services.billing.target_dependents import find_dependents
-from services.billing.vat_api import vat_routes
+from services.billing.subscriptions.taken_ids import taken_id_routes
+from services.billing.subscriptions.target_dependents import find_dependents
+from services.billing.transfers.connectors.connector import Connector
 from shared.calendar import add_months, local_date
-from shared.codec import encode
 from shared.database import Clock, read_transaction
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionCancelled, SubscriptionEvent
-from shared.http import (
+from shared.events.codec import encode
+from shared.money import parse_amount
+from shared.web.api import (
     AnyId,
     Check,
     IdempotencyKey,
@@ -82,8 +83,7 @@ from shared.http import (
     guarded,
     new_api,
 )
-from shared.money import parse_amount
-from shared.paging import PAGED, CutPage
+from shared.web.paging import PAGED, CutPage
 
 _MAX_MONTHS_AHEAD = 24
 """How far ahead invoices may be issued. With a typing error in the date it would be years of them."""

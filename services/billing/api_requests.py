@@ -8,13 +8,13 @@ from typing import Annotated, Literal
 from msgspec import UNSET
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, StringConstraints, model_validator
 
-from services.billing.credit_ledger import MAX_IN_QUERY
+from services.billing.credits.ledger import MAX_IN_QUERY
 from shared.events import MAX_TARGETS, SubscriptionCancelled, SubscriptionChanged, SubscriptionStarted
 from shared.events.subscriptions import MAX_PLAN
-from shared.http import AnyId, Text
 from shared.money import parse_amount
-from shared.paging import PageById, PageByNumber
 from shared.time import FIRST_YEAR, LAST_YEAR
+from shared.web.api import AnyId, Text
+from shared.web.paging import PageById, PageByNumber
 
 
 def _check_distinct(targets: list[str]) -> list[str]:

@@ -12,14 +12,14 @@ from typing import Annotated, Any
 from msgspec import json, structs
 from pydantic import BaseModel, BeforeValidator, Field
 
-from services.billing.credit_balances import CreditBalance, CreditStatus
-from services.billing.invoice_draft import InvoiceDraft
-from services.billing.invoice_schedule import HELD, PendingInvoice
-from services.billing.plans import terms_on
-from services.billing.subscription_state import Subscription
+from services.billing.credits.balances import CreditBalance, CreditStatus
+from services.billing.invoices.draft import InvoiceDraft
+from services.billing.invoices.schedule import HELD, PendingInvoice
+from services.billing.subscriptions.plans import terms_on
+from services.billing.subscriptions.state import Subscription
 from shared.money import format_amount
-from shared.terms import Terms
-from shared.terms_versions import TermsVersions
+from shared.terms.model import Terms
+from shared.terms.versions import TermsVersions
 from shared.time import format_instant
 
 Money = Annotated[str, BeforeValidator(lambda value: value if value is None else format_amount(value))]

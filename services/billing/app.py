@@ -20,26 +20,25 @@ from starlette.types import Receive, Scope, Send
 from services.billing import metrics
 from services.billing.api import build_api
 from services.billing.backlog import Backlog, read_backlog
-from services.billing.change_cache import ChangeCache
-from services.billing.connectors import open_connector
-from services.billing.connectors.connector import Connector
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
-from services.billing.credit_ledger import MAX_IN_QUERY
-from services.billing.credit_notes import issue_credit_notes
-from services.billing.credit_transfers import plan_transfers, transfer_credits
+from services.billing.credits.holds.store import review_built_in_credits
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.credits.limit_preview_api import limit_preview_routes
+from services.billing.credits.write_offs.schedule import write_off_credits
+from services.billing.customers.parties import InvoicingRules
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
-from services.billing.holds.store import review_built_in_credits
 from services.billing.imports.contact_handovers import hand_over_contacts
-from services.billing.invoice_emails import send_invoice_emails
-from services.billing.invoice_schedule import list_pending_invoices
-from services.billing.issue_invoices import issue_due_invoices
-from services.billing.limit_preview_api import limit_preview_routes
-from services.billing.parties import InvoicingRules
-from services.billing.restore_database import restore_at_start
-from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
-from services.billing.rounds import run_round
+from services.billing.invoices.credit_notes import issue_credit_notes
+from services.billing.invoices.emails import send_invoice_emails
+from services.billing.invoices.issue import issue_due_invoices
+from services.billing.invoices.schedule import list_pending_invoices
+from services.billing.restore.database import restore_at_start
+from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
+from services.billing.restore.startup_gate import StartupGate
+from services.billing.runtime.change_cache import ChangeCache
+from services.billing.runtime.rounds import run_round
+from services.billing.runtime.work_poller import WorkPoller
 from services.billing.settings import STATUS_TOKEN, SUPPORT_TOKEN, TOKEN, BillingSettings
-from services.billing.startup_gate import StartupGate
 from services.billing.statements.api import statement_routes
 from services.billing.statements.emails.sender import send_customer_emails
 from services.billing.statements.sources import Sources
@@ -50,8 +49,10 @@ from services.billing.tables import (
     invoice_emails,
     terms_records,
 )
-from services.billing.work_poller import WorkPoller
-from services.billing.write_offs.schedule import write_off_credits
+from services.billing.transfers.connectors import open_connector
+from services.billing.transfers.connectors.connector import Connector
+from services.billing.transfers.jobs import plan_transfers, transfer_credits
+from shared.contracts.support.client import SupportClient
 from shared.database import (
     TRANSFERRING_CREDITS,
     Clock,
@@ -61,17 +62,16 @@ from shared.database import (
     read_transaction,
     wall_clock,
 )
-from shared.event_outbox import publish_outbox
-from shared.health import Heartbeat, check_port
-from shared.http import add_portal_routes, guarded
-from shared.leader_election import leadership
-from shared.metrics import update_lag
-from shared.service_runner import KafkaConnection, run_service
+from shared.database.event_outbox import publish_outbox
+from shared.database.leader_election import leadership
+from shared.runtime.health import Heartbeat, check_port
+from shared.runtime.metrics import update_lag
+from shared.runtime.service_runner import KafkaConnection, run_service
+from shared.security.tokens import caller_token, service_token
 from shared.settings import DatabaseSettings, KafkaSettings
-from shared.support_client import SupportClient
-from shared.terms_follower import TermsFollower
-from shared.tokens import caller_token, service_token
+from shared.terms.follower import TermsFollower
 from shared.topics import Topic
+from shared.web.api import add_portal_routes, guarded
 
 log = structlog.get_logger()
 

@@ -11,10 +11,10 @@ from pathlib import Path
 
 from sqlalchemy import Engine
 
-from services.billing.issue_invoices import issue_through
-from services.billing.parties import InvoicingRules
+from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.issue import issue_through
 from services.billing.settings import BillingSettings
-from services.billing.subscriptions import record_event, set_invoice_from
+from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import BILLING_DATABASE
 from shared.clock import fixed_clock
 from shared.database import open_engine

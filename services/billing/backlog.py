@@ -11,13 +11,13 @@ from collections.abc import Sequence
 from msgspec import Struct
 from sqlalchemy import Connection
 
-from services.billing.change_cache import ChangeCache
-from services.billing.credit_notes import is_to_refund
+from services.billing.credits.settlements import list_unsettled
+from services.billing.credits.write_offs.schedule import list_to_write_off
+from services.billing.customers.parties import InvoicingRules
 from services.billing.gauges import LedgerFigures, read_ledger_figures
-from services.billing.invoice_schedule import list_pending_ids
-from services.billing.parties import InvoicingRules
-from services.billing.settlements import list_unsettled
-from services.billing.write_offs.schedule import list_to_write_off
+from services.billing.invoices.credit_notes import is_to_refund
+from services.billing.invoices.schedule import list_pending_ids
+from services.billing.runtime.change_cache import ChangeCache
 from shared.calendar import local_date
 from shared.time import Instant
 

@@ -22,22 +22,22 @@ from prometheus_client import Counter
 from sqlalchemy import Engine
 
 from services.billing import metrics
-from services.billing.closed_months import decode_closed_month, store_closed_months
-from services.billing.credit_ledger import MAX_IN_QUERY, ReceivedCredit, book_credits
-from services.billing.credit_limits import CreditLimits
-from services.billing.published_subscriptions import store_published
-from services.billing.quota_warnings import decode_warning, store_warning
+from services.billing.credits.ledger import MAX_IN_QUERY, ReceivedCredit, book_credits
+from services.billing.credits.limits import CreditLimits
+from services.billing.subscriptions.closed_months import decode_closed_month, store_closed_months
+from services.billing.subscriptions.published import store_published
+from services.billing.subscriptions.quota_warnings import decode_warning, store_warning
 from services.billing.tables import positions
-from shared.cloudevents import Origin
-from shared.codec import Undecodable, decode_credit
-from shared.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.database import Clock, write_transaction
+from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.events import MonthClosed
-from shared.failpoints import failpoint
-from shared.kafka import Batch, send_to_dead_letters
-from shared.read_topic import to_record
-from shared.service_runner import KafkaConnection
-from shared.topic_reader import KafkaRecord
+from shared.events.codec import Undecodable, decode_credit
+from shared.kafka.blocking_reader import to_record
+from shared.kafka.cloudevents import Origin
+from shared.kafka.dead_letters import send_to_dead_letters
+from shared.kafka.topic_reader import Batch, KafkaRecord
+from shared.runtime.failpoints import failpoint
+from shared.runtime.service_runner import KafkaConnection
 from shared.topics import CREDITS, MONTHS, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from shared.tracing import spans
 from shared.tracing.context import cause_of

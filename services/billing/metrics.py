@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
-from shared.metrics import register_process_metrics
+from shared.runtime.metrics import register_process_metrics
 
 REGISTRY = CollectorRegistry()
 register_process_metrics(REGISTRY, "billing")

@@ -14,22 +14,22 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine
 
-from services.billing.accepted_terms import accepted_terms
-from services.billing.change_cache import ChangeCache
-from services.billing.credit_ledger import MAX_IN_QUERY
-from services.billing.customers import find_accounts_with_address
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, Seller
+from services.billing.customers.seller.store import NO_SELLER, current_seller
+from services.billing.customers.store import find_accounts_with_address
 from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
-from services.billing.invoice_schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
-from services.billing.parties import InvoiceBlocked, InvoicingRules, Seller
-from services.billing.plans import needs_monitoring
-from services.billing.restore_invoices import UNCONFIRMED, is_restore_unconfirmed
-from services.billing.seller.store import NO_SELLER, current_seller
-from services.billing.subscription_state import Subscription
-from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
+from services.billing.invoices.schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
+from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
+from services.billing.runtime.change_cache import ChangeCache
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.plans import needs_monitoring
+from services.billing.subscriptions.state import Subscription
+from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.money import Amount, format_amount
-from shared.terms_versions import TermsVersions
+from shared.terms.versions import TermsVersions
 from shared.time import SECOND, Instant
 
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30 * SECOND

@@ -17,28 +17,28 @@ from msgspec.structs import asdict, replace
 from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, select
 
-from services.billing.accepted_terms import accepted_terms
 from services.billing.api_requests import Id, RequestBody
 from services.billing.api_responses import Money, SubscriptionResponse, Time
-from services.billing.claims.record import Claim, list_claims, record_claim
-from services.billing.credit_balances import CreditBalance, CreditStatus, LedgerEntry
-from services.billing.credit_notes import list_credit_notes
-from services.billing.credits_api import CreditPath
-from services.billing.customers import list_names
-from services.billing.find_credits import find_credits, read_credit, read_last_revisions
-from services.billing.holds.unpromised import find_hidden_credits
-from services.billing.invoice_pdf import render_pdf
-from services.billing.invoices import list_invoices, read_document
-from services.billing.parties import InvoiceBlocked, InvoicingRules
-from services.billing.seller.store import current_seller
-from services.billing.subscriptions import read_subscriptions
+from services.billing.credits.api import CreditPath
+from services.billing.credits.balances import CreditBalance, CreditStatus, LedgerEntry
+from services.billing.credits.claims.record import Claim, list_claims, record_claim
+from services.billing.credits.holds.unpromised import find_hidden_credits
+from services.billing.credits.search import find_credits, read_credit, read_last_revisions
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.seller.store import current_seller
+from services.billing.customers.store import list_names
+from services.billing.invoices.credit_notes import list_credit_notes
+from services.billing.invoices.documents.pdf import render_pdf
+from services.billing.invoices.store import list_invoices, read_document
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import credit_notes, invoices, subscriptions
-from shared.author import CONTACT_PREFIX
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.http import AnyId
-from shared.paging import PAGED, CutPage, PageById, PageByNumber
+from shared.web.api import AnyId
+from shared.web.author import CONTACT_PREFIX
+from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
 
 
 class OwnSubscription(BaseModel):
@@ -117,7 +117,7 @@ class OwnClaim(RequestBody):
 
 
 def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """The routes, for `shared.http.add_portal_routes`."""
+    """The routes, for `shared.web.api.add_portal_routes`."""
     routes = APIRouter(prefix="/accounts/{account}", tags=["portal"])
 
     def today() -> date:

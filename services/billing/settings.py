@@ -8,12 +8,12 @@ from babel.numbers import is_currency
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
-from services.billing.connectors import InvoicedBy
-from services.billing.credit_limits import CreditLimits, parse_limits
-from services.billing.parties import InvoicingRules
+from services.billing.credits.limits import CreditLimits, parse_limits
+from services.billing.customers.parties import InvoicingRules
+from services.billing.transfers.connectors import InvoicedBy
 from shared.money import Amount, parse_amount
+from shared.security.tokens import Token
 from shared.settings import ServiceSettings, ZoneName
-from shared.tokens import Token
 
 
 class BillingSettings(ServiceSettings):

@@ -28,15 +28,15 @@ from sqlalchemy import (
     text,
 )
 
-from shared.author import author_column
-from shared.codec import decode_billing_event
-from shared.consumer_offsets import offsets_table
 from shared.database import PUBLISHING_CREDITS, DatabaseConfig
-from shared.event_outbox import EventOutbox
+from shared.database.consumer_offsets import offsets_table
+from shared.database.event_outbox import EventOutbox
+from shared.events.codec import decode_billing_event
 from shared.money import Amount
-from shared.stored_terms import terms_records_table
+from shared.terms.store import terms_records_table
 from shared.time import Instant
 from shared.topics import BILLING_CREDITS, SUBSCRIPTION_EVENTS
+from shared.web.author import author_column
 
 BILLING_DATABASE = DatabaseConfig(
     "billing",
@@ -127,10 +127,10 @@ outbox = Table(
 EVENT_OUTBOX = EventOutbox("billing", SUBSCRIPTION_EVENTS, subscription_events)
 
 positions = offsets_table(metadata)
-"""How far each topic has been read, see `shared.consumer_offsets`."""
+"""How far each topic has been read, see `shared.database.consumer_offsets`."""
 
 terms_records = terms_records_table(metadata)
-"""A copy of terms.events, see `shared.stored_terms`."""
+"""A copy of terms.events, see `shared.terms.store`."""
 
 invoices = Table(
     "invoices",

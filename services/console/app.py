@@ -20,30 +20,30 @@ from prometheus_client import CollectorRegistry
 from starlette.exceptions import HTTPException
 from starlette.middleware.gzip import GZipMiddleware
 
-from services.console.assets import Assets
-from services.console.browser_security import BrowserSecurity
-from services.console.credit_explanations import CreditExplanations
-from services.console.evidence_files import EvidenceFiles
-from services.console.live_updates import LiveUpdates
-from services.console.palette import search_screens
-from services.console.screen import RoleMissing, SignInNeeded, find_screens
-from services.console.service_health import read_counters
-from services.console.sessions import Sessions
+from services.console.access.browser_security import BrowserSecurity
+from services.console.access.sessions import Sessions
+from services.console.access.sign_in import sign_in_routes
+from services.console.background.credit_explanations import CreditExplanations
+from services.console.background.evidence_files import EvidenceFiles
+from services.console.background.terms_comparisons import TermsComparisons
+from services.console.lookups.service_health import read_counters
+from services.console.pages.assets import Assets
+from services.console.pages.live_updates import LiveUpdates
 from services.console.settings import SESSION_KEY, ConsoleSettings
-from services.console.sign_in import sign_in_routes
-from services.console.staff_request import Console, ForeignForm, RequestContext, StaffRequest
-from services.console.terms_comparisons import TermsComparisons
+from services.console.staff.palette import search_screens
+from services.console.staff.request import Console, ForeignForm, RequestContext, StaffRequest
+from services.console.staff.screen import RoleMissing, SignInNeeded, find_screens
 from services.sla.audit.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
-from shared import health
-from shared.api_client import RequestRefused, ServiceAway
-from shared.api_wrapper import wrap_api
 from shared.clock import Clock, wall_clock
-from shared.http import add_health
-from shared.metrics import register_process_metrics
+from shared.contracts.client import RequestRefused, ServiceAway
+from shared.runtime import health
+from shared.runtime.metrics import register_process_metrics
+from shared.security.tokens import TokenMissing, service_token
 from shared.settings import KafkaSettings
-from shared.tokens import TokenMissing, service_token
 from shared.user_input.tables import MAX_TABLE_BYTES
+from shared.web.api import add_health
+from shared.web.api_wrapper import wrap_api
 
 log = structlog.get_logger()
 

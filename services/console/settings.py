@@ -8,12 +8,12 @@ from urllib.parse import urlsplit
 from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
-from services.console.people import LOCAL_PEOPLE, Person, Role
+from services.console.access.people import LOCAL_PEOPLE, Person, Role
 from shared.errors import OperatorError
-from shared.ip_addresses import is_loopback_host
+from shared.security.ip_addresses import is_loopback_host
 from shared.security.proxies import is_local_url
+from shared.security.tokens import Token
 from shared.settings import Settings, ZoneName, check_web_address
-from shared.tokens import Token
 
 SESSION_KEY = Token("console", "GARANT_CONSOLE_SESSION_KEY")
 """The secret that signs sessions."""

@@ -26,7 +26,7 @@ from services.probe.check_result import (
 from services.probe.host_names import ascii_host
 from services.probe.name_servers.control import ControlQueries
 from services.probe.name_servers.direct_lookup import DirectLookup
-from shared.ip_addresses import address_kind
+from shared.security.ip_addresses import address_kind
 
 Allowance = Literal["loopback", "private"]
 

@@ -28,12 +28,12 @@ from services.probe.spool import Spool, has_unconverted_records
 from services.probe.web.authorities import list_authorities
 from shared.errors import OperatorError
 from shared.events import TargetConfigured
-from shared.private_files import make_private_folder
+from shared.runtime.stop_signal import on_stop_signal
 from shared.security.certificate_sources import CertificateSource, list_common_sources
 from shared.security.certificate_watch import watch_certificates
+from shared.security.private_files import make_private_folder
 from shared.settings import HomeSettings, KafkaSettings
-from shared.stop_signal import on_stop_signal
-from shared.yaml_files import ConfigurationInvalid
+from shared.user_input.yaml_text import ConfigurationInvalid
 
 log = structlog.get_logger()
 

@@ -15,7 +15,9 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 from services.probe.addresses import Allowance
 from services.probe.prometheus.config import PrometheusLocation, Query
 from services.probe.request_headers import Headers, RequestHeader, hide_header_values
-from shared.check_options import (
+from shared.events import MAX_CHECKS, MAX_LOCATIONS
+from shared.targets.address import read_host
+from shared.targets.check_options import (
     MAX_CERTIFICATE_DAYS,
     MAX_TEXTS,
     MAX_TIMEOUT_S,
@@ -27,10 +29,9 @@ from shared.check_options import (
     read_certificates,
     read_statuses,
 )
-from shared.events import MAX_CHECKS, MAX_LOCATIONS
-from shared.probe_checks import TARGET, read_path, shorten_path
-from shared.target_address import read_host
-from shared.yaml_files import ConfigurationInvalid, parse_model, read_file
+from shared.targets.checks import TARGET, read_path, shorten_path
+from shared.user_input.config import parse_model
+from shared.user_input.yaml_text import ConfigurationInvalid, read_file
 
 
 class _Strict(BaseModel):

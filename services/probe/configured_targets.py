@@ -14,14 +14,14 @@ from aiokafka.errors import KafkaError
 from msgspec.structs import replace
 
 from services.probe.config import Configuration, Http, Target
-from shared.codec import Undecodable, decode_target, encode
 from shared.errors import OperatorError
 from shared.events import Check, CheckOptions, TargetConfigured
-from shared.kafka_permissions import explain_error
-from shared.private_files import write_atomically
-from shared.probe_checks import TRIAL_PREFIX, parse_check
+from shared.events.codec import Undecodable, decode_target, encode
+from shared.kafka.permissions import explain_error
+from shared.kafka.topic_reader import follow_partitions, list_partitions
+from shared.security.private_files import write_atomically
 from shared.settings import KafkaSettings
-from shared.topic_reader import follow_partitions, list_partitions
+from shared.targets.checks import TRIAL_PREFIX, parse_check
 from shared.topics import PROBE_TARGETS
 
 log = structlog.get_logger()

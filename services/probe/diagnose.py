@@ -13,7 +13,7 @@ from services.probe.config import Configuration, Icmp
 from services.probe.icmp import PingNotPermitted, open_socket
 from services.probe.name_servers import control, query
 from services.probe.prometheus.diagnose import diagnose_prometheus
-from shared.diagnosis import Diagnosis
+from shared.runtime.diagnosis import Diagnosis
 
 _MAX_NAMES = 20
 _LOOKUP_S = 5.0

@@ -14,9 +14,9 @@ from starlette.routing import Route
 from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.outbox import Outbox
-from shared.health import Server
-from shared.http_limits import limit_bodies
+from shared.runtime.health import Server
 from shared.security.proxies import refuse_public
+from shared.web.limits import limit_bodies
 
 _STUCK_AFTER_S = 10.0
 

@@ -7,7 +7,7 @@ from functools import lru_cache
 
 import idna
 
-from shared.ip_addresses import format_ipv6
+from shared.security.ip_addresses import format_ipv6
 
 _NAME = re.compile(r"(?=.{1,253}\.?$)[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*\.?")
 

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 import structlog
 
 from services.probe.spool import RecordQueue, Spool, count_results, first_records
-from shared.failpoints import failpoint
+from shared.runtime.failpoints import failpoint
 
 log = structlog.get_logger()
 

@@ -13,20 +13,20 @@ import structlog
 from faststream.kafka import KafkaBroker
 
 from services.probe.check_result import SlotResults
-from shared.cloudevents import event_headers
-from shared.codec import encode, encode_state, state_decoder
 from shared.errors import OperatorError
 from shared.events import Event, ProbeResults, TargetDeclared
-from shared.failpoints import failpoint
-from shared.kafka import service_broker
-from shared.kafka_security import check_connection
-from shared.ordered_producer import (
+from shared.events.codec import encode, encode_state, state_decoder
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.ordered_producer import (
     OutgoingRecord,
     append_to_partitions,
     count_partitions,
     partition_of,
     split_by_partition,
 )
+from shared.kafka.publish import service_broker
+from shared.kafka.security import check_connection
+from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS
 

@@ -14,7 +14,7 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
 
-from shared.check_options import (
+from shared.targets.check_options import (
     MAX_HEADERS,
     find_repeated_header,
     is_header_value,

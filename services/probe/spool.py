@@ -22,8 +22,8 @@ from pathlib import Path
 
 import structlog
 
-from shared.failpoints import failpoint
-from shared.private_files import make_private_folder
+from shared.runtime.failpoints import failpoint
+from shared.security.private_files import make_private_folder
 
 log = structlog.get_logger()
 

@@ -24,16 +24,17 @@ from services.sla.projections.state_confirmation import BEGINNING_OF_TIME
 from services.sla.settings import SlaSettings
 from services.sla.sla_worker import SlaWorker
 from services.sla.uptime_worker import UptimeWorker
-from shared import health
-from shared.api_wrapper import wrap_api
-from shared.kafka import reach_broker, service_broker
-from shared.kafka_permissions import ACCESS
-from shared.kafka_security import watch_connection
+from shared.kafka.permissions import ACCESS
+from shared.kafka.publish import service_broker
+from shared.kafka.security import watch_connection
+from shared.kafka.topic_admin import ensure_topics
+from shared.kafka.wait import reach_broker
+from shared.runtime import health
 from shared.security.certificate_watch import report_expiring
 from shared.security.proxies import refuse_public
 from shared.settings import KafkaSettings
 from shared.time import format_instant
-from shared.topic_admin import ensure_topics
+from shared.web.api_wrapper import wrap_api
 
 _IDLE_EVERY_S = 0.25
 _STUCK_AFTER_S = 30.0

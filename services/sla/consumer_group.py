@@ -27,7 +27,7 @@ from kafka import KafkaAdminClient
 from services.sla import metrics
 from services.sla.projections import rules_version
 from shared.errors import OperatorError
-from shared.kafka_security import blocking_arguments
+from shared.kafka.security import blocking_arguments
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()

@@ -15,7 +15,7 @@ from services.sla.projections.quorum import QuorumPolicy
 from services.sla.projections.uptime_projection import TargetState
 from services.sla.sla_worker import SlaWorker
 from services.sla.uptime_worker import UptimeWorker
-from shared.metrics import end_offsets
+from shared.runtime.metrics import end_offsets
 from shared.settings import KafkaSettings
 from shared.time import DAY
 

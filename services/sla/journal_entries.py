@@ -6,12 +6,12 @@ from msgspec import Struct
 
 from services.sla import tracing
 from services.sla.projections import rules_version
-from shared.cloudevents import ORIGIN, Origin, event_headers, origin_of
-from shared.codec import encode, encode_entry, type_of
 from shared.events import ClockAdvanced, Source
-from shared.kafka import MAX_EVENT_BYTES
-from shared.ordered_producer import OutgoingRecord
-from shared.topic_reader import KafkaRecord
+from shared.events.codec import encode, encode_entry, type_of
+from shared.kafka.cloudevents import ORIGIN, Origin, event_headers, origin_of
+from shared.kafka.ordered_producer import OutgoingRecord
+from shared.kafka.publish import MAX_EVENT_BYTES
+from shared.kafka.topic_reader import KafkaRecord
 from shared.topics import JOURNAL, TOPICS, Topic
 from shared.tracing import spans
 from shared.tracing.context import Cause, add_trace_header, cause_of, new_trace

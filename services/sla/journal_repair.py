@@ -18,12 +18,14 @@ from services.sla.audit.missing_entries import MissingEntry, RecordId, compare_i
 from services.sla.journal_entries import NewEntry, encode_record, read_entry
 from services.sla.journal_routing import INPUT_TOPICS
 from shared import events
-from shared.codec import Undecodable, decode_event
 from shared.events import Source
-from shared.kafka import partition_offsets, read_partition, read_ranges, send_to_dead_letters, service_broker
-from shared.ordered_producer import append_records
+from shared.events.codec import Undecodable, decode_event
+from shared.kafka.blocking_reader import partition_offsets, read_partition, read_ranges
+from shared.kafka.dead_letters import send_to_dead_letters
+from shared.kafka.ordered_producer import append_records
+from shared.kafka.publish import service_broker
+from shared.kafka.topic_reader import KafkaRecord
 from shared.settings import KafkaSettings
-from shared.topic_reader import KafkaRecord
 from shared.topics import JOURNAL, Topic
 
 _OPENING = (events.SubscriptionStarted, events.TicketOpened)

@@ -13,10 +13,10 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from services.sla.journal_entries import RULES
-from shared.codec import decode_entry_with_event
 from shared.events import SubscriptionStarted
-from shared.kafka import Record, read_partition, read_topic
-from shared.ordered_producer import partition_of
+from shared.events.codec import decode_entry_with_event
+from shared.kafka.blocking_reader import Record, read_partition, read_topic
+from shared.kafka.ordered_producer import partition_of
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS, UPTIME_CHANGES, Topic
 

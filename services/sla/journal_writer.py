@@ -26,15 +26,16 @@ from services.sla.journal_routing import GLOBAL_TOPICS as GLOBAL_TOPICS
 from services.sla.journal_routing import INPUT_TOPICS, JournalRoutes, account_of, read_routes
 from services.sla.partition_ownership import MembershipLost, stop_process
 from services.sla.record_merge import Offsets, RecordMerge
-from shared.cloudevents import origin_scope, remember_origin
 from shared.events import ClockAdvanced
-from shared.failpoints import failpoint
-from shared.kafka import Batch, check_next_offsets, open_consumer, send_to_dead_letters, subscribe_batches
-from shared.kafka_permissions import PERMISSION_ERRORS, explain_error
-from shared.metrics import end_offsets
-from shared.ordered_producer import OutgoingRecord, append_to_partitions
+from shared.kafka.cloudevents import origin_scope, remember_origin
+from shared.kafka.dead_letters import send_to_dead_letters
+from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
+from shared.kafka.permissions import PERMISSION_ERRORS, explain_error
+from shared.kafka.subscribe import subscribe_batches
+from shared.kafka.topic_reader import Batch, KafkaRecord, check_next_offsets, next_offsets_of, open_consumer
+from shared.runtime.failpoints import failpoint
+from shared.runtime.metrics import end_offsets
 from shared.settings import KafkaSettings
-from shared.topic_reader import KafkaRecord, next_offsets_of
 from shared.topics import JOURNAL
 
 log = structlog.get_logger()

@@ -8,7 +8,7 @@ from prometheus_client import REGISTRY, Counter, Gauge, Histogram
 
 from services.sla.projections.rules_version import RULES_VERSION
 from shared.events import EmittedEvent, MonthClosed, State
-from shared.metrics import register_process_metrics
+from shared.runtime.metrics import register_process_metrics
 from shared.topics import (
     PROBE_RESULTS,
     SUBSCRIPTION_EVENTS,

@@ -27,13 +27,13 @@ from services.sla.consumer_group import (
     member_arguments,
     membership,
 )
+from services.sla.fetching.record_runs import RecordRun
 from services.sla.state_store import StateStore
 from shared.errors import OperatorError
-from shared.kafka import Batch, check_next_offsets, commit_offsets, subscribe_batches
-from shared.kafka_permissions import explain_error
-from shared.record_runs import RecordRun
+from shared.kafka.permissions import explain_error
+from shared.kafka.subscribe import commit_offsets, subscribe_batches
+from shared.kafka.topic_reader import Batch, KafkaRecord, check_next_offsets, next_offsets_of
 from shared.settings import KafkaSettings
-from shared.topic_reader import KafkaRecord, next_offsets_of
 from shared.topics import Topic
 
 log = structlog.get_logger()

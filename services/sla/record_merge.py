@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from aiokafka import TopicPartition
 
-from shared.topic_reader import KafkaRecord
+from shared.kafka.topic_reader import KafkaRecord
 
 Offsets = Mapping[TopicPartition, int]
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 from services.sla.projections.history import STATE_VERSION, History
 from services.sla.projections.subscriptions import share_strings
 from services.sla.state_store import StateStore
-from shared.codec import state_decoder
+from shared.events.codec import state_decoder
 from shared.settings import KafkaSettings
 from shared.topics import SLA_STATE
 

@@ -26,13 +26,13 @@ from services.sla.projections.history import STATE_VERSION, History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import Snapshot, decode_snapshot
 from services.sla.state_store import StateStore
-from shared.cloudevents import Origin, origin_of, origin_scope, remember_origin, source_of
-from shared.codec import encode_state
 from shared.events import EmittedEvent
-from shared.failpoints import failpoint
-from shared.ordered_producer import OutgoingRecord, append_by_key
+from shared.events.codec import encode_state
+from shared.kafka.cloudevents import Origin, origin_of, origin_scope, remember_origin, source_of
+from shared.kafka.ordered_producer import OutgoingRecord, append_by_key
+from shared.kafka.topic_reader import KafkaRecord
+from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
-from shared.topic_reader import KafkaRecord
 from shared.topics import JOURNAL, MONTHS, SLA_STATE, TOPIC_OF
 from shared.tracing.context import Cause, cause_of
 

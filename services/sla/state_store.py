@@ -20,10 +20,10 @@ import structlog
 from aiokafka import TopicPartition
 from msgspec import Struct
 
-from shared.cloudevents import event_headers
-from shared.kafka import send_record
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.publish import send_record
+from shared.kafka.topic_reader import RecordsMissing, TopicReader, follow_partitions
 from shared.settings import KafkaSettings
-from shared.topic_reader import RecordsMissing, TopicReader, follow_partitions
 from shared.topics import Topic
 
 if TYPE_CHECKING:

@@ -10,10 +10,10 @@ from typing import Any
 
 from msgspec import Struct
 
-from shared.cloudevents import Origin, event_headers
 from shared.events import ProbeEvent, ProbeResults, TargetDeclared
-from shared.ordered_producer import OutgoingRecord
-from shared.topic_reader import KafkaRecord
+from shared.kafka.cloudevents import Origin, event_headers
+from shared.kafka.ordered_producer import OutgoingRecord
+from shared.kafka.topic_reader import KafkaRecord
 from shared.topics import PROBE_RESULTS, TOPIC_OF, Topic, key_of
 from shared.tracing import spans
 from shared.tracing.context import Cause, Trace, add_trace_header

@@ -9,12 +9,12 @@ from faststream.kafka import KafkaBroker
 
 from services.sla import metrics, tracing
 from services.sla.projections.uptime_projection import UptimeEvent
-from shared.cloudevents import Origin
-from shared.codec import encode
 from shared.events import ProbeEvent
-from shared.failpoints import failpoint
-from shared.ordered_producer import OutgoingRecord, append_to_partitions
-from shared.topic_reader import KafkaRecord
+from shared.events.codec import encode
+from shared.kafka.cloudevents import Origin
+from shared.kafka.ordered_producer import OutgoingRecord, append_to_partitions
+from shared.kafka.topic_reader import KafkaRecord
+from shared.runtime.failpoints import failpoint
 from shared.topics import PROBE_RESULTS
 from shared.tracing.context import cause_of
 

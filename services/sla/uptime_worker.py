@@ -18,6 +18,8 @@ from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
 from services.sla import metrics
+from services.sla.fetching.record_runs import MAX_BYTES as MAX_BYTES
+from services.sla.fetching.record_runs import RecordRun, RunReader
 from services.sla.partition_ownership import MembershipLost, PartitionOwnership
 from services.sla.projections.probe_records import apply_probe_records
 from services.sla.projections.state_codec import STATE_VERSION, decode_states, encode_states
@@ -26,13 +28,11 @@ from services.sla.state_store import StateStore
 from services.sla.uptime_publisher import SOURCE as SOURCE
 from services.sla.uptime_publisher import UptimePublisher
 from shared.events import ProbeEvent, ProbeResults, TargetStateChanged
-from shared.failpoints import failpoint
-from shared.kafka import send_to_dead_letters
-from shared.ordered_producer import partition_of
-from shared.record_runs import MAX_BYTES as MAX_BYTES
-from shared.record_runs import RecordRun, RunReader
+from shared.kafka.dead_letters import send_to_dead_letters
+from shared.kafka.ordered_producer import partition_of
+from shared.kafka.topic_reader import KafkaRecord
+from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
-from shared.topic_reader import KafkaRecord
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
 
 log = structlog.get_logger()

@@ -26,7 +26,7 @@ from services.status.api_responses import (
     WebhookWithCallsResponse,
     incident_response,
 )
-from services.status.incidents import (
+from services.status.incidents.store import (
     check_components,
     find_incident,
     incidents_since,
@@ -34,8 +34,8 @@ from services.status.incidents import (
     read_authors,
     update_incident,
 )
-from services.status.page_config import PageConfig
 from services.status.settings import TOKEN
+from services.status.site.config import PageConfig
 from services.status.subscribers.webhook_addresses import AddressRules, check_reachable
 from services.status.subscribers.webhook_options import WebhookOptions
 from services.status.subscribers.webhooks import (
@@ -47,12 +47,12 @@ from services.status.subscribers.webhooks import (
     remove_webhook,
 )
 from shared.alerts.kinds import ALERT_KINDS
-from shared.api_document import Problem
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import InvalidRequest
-from shared.http import AnyId, Check, Health, IdempotencyKey, add_health, guard_bodies, guarded, new_api
-from shared.locale import Language
+from shared.locales.locale import Language
 from shared.time import DAY
+from shared.web.api import AnyId, Check, Health, IdempotencyKey, add_health, guard_bodies, guarded, new_api
+from shared.web.api_document import Problem
 
 _DESCRIPTION = """What staff write on the status page, and the webhooks that changes are posted to.
 

@@ -15,11 +15,11 @@ from pydantic import (
     field_validator,
 )
 
-from services.status.site import Impact, Status
+from services.status.site.model import Impact, Status
 from services.status.subscribers.webhook_addresses import URL_MOST
 from services.status.subscribers.webhook_options import WebhookFormat
 from shared.alerts.kinds import AlertKind
-from shared.locale import Language
+from shared.locales.locale import Language
 from shared.time import parse_instant
 
 TITLE_LENGTH, TEXT_LENGTH = 300, 20_000

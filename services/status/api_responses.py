@@ -8,10 +8,10 @@ from typing import Annotated
 from msgspec.structs import asdict
 from pydantic import BaseModel, BeforeValidator, Field
 
-from services.status.site import Impact, Incident, Status
+from services.status.site.model import Impact, Incident, Status
 from services.status.subscribers.webhook_options import WebhookFormat
 from shared.alerts.kinds import AlertKind
-from shared.locale import Language
+from shared.locales.locale import Language
 from shared.time import format_instant
 
 Time = Annotated[str, BeforeValidator(lambda at: format_instant(at) if isinstance(at, int) else at)]

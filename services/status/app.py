@@ -25,26 +25,26 @@ from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
-from services.status.cancellation import heed_cancellation
-from services.status.consumer import EventConsumer
-from services.status.event_publisher import EventPublisher
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
 from services.status.figures.follow_journal import follow_journal
 from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
-from services.status.maintenance_api import maintenance_routes
-from services.status.origin import PageFeed, serve_origin
-from services.status.page_config import PageConfig, load
-from services.status.page_writer import PageWriter
-from services.status.preview import preview_routes
+from services.status.history.consumer import EventConsumer
+from services.status.history.snapshot import open_projection
+from services.status.maintenance.api import maintenance_routes
 from services.status.public.listening import listen
-from services.status.public_process import run_public_process, wait_for_port
-from services.status.publishing_turns import PublishingTurns
+from services.status.publishing.event_publisher import EventPublisher
+from services.status.publishing.turns import PublishingTurns
+from services.status.runtime.public_process import run_public_process, wait_for_port
+from services.status.runtime.short_collections import short_collections
+from services.status.runtime.side_tasks import despite_faults
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
-from services.status.short_collections import short_collections
-from services.status.side_tasks import despite_faults
-from services.status.snapshot import open_projection
+from services.status.site.config import PageConfig, load
+from services.status.site.origin import PageFeed, serve_origin
+from services.status.site.preview import preview_routes
+from services.status.site.text_watcher import TextWatcher
+from services.status.site.writer import PageWriter
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.forms import build_forms
 from services.status.subscribers.notification_delivery import deliver_notifications
@@ -56,8 +56,8 @@ from services.status.targets.measuring import measuring_routes
 from services.status.targets.routes import target_routes
 from services.status.targets.target_name import name_of_target
 from services.status.targets.target_view import TargetViews
-from services.status.terms_api import terms_routes
-from services.status.text_watcher import TextWatcher
+from services.status.terms.api import terms_routes
+from shared.contracts.support.client import SupportClient
 from shared.database import (
     Clock,
     DatabaseUnusable,
@@ -67,14 +67,14 @@ from shared.database import (
     open_engine,
     wall_clock,
 )
-from shared.health import Heartbeat, PortTaken, check_port
-from shared.http import add_portal_routes
-from shared.private_files import make_private_folder
-from shared.service_runner import Task, run_service
+from shared.runtime.cancellation import heed_cancellation
+from shared.runtime.health import Heartbeat, PortTaken, check_port
+from shared.runtime.service_runner import Task, run_service
+from shared.security.private_files import make_private_folder
+from shared.security.tokens import caller_token, service_token
 from shared.settings import KafkaSettings
-from shared.support_client import SupportClient
-from shared.tokens import caller_token, service_token
 from shared.topics import TERMS_EVENTS
+from shared.web.api import add_portal_routes
 
 log = structlog.get_logger()
 

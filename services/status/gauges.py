@@ -16,9 +16,9 @@ from services.sla.figures.budgets import BudgetGroup
 from services.sla.projections.timeline import NEVER, Timeline
 from services.status import metrics
 from services.status.alerts.target_alerts import AFTER_MAINTENANCE_MS
-from services.status.consumer import EventConsumer
+from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
-from services.status.site import Condition
+from services.status.site.model import Condition
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
 from shared.errors import Unavailable

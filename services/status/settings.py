@@ -8,9 +8,9 @@ from pydantic import Field, SecretStr, field_validator
 from pydantic_settings import SettingsConfigDict
 
 from shared.database import DatabaseConfig
+from shared.security.tokens import Token
 from shared.settings import ServiceSettings, check_web_address
 from shared.time import MINUTE
-from shared.tokens import Token
 
 TOKEN = Token("status", "GARANT_STATUS_TOKEN")
 SUPPORT_TOKEN = Token("support", "GARANT_STATUS_SUPPORT_TOKEN")

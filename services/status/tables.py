@@ -23,7 +23,7 @@ from sqlalchemy import (
     true,
 )
 
-from shared.author import author_column
+from shared.web.author import author_column
 
 metadata = MetaData()
 

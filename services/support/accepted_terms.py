@@ -6,8 +6,8 @@ from sqlalchemy import Connection
 
 from services.support.settings import SupportSettings
 from services.support.tables import terms_records
-from shared.stored_terms import read_accepted_terms
-from shared.terms_versions import TermsVersions
+from shared.terms.store import read_accepted_terms
+from shared.terms.versions import TermsVersions
 
 
 def accepted_terms(connection: Connection) -> TermsVersions:

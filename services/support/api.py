@@ -27,8 +27,8 @@ from services.support.tickets.portal_api import portal_ticket_routes
 from services.support.tickets.reply_templates import reply_template_routes
 from services.support.zammad.webhook import BODY_BYTES, PATH, webhook_routes
 from shared.clock import Clock
-from shared.http import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
-from shared.http_limits import MAX_BODY_BYTES
+from shared.web.api import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
+from shared.web.limits import MAX_BODY_BYTES
 
 _DESCRIPTION = """What a help desk reports about tickets, and what staff decide.
 

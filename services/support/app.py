@@ -36,14 +36,14 @@ from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
 from services.support.tickets.without_support import watch_new_tickets
 from shared.database import Clock, lock_database_file, migrate, open_engine, wall_clock, write_transaction
+from shared.database.event_outbox import publish_outbox
 from shared.errors import OperatorError
-from shared.event_outbox import publish_outbox
-from shared.health import Heartbeat, check_port
-from shared.metrics import update_lag
-from shared.service_runner import KafkaConnection, Task, run_service
+from shared.runtime.health import Heartbeat, check_port
+from shared.runtime.metrics import update_lag
+from shared.runtime.service_runner import KafkaConnection, Task, run_service
+from shared.security.tokens import service_token
 from shared.settings import DatabaseSettings, KafkaSettings
-from shared.terms_follower import TermsFollower
-from shared.tokens import service_token
+from shared.terms.follower import TermsFollower
 
 log = structlog.get_logger()
 

@@ -37,15 +37,15 @@ from services.support.tickets.apply_events import (
     apply_subscription_events,
 )
 from shared import events
-from shared.codec import Undecodable, decode_emitted_event, decode_event
-from shared.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets
 from shared.database import Clock, lock_names, read_transaction, write_transaction
-from shared.failpoints import failpoint
-from shared.kafka import Batch, send_to_dead_letters
-from shared.service_runner import KafkaConnection
+from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets
+from shared.events.codec import Undecodable, decode_emitted_event, decode_event
+from shared.kafka.dead_letters import send_to_dead_letters
+from shared.kafka.topic_reader import Batch, KafkaRecord
+from shared.runtime.failpoints import failpoint
+from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.time import Instant, parse_instant, plausible_instant
-from shared.topic_reader import KafkaRecord
 from shared.topics import (
     DEADLINES,
     NOTICES,

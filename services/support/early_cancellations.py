@@ -9,8 +9,8 @@ from sqlalchemy import Engine, select
 from services.support.tables import subscriptions
 from services.support.tickets.apply_events import apply_subscription_event
 from shared.database import read_transaction, write_transaction
-from shared.earlier_events import read_earlier_events
 from shared.events import SubscriptionCancelled, SubscriptionStarted
+from shared.kafka.earlier_events import read_earlier_events
 from shared.settings import KafkaSettings
 
 

@@ -10,7 +10,7 @@ from services.support.email.outbox import DeliveryState
 from services.support.inbox.message_store import MessageState
 from services.support.notifications.pending_notifications import PENDING
 from services.support.tickets.acknowledgements import AcknowledgementResult
-from shared.metrics import register_process_metrics
+from shared.runtime.metrics import register_process_metrics
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS
 
 RESPONSES = ("waiting", "at-risk", "missed", "met", "late")

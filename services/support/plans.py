@@ -9,8 +9,8 @@ from sqlalchemy import ColumnElement, Connection, select
 
 from services.support.accepted_terms import accepted_terms
 from services.support.tables import plan_changes, subscriptions
-from shared.terms import Terms
-from shared.terms_versions import TermsVersions
+from shared.terms.model import Terms
+from shared.terms.versions import TermsVersions
 
 PlansByDate = dict[date, str | None]
 """The plans of a subscription by the date from which each applies; None is the base."""

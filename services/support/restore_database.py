@@ -20,9 +20,8 @@ from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, insert_ticket, record_event
 from shared.clock import wall_clock
 from shared.database import Clock, read_transaction, write_transaction
-from shared.events import TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
-from shared.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
-from shared.outbox_restore import (
+from shared.database.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
+from shared.database.outbox_restore import (
     advance_counter,
     check_consumed,
     describe_restored,
@@ -32,6 +31,7 @@ from shared.outbox_restore import (
     store_event,
     take_lost_events,
 )
+from shared.events import TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()

@@ -16,11 +16,11 @@ from services.support.email.oauth_grant import Login, access_tokens, login_kind
 from services.support.email.sending_limits import SendingLimits
 from services.support.email.smtp_client import SmtpRelay
 from shared.alerts.kinds import parse_kinds
-from shared.email_address import InvalidAddress, domain_of, normalize_address
 from shared.events import Severity
-from shared.locale import Language
+from shared.locales.locale import Language
+from shared.security.tokens import Token
 from shared.settings import ServiceSettings, ZoneName, check_web_address
-from shared.tokens import Token
+from shared.user_input.email_address import InvalidAddress, domain_of, normalize_address
 
 
 def _check_address(text: str) -> str:

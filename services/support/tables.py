@@ -26,12 +26,12 @@ from sqlalchemy import (
     false,
 )
 
-from shared.author import author_column
-from shared.consumer_offsets import offsets_table
 from shared.database import DatabaseConfig
-from shared.event_outbox import EventOutbox
-from shared.stored_terms import terms_records_table
+from shared.database.consumer_offsets import offsets_table
+from shared.database.event_outbox import EventOutbox
+from shared.terms.store import terms_records_table
 from shared.topics import TICKET_EVENTS
+from shared.web.author import author_column
 
 SUPPORT_DATABASE = DatabaseConfig(
     "support",
@@ -151,7 +151,7 @@ positions = offsets_table(metadata)
 """The last offset of each "topic/partition" whose event was handled, stored in the same transaction."""
 
 terms_records = terms_records_table(metadata)
-"""A copy of terms.events, see `shared.stored_terms`."""
+"""A copy of terms.events, see `shared.terms.store`."""
 
 quotas = Table(
     "quotas",

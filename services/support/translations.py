@@ -1,8 +1,8 @@
 """How emails write severities, support hours, amounts and instants in each language.
 
-The words are in `email/templates/*.toml` and `shared/terms_wording/`. Dates and lists are as on pages, see
-`shared/locale.py`. A blank at which a line must not break is U+00A0; the plain text of an email has an
-ordinary blank there.
+The words are in `email/templates/*.toml` and `shared/terms/wording/`. Dates and lists are as on pages, see
+`shared/locales/locale.py`. A blank at which a line must not break is U+00A0; the plain text of an email has
+an ordinary blank there.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ from decimal import Decimal
 from functools import cache
 
 from shared.calendar import zone
-from shared.format_duration import format_minutes
-from shared.locale import Language, Locale, read_translations
-from shared.terms import Allowance, Week
-from shared.terms_wording.locale import terms_locale
+from shared.locales.durations import format_minutes
+from shared.locales.locale import Language, Locale, read_translations
+from shared.terms.model import Allowance, Week
+from shared.terms.wording.locale import terms_locale
 
 _HARD_BLANK = "\u00a0"
 

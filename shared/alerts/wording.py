@@ -20,10 +20,10 @@ from shared.alerts.messages import (
     TrialAlert,
     UrgentTickets,
 )
-from shared.format_duration import format_downtime_nowrap
-from shared.locale import Language, Locale, read_translations
+from shared.locales.durations import format_downtime_nowrap
+from shared.locales.locale import Language, Locale, read_translations
 from shared.money import format_amount
-from shared.terms_wording.locale import terms_locale
+from shared.terms.wording.locale import terms_locale
 from shared.time import MINUTE
 
 _IN_TITLE = 3

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from msgspec import structs
 
-from shared.api_client import ServiceClient
+from shared.contracts.client import ServiceClient
 from shared.customer_import.findings import finding
 from shared.customer_import.sheet import Sheet, SheetRow
 

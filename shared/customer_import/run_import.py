@@ -12,8 +12,7 @@ from typing import Any, NamedTuple
 
 from msgspec import convert
 
-from shared.api_client import RequestRefused, ServiceAway, ServiceClient
-from shared.codec import decode_event
+from shared.contracts.client import RequestRefused, ServiceAway, ServiceClient
 from shared.customer_import.batches import ImportRow, prepare_row, refuse_disagreeing, split_into_batches
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.report import Change, PlannedEmail, PlannedInvoice, Report, RowResult
@@ -21,8 +20,9 @@ from shared.customer_import.sheet import Sheet
 from shared.customer_import.targets import FoundTargets, find_targets
 from shared.errors import OperatorError
 from shared.events import SubscriptionEvent
-from shared.target_names import TargetNames
-from shared.tokens import TokenMissing
+from shared.events.codec import decode_event
+from shared.security.tokens import TokenMissing
+from shared.targets.names import TargetNames
 
 Progress = Callable[[int, int], None]
 """Gets how many steps are done, and of how many."""

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from shared.customer_import.findings import Finding, finding
 from shared.customer_import.sheet import describe_error, read_id
 from shared.events import MAX_TARGETS
-from shared.target_names import TargetNames
+from shared.targets.names import TargetNames
 from shared.user_input.errors import UnreadableValue
 
 

@@ -28,7 +28,7 @@ from shared.database.transactions import (
     READ_ONLY_OPTION,
     read_transaction,
 )
-from shared.private_files import make_private_file, make_private_folder
+from shared.security.private_files import make_private_file, make_private_folder
 
 _BUSY_S = 30
 """How long SQLite waits for another transaction."""

@@ -29,7 +29,7 @@ from shared.database.locks import (
     LOCK_NAMESPACE,
     MIGRATING,
 )
-from shared.unconverted import describe_unconverted_database
+from shared.runtime.unconverted import describe_unconverted_database
 
 log = structlog.get_logger()
 

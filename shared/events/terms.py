@@ -11,7 +11,7 @@ from msgspec.structs import force_setattr
 
 from shared.events.fields import Id, check_year
 from shared.events.terms_v1 import TermsV1
-from shared.terms import BUILT_IN, Terms
+from shared.terms.model import BUILT_IN, Terms
 
 if TYPE_CHECKING:
     _DecodedAsV1 = Terms

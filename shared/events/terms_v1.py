@@ -1,7 +1,8 @@
 """The terms as `TermsPublished` has them: every section, no plans, and unknown fields ignored.
 
 Nothing here may change, not even a pattern: what it accepts, and the reason that it gives for the rest, are
-part of every history's bytes. The event turns these into `shared.terms.Terms`, which everything else reads.
+part of every history's bytes. The event turns these into `shared.terms.model.Terms`, which everything else
+reads.
 """
 
 from __future__ import annotations
@@ -12,8 +13,8 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from shared import terms
-from shared.terms import Hours, ZoneKey
+from shared.terms import model as terms
+from shared.terms.model import Hours, ZoneKey
 
 
 class StartedDayV1(Struct, frozen=True, tag_field="rule", tag="started-day"):

@@ -10,7 +10,7 @@ from decimal import Decimal
 from msgspec import Struct, ValidationError, convert
 
 from shared.events import Credit
-from shared.promise_rules import reaches_uptime
+from shared.terms.rules import reaches_uptime
 
 
 class UptimeBasis(Struct, frozen=True):

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from shared import cloudevents
+from shared.kafka import cloudevents
 from shared.kafka.publish import MAX_EVENT_BYTES, send_record
+from shared.kafka.topic_reader import KafkaRecord
 from shared.settings import KafkaSettings
 from shared.time import plausible_instant
-from shared.topic_reader import KafkaRecord
 from shared.topics import DEAD_LETTERS
 from shared.tracing import spans
 from shared.tracing.context import add_trace_header, cause_of

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, cast
 
 from aiokafka.structs import RecordMetadata
 
-from shared.consumer_stop import shield_stop
-from shared.kafka_security import (
+from shared.kafka.consumer_stop import shield_stop
+from shared.kafka.security import (
     TOKEN_PROVIDER,
     aiokafka_arguments,
     faststream_security,

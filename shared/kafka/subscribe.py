@@ -1,4 +1,4 @@
-"""Feeds a FastStream subscriber with the batches of `shared.topic_reader`."""
+"""Feeds a FastStream subscriber with the batches of `shared.kafka.topic_reader`."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from aiokafka.errors import ConsumerStoppedError
 from aiokafka.errors import KafkaError as ClientError
 
 from shared.errors import OperatorError
-from shared.kafka_permissions import PERMISSION_ERRORS
-from shared.settings import KafkaSettings
-from shared.topic_reader import (
+from shared.kafka.permissions import PERMISSION_ERRORS
+from shared.kafka.topic_reader import (
     READER_OPTIONS,
     Batch,
     TopicReader,
 )
+from shared.settings import KafkaSettings
 
 if TYPE_CHECKING:  # half a second, which commands can do without
     from faststream.kafka import KafkaBroker

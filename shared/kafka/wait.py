@@ -8,14 +8,14 @@ from collections.abc import Callable
 
 import structlog
 
-from shared.kafka_security import (
+from shared.kafka.blocking_reader import (
+    BrokerUnreachable,
+)
+from shared.kafka.security import (
     UNREACHABLE,
     BrokerRefused,
     NoToken,
     check_connection,
-)
-from shared.read_topic import (
-    BrokerUnreachable,
 )
 from shared.settings import KafkaSettings
 

@@ -12,7 +12,7 @@ from itertools import cycle
 from pathlib import Path
 from typing import NamedTuple
 
-from shared.kafka_security import tls_context
+from shared.kafka.security import tls_context
 from shared.settings import KafkaSettings
 
 TIMEOUT_S = 5.0

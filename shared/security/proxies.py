@@ -16,7 +16,7 @@ from starlette.datastructures import Headers
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import Scope
 
-from shared.ip_addresses import is_loopback_host
+from shared.security.ip_addresses import is_loopback_host
 from shared.settings import Settings
 
 log = structlog.get_logger()

@@ -12,10 +12,10 @@ from collections.abc import Iterable
 from hashlib import sha256
 from typing import TYPE_CHECKING, NamedTuple
 
-from shared.cloudevents import Origin
+from shared.kafka.cloudevents import Origin
 
 if TYPE_CHECKING:
-    from shared.topic_reader import KafkaRecord
+    from shared.kafka.topic_reader import KafkaRecord
 
 TRACEPARENT = "traceparent"
 """Header name, in the form of W3C Trace Context."""

@@ -7,7 +7,7 @@ import os
 import requests
 from opentelemetry.util.re import parse_env_headers
 
-from shared.diagnosis import Diagnosis
+from shared.runtime.diagnosis import Diagnosis
 from shared.tracing.spans import ENDPOINT
 
 _TIMEOUT_S = 10

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from shared.email_address import InvalidAddress, normalize_address
+from shared.user_input.email_address import InvalidAddress, normalize_address
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.words import clean_text
 

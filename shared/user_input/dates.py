@@ -10,7 +10,7 @@ from functools import cache
 from typing import Literal
 
 from shared.calendar import zone
-from shared.locale import LANGUAGES
+from shared.locales.locale import LANGUAGES
 from shared.time import FIRST_YEAR, LAST_YEAR, SECOND, Instant
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.words import fold_text, plain_text

@@ -8,7 +8,7 @@ from contextlib import suppress
 from datetime import date
 from decimal import Decimal
 
-from shared.terms import Interval
+from shared.terms.model import Interval
 from shared.time import DAY, HOUR, MINUTE
 from shared.user_input.dates import DateOrder, read_date
 from shared.user_input.durations import read_duration

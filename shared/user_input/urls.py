@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Literal, NamedTuple
 from urllib.parse import quote
 
-from shared.ip_addresses import format_ipv6
+from shared.security.ip_addresses import format_ipv6
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.words import clean_text
 

@@ -11,11 +11,11 @@ from services.sla.figures.replica import JournalReplica
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.alerts.alert_store import list_alerts
 from services.status.history.projection import PageProjection
-from services.status.snapshot import decode_snapshot, encode_snapshot
+from services.status.history.snapshot import decode_snapshot, encode_snapshot
 from shared import events
-from shared.codec import encode, encode_entry
 from shared.database import read_transaction
 from shared.errors import Unavailable
+from shared.events.codec import encode, encode_entry
 from shared.time import MINUTE, Instant
 from shared.topics import TOPIC_OF, UPTIME_CHANGES
 from tests.sla.story import instant

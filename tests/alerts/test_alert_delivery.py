@@ -13,7 +13,7 @@ from sqlalchemy import insert
 
 from services.status.alerts.alert_delivery import deliver_waiting
 from services.status.alerts.alert_store import list_alerts
-from services.status.site import Condition, Correction, PostedUpdate
+from services.status.site.model import Condition, Correction, PostedUpdate
 from services.status.subscribers import webhook_delivery
 from services.status.subscribers.announcements import Announcement
 from services.status.subscribers.webhook_addresses import AddressRules, WebhookAddressRefused, check_reachable
@@ -30,10 +30,10 @@ from shared import events
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.messages import AlertedTicket, StaffAlert, TrialAlert, UrgentTickets
 from shared.alerts.wording import describe_alert
+from shared.contracts.support.client import SupportClient
 from shared.database import read_transaction, write_transaction
-from shared.locale import LANGUAGES, read_translations
+from shared.locales.locale import LANGUAGES, read_translations
 from shared.settings import SettingsInvalid
-from shared.support_client import SupportClient
 from tests.alerts.installation import CONSOLE, Installation
 from tests.databases import SetClock
 from tests.sla.story import started

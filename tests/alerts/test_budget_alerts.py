@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from shared import events
-from shared.terms import BUILT_IN, PerDay
+from shared.terms.model import BUILT_IN, PerDay
 from shared.time import HOUR, Instant
 from tests.alerts.installation import Installation, published, words
 from tests.sla.story import announced, started, terms_with

@@ -2,8 +2,8 @@
 
 import asyncio
 
-from services.status import side_tasks
 from services.status.alerts import alert_dispatch
+from services.status.runtime import side_tasks
 from shared import events
 from tests.alerts.installation import Installation
 from tests.sla.story import started

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from shared import events
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import DAY, Instant
 from tests.alerts.installation import Installation, published, words
 from tests.sla.story import started

@@ -13,9 +13,9 @@ from sqlalchemy import Engine
 
 from cli.archive.align_database import align_database
 from services.billing.app import issue_and_update_gauges
-from services.billing.invoice_schedule import list_pending_invoices
-from services.billing.issue_invoices import issue_through
-from services.billing.subscriptions import record_event, set_invoice_from
+from services.billing.invoices.issue import issue_through
+from services.billing.invoices.schedule import list_pending_invoices
+from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX
 from services.support.restore_database import restore_at_start
 from services.support.tables import EVENT_OUTBOX as TICKET_OUTBOX
@@ -24,10 +24,10 @@ from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, get_ticket, open_ticket
 from services.support.tickets.ticket_events import record_event as record_ticket_event
 from shared.database import DatabaseConfig, read_transaction, wall_clock, write_transaction
+from shared.database.event_outbox import EventOutbox
+from shared.database.outbox_check import DatabaseOutOfSync, compare_with_log
 from shared.errors import InvalidRequest
-from shared.event_outbox import EventOutbox
 from shared.events import BillingEvent, CreditApproved, Event, TicketClosed, TicketWithdrawn
-from shared.outbox_check import DatabaseOutOfSync, compare_with_log
 from shared.settings import KafkaSettings
 from shared.time import Instant
 from tests.billing.helper import RULES, book, credit, started

@@ -14,8 +14,8 @@ from cli.archive.manifest import ArchivedPartition, Manifest, write_manifest
 from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord
 from cli.archive.storage import Storage
 from cli.archive.write_archive import PartitionWriter
-from shared.codec import encode
 from shared.events import CheckOutcome, ProbeResults, TargetStateChanged
+from shared.events.codec import encode
 from shared.time import MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, PROBE_RESULTS, UPTIME_CHANGES, Topic
 from tests.audit.example_journal import OUTAGE, credits, journal, october_with_outages

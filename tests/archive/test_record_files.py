@@ -13,9 +13,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cli.archive.record_files import ArchivedRecord, RecordWriter, read_records
-from shared.cloudevents import event_headers
-from shared.codec import encode
 from shared.events import CheckOutcome, ProbeResult, ProbeResults
+from shared.events.codec import encode
+from shared.kafka.cloudevents import event_headers
 from shared.time import MINUTE, Instant
 from tests.effort import tries
 

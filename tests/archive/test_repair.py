@@ -9,9 +9,9 @@ from pathlib import Path
 from cli.archive.manifest import MANIFEST, read_manifest
 from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
 from shared.time import DAY
-from shared.topic_admin import ensure_topics
 from shared.topics import PROBE_RESULTS, TICKET_EVENTS
 from tests.archive.test_archive import (  # noqa: F401 - fixtures
     NOW,

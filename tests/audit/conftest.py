@@ -9,7 +9,7 @@ import pytest
 from sqlalchemy import Engine
 
 from services.billing.tables import BILLING_DATABASE
-from shared.kafka import Record
+from shared.kafka.blocking_reader import Record
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, Topic
 from tests.databases import migrated_database

@@ -13,8 +13,6 @@ from services.sla.audit.credit_revisions import CreditRevision, replay_records
 from services.sla.audit.explanation import Explanation, explain_credit
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.cloudevents import ORIGIN
-from shared.codec import encode
 from shared.events import (
     ClockAdvanced,
     CreditGranted,
@@ -28,9 +26,11 @@ from shared.events import (
     TargetStateChanged,
     TermsPublished,
 )
-from shared.kafka import Record
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN
 from shared.money import Amount
-from shared.terms import BUILT_IN, Exact, StartedDay, Terms, Tier, Tiers
+from shared.terms.model import BUILT_IN, Exact, StartedDay, Terms, Tier, Tiers
 from shared.time import parse_instant
 
 OUTAGE = "S-1/outage/2026-10-10T00:00:00.000Z"

@@ -21,9 +21,9 @@ from services.sla.checkpoints import keeper, store, writer
 from services.sla.checkpoints.contents import credit_state, pack_checkpoint, pack_index
 from services.sla.checkpoints.store import CheckpointReader, Listed, open_store
 from services.sla.checkpoints.writer import update_checkpoints
+from services.sla.fetching.range_reader import RangeReader, open_range_reader
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
-from shared.codec import encode, encode_entry
 from shared.events import (
     ClockAdvanced,
     CreditGranted,
@@ -35,9 +35,9 @@ from shared.events import (
     TicketOpened,
     WorkLogged,
 )
-from shared.kafka import read_topic
+from shared.events.codec import encode, encode_entry
+from shared.kafka.blocking_reader import read_topic
 from shared.money import Amount
-from shared.range_reader import RangeReader, open_range_reader
 from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
 from shared.topics import CREDITS, JOURNAL, SLA_STATE, TOPIC_OF
 from tests.audit.example_journal import (

@@ -15,9 +15,9 @@ from services.sla.audit.evidence import replay_file
 from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
 from shared import events
 from shared.events.terms import terms_event
-from shared.kafka import Record
-from shared.ordered_producer import partition_of
-from shared.terms import BUILT_IN, BUILT_IN_UPTIME, Plan
+from shared.kafka.blocking_reader import Record
+from shared.kafka.ordered_producer import partition_of
+from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Plan
 from shared.time import HOUR, Instant
 from shared.topics import JOURNAL
 from tests.effort import tries

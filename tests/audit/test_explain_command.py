@@ -19,7 +19,6 @@ from cli.main import app
 from cli.publish import publish_events
 from services.sla.audit.credit_revisions import JournalledEvent
 from services.sla.audit.probe_evidence import MAX_FAILURES, ConfirmedChange, Vote, find_evidence
-from shared.codec import encode
 from shared.events import (
     Check,
     CheckOutcome,
@@ -29,7 +28,8 @@ from shared.events import (
     TargetDeclared,
     TargetStateChanged,
 )
-from shared.kafka import Record, read_topic
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import Record, read_topic
 from shared.settings import KafkaSettings
 from shared.time import MINUTE, Instant, parse_instant
 from shared.topics import CREDITS, PROBE_RESULTS

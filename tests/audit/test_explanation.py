@@ -16,7 +16,6 @@ from services.sla.audit.credit_revisions import CreditRevision, replay_records
 from services.sla.audit.explanation import CreditNotInJournal, Explanation, explain_credit
 from services.sla.audit.format_values import format_duration, format_fraction, format_local_time
 from services.sla.projections.sla_projection import SlaProjection
-from shared.codec import encode
 from shared.events import (
     ClockAdvanced,
     DowntimeCorrected,
@@ -27,6 +26,7 @@ from shared.events import (
     SubscriptionCancelled,
     TargetsObserved,
 )
+from shared.events.codec import encode
 from shared.money import Amount, round_half_up
 from shared.time import HOUR, Instant, parse_instant
 from tests.audit.example_journal import (

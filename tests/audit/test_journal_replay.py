@@ -21,9 +21,9 @@ from services.sla.projections.history import STATE_VERSION, History, extend_dige
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import Snapshot
 from services.sla.state_store import StateStore
-from shared.codec import encode_state
 from shared.events import ClockAdvanced, CreditGranted
-from shared.kafka import service_broker
+from shared.events.codec import encode_state
+from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL, SLA_STATE, TOPIC_OF
 from tests.audit.conftest import Publish

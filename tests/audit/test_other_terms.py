@@ -17,8 +17,8 @@ from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_partition
 from services.sla.audit.explanation import OVER_LIMIT
 from services.sla.audit.terms_comparison import Figures, sum_up_partition
-from shared import terms as t
-from shared.codec import decode_entry_with_event, encode
+from shared.events.codec import decode_entry_with_event, encode
+from shared.terms import model as t
 from shared.time import HOUR, MINUTE, format_instant
 from tests.audit.example_journal import explanation
 from tests.audit.test_what_if import JournalInMemory, amounts, month_with_outage, what_if

@@ -13,7 +13,6 @@ from cli.audit.state_changes import compare_states
 from cli.audit.topic_source import Snapshot
 from services.sla.projections.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.uptime_projection import apply_probe_event
-from shared.codec import decode_event, encode
 from shared.events import (
     Check,
     CheckOutcome,
@@ -23,7 +22,8 @@ from shared.events import (
     TargetsObserved,
     TargetStateChanged,
 )
-from shared.kafka import Record
+from shared.events.codec import decode_event, encode
+from shared.kafka.blocking_reader import Record
 from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 from shared.topics import PROBE_RESULTS
 from tests.effort import tries

@@ -20,16 +20,16 @@ from sqlalchemy import Engine, text
 
 from cli.audit.verification import WHAT_TO_DO
 from cli.main import app
-from services.billing.credit_ledger import book_credit
-from services.billing.quarantine import quarantine_credit, resolve_quarantined
+from services.billing.credits.ledger import book_credit
+from services.billing.credits.quarantine import quarantine_credit, resolve_quarantined
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.codec import encode
 from shared.database import write_transaction
 from shared.events import CreditGranted, EmittedEvent, JournalPosition, TermsPublished
-from shared.kafka import Record
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import Record
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.topics import CREDITS, JOURNAL, MONTHS, NOTICES, TOPIC_OF
 from tests.audit.conftest import Publish
 from tests.audit.example_journal import emitted_events, journal, october_with_outages

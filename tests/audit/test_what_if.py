@@ -18,10 +18,10 @@ from cli.audit.replay_progress import ReplayProgress
 from cli.main import app
 from services.sla.audit.terms_comparison import Figures, compare_terms
 from services.sla.projections.terms import TermsVersion
-from shared.codec import encode
 from shared.errors import OperatorError
 from shared.events import FirstResponseSent, TicketOpened
-from shared.terms import BUILT_IN, Allowances, Exact, Terms
+from shared.events.codec import encode
+from shared.terms.model import BUILT_IN, Allowances, Exact, Terms
 from tests.audit.test_partition_replay import JournalInMemory
 from tests.sla.story import Story, close_month, instant, november, published, started, terms_with
 

@@ -16,20 +16,21 @@ from cli.archive.read_archive import read_since
 from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.main import app
-from services.billing.credit_ledger import book_credit
-from services.billing.settlements import settle_credit
+from services.billing.credits.ledger import book_credit
+from services.billing.credits.settlements import settle_credit
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX
 from services.sla.audit.credit_revisions import JournalledEvent
 from services.sla.audit.probe_evidence import Vote, find_evidence
 from services.sla.projections.state_codec import STATE_VERSION, encode_states
 from services.sla.projections.uptime_projection import apply_probe_event
 from services.sla.state_store import StateStore
-from shared.codec import decode_probe_event, encode, encode_entry
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events import ClockAdvanced, CreditSettled, Source, TargetStateChanged
-from shared.kafka import read_topic, service_broker
+from shared.events.codec import decode_probe_event, encode, encode_entry
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.ordered_producer import partition_of
+from shared.kafka.publish import service_broker
 from shared.money import Amount
-from shared.ordered_producer import partition_of
 from shared.topics import (
     BILLING_CREDITS,
     JOURNAL,

@@ -9,8 +9,8 @@ from __future__ import annotations
 from datetime import date
 from typing import Protocol
 
-from services.billing.credit_balances import compute_balances
-from services.billing.credit_ledger import read_entries
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.ledger import read_entries
 from shared.money import format_amount
 from shared.time import parse_instant
 from tests.billing.helper import Billing, credit

@@ -12,20 +12,19 @@ from typing import Concatenate, ParamSpec, TypeVar
 import pytest
 from sqlalchemy import Connection, Engine
 
-from services.billing.claims.record import Claim, record_claim
-from services.billing.credit_balances import compute_balances
-from services.billing.credit_ledger import book_credit, read_entries
-from services.billing.credit_limits import CreditLimits
-from services.billing.held_credits import HeldCredit, list_held_credits, release_credit
-from services.billing.invoices import Invoice, read_invoice
-from services.billing.issue_invoices import issue_final_invoice, issue_through, void_invoice
-from services.billing.parties import InvoicingRules
-from services.billing.price_waivers import waive_price_rises
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.claims.record import Claim, record_claim
+from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credit
+from services.billing.credits.ledger import book_credit, read_entries
+from services.billing.credits.limits import CreditLimits
+from services.billing.credits.settlements import list_unsettled, settle_credit
+from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
+from services.billing.invoices.price_waivers import waive_price_rises
+from services.billing.invoices.store import Invoice, read_invoice
 from services.billing.settings import BillingSettings
-from services.billing.settlements import list_unsettled, settle_credit
-from services.billing.subscriptions import record_event
+from services.billing.subscriptions.store import record_event
 from services.billing.tables import BILLING_DATABASE
-from shared.codec import encode
 from shared.database import Clock, read_transaction
 from shared.events import (
     Credit,
@@ -39,6 +38,7 @@ from shared.events import (
     SubscriptionChanged,
     SubscriptionStarted,
 )
+from shared.events.codec import encode
 from shared.money import format_amount, parse_amount
 from tests.databases import KINDS, SetClock, migrated_database
 

@@ -8,17 +8,17 @@ from typing import Any
 
 from msgspec import structs
 
-from services.billing.credit_balances import CreditBalance
-from services.billing.invoice_document import (
+from services.billing.credits.balances import CreditBalance
+from services.billing.customers.parties import Customer, Seller
+from services.billing.customers.vat import VatRate
+from services.billing.invoices.documents.document import (
     InvoiceDocument,
     cancel_invoice,
     credit_what_is_left,
     write_invoice,
 )
-from services.billing.invoice_draft import PriceChange, draft_invoice
-from services.billing.parties import Customer, Seller
-from services.billing.vat import VatRate
-from shared.locale import Language
+from services.billing.invoices.draft import PriceChange, draft_invoice
+from shared.locales.locale import Language
 from shared.money import format_amount, parse_amount
 from shared.time import HOUR
 

@@ -8,20 +8,20 @@ from contextlib import closing
 from msgspec import json
 from sqlalchemy import Engine, select
 
-from services.billing.credit_limits import CreditLimits
-from services.billing.parties import InvoicingRules
-from services.billing.restore_database import (
+from services.billing.credits.limits import CreditLimits
+from services.billing.customers.parties import InvoicingRules
+from services.billing.restore.database import (
     book_lost_credits,
     restore_credit_events,
     restore_subscription_events,
 )
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
-from shared.codec import encode
 from shared.database import write_transaction
-from shared.event_outbox import EventOutbox
+from shared.database.event_outbox import EventOutbox
+from shared.database.outbox_check import PublishedEvent
 from shared.events import Credit
-from shared.kafka import Record
-from shared.outbox_check import PublishedEvent
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import Record
 from tests.billing.helper import RULES, Billing
 from tests.databases import SetClock
 

@@ -13,7 +13,7 @@ from pydantic import SecretStr
 from cli.local.ports import free_port
 from services.billing.app import serve
 from services.billing.settings import BillingSettings
-from shared.api_client import send_request
+from shared.contracts.client import send_request
 from shared.settings import KafkaSettings
 from tests.waiting import WITHIN_S
 

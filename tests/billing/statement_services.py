@@ -7,17 +7,17 @@ from contextlib import ExitStack, contextmanager
 
 from fastapi.testclient import TestClient
 
-from services.billing.closed_months import store_closed_months
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
-from services.billing.subscriptions import record_event
+from services.billing.subscriptions.closed_months import store_closed_months
+from services.billing.subscriptions.store import record_event
 from services.sla.figures.replica import JournalReplica
 from services.status.figures.account_api import account_routes
 from shared import events
-from shared.api_client import STATUS
+from shared.contracts.client import STATUS
+from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction
-from shared.http import new_api
-from shared.support_client import SupportClient
+from shared.web.api import new_api
 from tests.billing.helper import RULES
 from tests.commands import helper as commands
 from tests.sla.story import Story, instant

@@ -14,12 +14,12 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from sqlalchemy import Engine, select
 
-from services.billing.credit_balances import compute_balances
-from services.billing.credit_ledger import read_entries
-from services.billing.credit_limits import CreditLimits
-from services.billing.invoices import list_invoices
-from services.billing.issue_invoices import deductible_credits
-from services.billing.subscriptions import read_subscription, record_event
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.ledger import read_entries
+from services.billing.credits.limits import CreditLimits
+from services.billing.invoices.issue import deductible_credits
+from services.billing.invoices.store import list_invoices
+from services.billing.subscriptions.store import read_subscription, record_event
 from services.billing.tables import ledger_entries, limit_checks
 from shared.events import SubscriptionCancelled
 from shared.money import Amount, format_amount

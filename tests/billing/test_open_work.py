@@ -8,25 +8,25 @@ import pytest
 from msgspec import structs
 from sqlalchemy import delete, insert, select, text, update
 
-from services.billing import settlements
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
-from services.billing.change_cache import COUNTED, ChangeCache
-from services.billing.credit_balances import compute_balances
-from services.billing.credit_ledger import read_entries
-from services.billing.credit_transfers import plan_transfers
-from services.billing.final_invoices import find_final_invoice
-from services.billing.find_credits import find_credits
+from services.billing.credits import settlements
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.holds.release import list_held_credits
+from services.billing.credits.ledger import read_entries
+from services.billing.credits.search import find_credits
 from services.billing.gauges import read_ledger_figures
-from services.billing.held_credits import list_held_credits
 from services.billing.imports.holds import has_waiting_terms
 from services.billing.imports.waiting_terms import decide_waiting_terms
-from services.billing.invoice_schedule import list_pending_ids, list_pending_invoices, next_term
-from services.billing.invoices import list_invoices
-from services.billing.issue_invoices import issue_through
-from services.billing.price_settlement import read_price_changes
-from services.billing.subscriptions import read_subscriptions, set_invoice_from
+from services.billing.invoices.final_invoices import find_final_invoice
+from services.billing.invoices.issue import issue_through
+from services.billing.invoices.price_settlement import read_price_changes
+from services.billing.invoices.schedule import list_pending_ids, list_pending_invoices, next_term
+from services.billing.invoices.store import list_invoices
+from services.billing.runtime.change_cache import COUNTED, ChangeCache
+from services.billing.subscriptions.store import read_subscriptions, set_invoice_from
 from services.billing.tables import APPEND_ONLY, credit_transfers, import_holds, ledger_entries, metadata
+from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.money import format_amount

@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from services.billing.published_subscriptions import store_published
-from services.billing.subscriptions import read_events, record_event
+from services.billing.subscriptions.published import store_published
+from services.billing.subscriptions.store import read_events, record_event
 from services.billing.tables import EVENT_OUTBOX
-from shared.cloudevents import ORIGIN
-from shared.codec import encode
 from shared.database import wall_clock
+from shared.database.outbox_check import compare_with_log
 from shared.events import SubscriptionCancelled, SubscriptionChanged
-from shared.kafka import Record, read_topic
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import Record, read_topic
+from shared.kafka.cloudevents import ORIGIN
 from shared.money import Amount
-from shared.outbox_check import compare_with_log
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, SUBSCRIPTION_EVENTS
 from tests import librdkafka

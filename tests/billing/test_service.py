@@ -22,12 +22,9 @@ from cli.archive.align_database import align_database
 from cli.local.ports import free_port
 from services.billing import metrics
 from services.billing.app import serve
-from services.billing.invoices import list_invoices
-from services.billing.subscriptions import record_event
+from services.billing.invoices.store import list_invoices
+from services.billing.subscriptions.store import record_event
 from services.billing.tables import BILLING_DATABASE, positions
-from shared.cloudevents import DEAD_LETTER_REASON, ORIGIN
-from shared.codec import decode_billing_event, encode
-from shared.consumer_offsets import read_offsets
 from shared.database import (
     DatabaseUnusable,
     migrate,
@@ -36,9 +33,12 @@ from shared.database import (
     wall_clock,
     write_transaction,
 )
+from shared.database.consumer_offsets import read_offsets
+from shared.database.outbox_check import DatabaseOutOfSync
 from shared.events import SubscriptionCancelled
-from shared.kafka import Record, read_topic
-from shared.outbox_check import DatabaseOutOfSync
+from shared.events.codec import decode_billing_event, encode
+from shared.kafka.blocking_reader import Record, read_topic
+from shared.kafka.cloudevents import DEAD_LETTER_REASON, ORIGIN
 from shared.settings import KafkaSettings
 from shared.topics import (
     BILLING_CREDITS,

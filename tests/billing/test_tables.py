@@ -22,9 +22,9 @@ from sqlalchemy import (
 )
 from sqlalchemy.exc import DBAPIError, IntegrityError
 
-from services.billing.closed_months import store_closed_months
-from services.billing.quota_warnings import store_warning
-from services.billing.subscriptions import set_invoice_from
+from services.billing.subscriptions.closed_months import store_closed_months
+from services.billing.subscriptions.quota_warnings import store_warning
+from services.billing.subscriptions.store import set_invoice_from
 from services.billing.tables import (
     APPEND_ONLY,
     BILLING_DATABASE,

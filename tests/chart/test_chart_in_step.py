@@ -26,8 +26,8 @@ from services.console.settings import ConsoleSettings
 from services.probe.config import load as load_probes
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.settings import SlaSettings
-from services.status.page_config import parse as parse_page
 from services.status.settings import StatusSettings
+from services.status.site.config import parse as parse_page
 from services.support.settings import SupportSettings
 from shared.settings import HomeSettings, KafkaSettings
 from tests.chart.reference import PAGE, leaves, page

@@ -18,7 +18,7 @@ from cli.local.local_kafka import DEPLOY
 from cli.local.mail_server import AUTHSERV_ID, SUPPORT
 from cli.local.trial import DATABASES as ON_POSTGRES
 from cli.local.trial import POSTGRES_PORT as POSTGRES
-from shared.kafka_permissions import ACCESSES, user
+from shared.kafka.permissions import ACCESSES, user
 from shared.settings import KafkaSettings
 from tests.cluster.images import Images
 from tests.cluster.kafka_node import NODES, PLAIN, SASL

@@ -7,8 +7,8 @@ import re
 import httpx2 as httpx
 
 from services.sla.checkpoints.store import INTERVAL
-from shared.codec import encode
 from shared.events import MaintenanceAnnounced
+from shared.events.codec import encode
 from shared.time import Instant
 from tests.cluster.installed import DEMO, SUMMARY, Installation
 

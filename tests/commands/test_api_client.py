@@ -14,8 +14,8 @@ from pydantic import SecretStr
 from services.billing.settings import BillingSettings
 from services.status.settings import StatusSettings
 from services.support.settings import SupportSettings
-from shared.api_client import BILLING, STATUS, SUPPORT, RequestRefused, send_request
-from shared.tokens import Token, TokenMissing, caller_token, service_token
+from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused, send_request
+from shared.security.tokens import Token, TokenMissing, caller_token, service_token
 
 NO_TOKEN = SecretStr("")
 

@@ -10,7 +10,7 @@ from msgspec import structs
 from sqlalchemy import Engine
 
 from services.billing.api import build_api
-from services.billing.quota_warnings import store_warning
+from services.billing.subscriptions.quota_warnings import store_warning
 from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from tests.billing.helper import RULES, billing_database, book, credit, quota_warning
@@ -77,7 +77,7 @@ def test_lists_are_whole_however_many_pages_they_have(
 ) -> None:
     for number in range(5):
         garant(f"subscription start S-{number}", *SOLD, "1200.00")
-    monkeypatch.setattr("shared.api_client._PAGE", 2)
+    monkeypatch.setattr("shared.contracts.client._PAGE", 2)
     garant("invoice issue --through 2025-01-01")
     assert len(garant_json("invoice list")) == 5
     assert len(garant("subscription list").splitlines()) == 1 + 5

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from services.status.api import build_api
-from services.status.page_config import load
 from services.status.settings import DATABASE
+from services.status.site.config import load
 from services.status.subscribers.webhook_addresses import AddressRules
 from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
 from tests.databases import SetClock, migrated_database

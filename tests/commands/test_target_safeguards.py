@@ -10,7 +10,7 @@ from fastapi import FastAPI
 
 from services.billing.api import build_api
 from shared.errors import OperatorError
-from shared.target_address import check_of_address, read_target_address
+from shared.targets.address import check_of_address, read_target_address
 from tests.billing.helper import RULES, billing_database
 from tests.commands.helper import TOKEN, garant, run, serve_api
 from tests.databases import SetClock

@@ -13,11 +13,11 @@ from cli.platform import check
 from services.billing.tables import BILLING_DATABASE
 from services.status.settings import DATABASE as STATUS_DATABASE
 from services.support.tables import SUPPORT_DATABASE
-from shared import leader_election
 from shared.database import (
     POOL_SIZE,
     TRANSFERRING_CREDITS,
     DatabaseUnusable,
+    leader_election,
     migrate,
     open_engine,
     open_read_only,
@@ -25,8 +25,8 @@ from shared.database import (
     translate_database_errors,
     write_transaction,
 )
-from shared.leader_election import leadership
-from shared.topic_admin import ensure_topics
+from shared.database.leader_election import leadership
+from shared.kafka.topic_admin import ensure_topics
 from shared.topics import CREDITS
 from tests.billing.helper import credit
 from tests.billing.service import run_service, wait_for

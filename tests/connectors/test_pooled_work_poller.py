@@ -5,10 +5,10 @@ import asyncio
 import pytest
 from sqlalchemy import column, insert, table, text
 
-from services.billing import work_poller
+from services.billing.runtime import work_poller
 from services.billing.tables import BILLING_DATABASE, counters
 from shared.database import open_engine
-from tests.billing.test_work_poller import only_the_poller_wakes  # noqa: F401
+from tests.billing.runtime.test_work_poller import only_the_poller_wakes  # noqa: F401
 from tests.connectors.pgbouncer import behind_pgbouncer
 from tests.databases import migrated_database
 from tests.waiting import WITHIN_S

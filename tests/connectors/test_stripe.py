@@ -9,18 +9,18 @@ from msgspec.structs import replace
 from pydantic import SecretStr
 
 from cli.audit.deductions import compare_deductions
-from services.billing.connectors.connector import (
+from services.billing.transfers.connectors.connector import (
     CreditLine,
     CreditWaits,
     PlacedCredit,
     SystemFailed,
     SystemUnreachable,
 )
-from services.billing.connectors.stripe import StripeConnector, StripeSettings
+from services.billing.transfers.connectors.stripe import StripeConnector, StripeSettings
 from shared.money import Amount
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing
-from tests.billing.test_connectors import transfer
+from tests.billing.transfers.test_connectors import transfer
 from tests.connectors.stripe_account import StripeAccount
 from tests.connectors.stripe_openapi import find_departures
 

@@ -4,14 +4,14 @@ import pytest
 from sqlalchemy import update
 
 from cli.audit.deductions import DeductionCheck, check_deductions
-from services.billing.connectors.connector import SystemUnreachable
-from services.billing.credit_transfers import plan_transfers
-from services.billing.settlements import settle_credit
+from services.billing.credits.settlements import settle_credit
 from services.billing.tables import credit_transfers
+from services.billing.transfers.connectors.connector import SystemUnreachable
+from services.billing.transfers.jobs import plan_transfers
 from shared.database import write_transaction
 from shared.money import Amount
 from tests.billing.helper import CREDIT, ON_BOTH, credit
-from tests.billing.test_connectors import Spreadsheet, transfer
+from tests.billing.transfers.test_connectors import Spreadsheet, transfer
 from tests.connectors.stripe_account import StripeAccount
 from tests.connectors.test_stripe import connect
 

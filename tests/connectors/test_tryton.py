@@ -19,16 +19,16 @@ from pydantic import SecretStr
 
 from cli.audit.deductions import compare_deductions
 from cli.local.ports import free_port
-from services.billing.connectors.connector import CreditLine, CreditWaits
-from services.billing.connectors.diagnose_tryton import diagnose
-from services.billing.connectors.tryton import TrytonConnector, TrytonSettings
-from services.billing.connectors.tryton_client import TrytonClient, encode_date
-from services.billing.credit_transfers import list_transfers, plan_transfers, transfer_credits
+from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
+from services.billing.transfers.connectors.diagnose_tryton import diagnose
+from services.billing.transfers.connectors.tryton import TrytonConnector, TrytonSettings
+from services.billing.transfers.connectors.tryton_client import TrytonClient, encode_date
+from services.billing.transfers.jobs import list_transfers, plan_transfers, transfer_credits
 from shared.money import Amount
 from shared.time import Instant
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing, credit
-from tests.billing.test_connectors import transfer
+from tests.billing.transfers.test_connectors import transfer
 from tests.connectors.conftest import TRYTON_SERIES
 from tests.connectors.tryton_books import Books, Customer
 

@@ -12,10 +12,10 @@ from urllib.parse import urldefrag, urlencode, urljoin, urlsplit
 
 import httpx2 as httpx
 
-from services.console.page_renderer import read_locale
-from services.console.people import LOCAL_PEOPLE
-from services.console.screen import find_screens
-from shared.locale import LANGUAGES
+from services.console.access.people import LOCAL_PEOPLE
+from services.console.pages.renderer import read_locale
+from services.console.staff.screen import find_screens
+from shared.locales.locale import LANGUAGES
 from tests.console.console import OWN
 from tests.effort import THOROUGH
 from tests.waiting import WITHIN_S

@@ -14,7 +14,7 @@ from services.console.portal.settings import PortalSettings
 from services.support.email.parse_email import parse_email
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
-from shared.private_files import home_folder
+from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 from tests.console.console import OWN
 from tests.waiting import eventually

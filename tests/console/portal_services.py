@@ -17,22 +17,22 @@ import pytest
 from msgspec.structs import replace
 
 from services.billing.api import build_api as build_billing
-from services.billing.closed_months import store_closed_months
-from services.billing.customers import put_customer
-from services.billing.parties import Customer
+from services.billing.customers.parties import Customer
+from services.billing.customers.store import put_customer
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
-from services.billing.subscriptions import record_event
+from services.billing.subscriptions.closed_months import store_closed_months
+from services.billing.subscriptions.store import record_event
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
 from services.support.api import build_api as build_support
 from shared import events
-from shared.api_client import STATUS, SUPPORT
+from shared.contracts.client import STATUS, SUPPORT
+from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction
-from shared.http import add_portal_routes, new_api
-from shared.support_client import SupportClient
-from shared.terms import BUILT_IN, BUILT_IN_UPTIME, Claim, CreditTerms, Plan
+from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Claim, CreditTerms, Plan
 from shared.topics import CREDITS, JOURNAL
+from shared.web.api import add_portal_routes, new_api
 from tests.billing.helper import Billing, billing_database
 from tests.billing.seller import rules_with_seller
 from tests.commands.helper import TOKEN, serve_api

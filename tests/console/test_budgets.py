@@ -9,11 +9,11 @@ from functools import partial
 import pytest
 from playwright.sync_api import expect
 
-from services.status.event_publisher import EventPublisher
+from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.routes import target_routes
 from services.status.targets.target_view import TargetViews
-from shared.api_client import STATUS
+from shared.contracts.client import STATUS
 from shared.events import SubscriptionChanged, TargetDeclared
 from shared.settings import KafkaSettings
 from tests.commands.helper import TOKEN, serve_api

@@ -3,9 +3,9 @@
 from playwright.sync_api import expect
 
 from services.billing.api import build_api
-from services.billing.claims.record import list_claims
+from services.billing.credits.claims.record import list_claims
+from tests.billing.credits.test_write_offs import end_with, write_off
 from tests.billing.helper import CREDIT, RULES, Billing, billing_database, credit
-from tests.billing.test_write_offs import end_with, write_off
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.console.test_invoices import open_page, others_away

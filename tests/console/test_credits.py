@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from shared.api_client import BILLING, quote_path
 from shared.calendar import add_months, day_start, month_of
-from shared.codec import encode
+from shared.contracts.client import BILLING, quote_path
 from shared.events import Check, CheckOutcome, DowntimeCorrected, Event, ProbeResults, TargetDeclared
+from shared.events.codec import encode
 from shared.time import DAY, HOUR, Instant, format_instant, parse_instant
 from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems, signed_in

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from cli.publish import publish_events
 from services.billing.api import build_api
-from services.billing.closed_months import store_closed_months
-from services.billing.subscriptions import record_event
+from services.billing.subscriptions.closed_months import store_closed_months
+from services.billing.subscriptions.store import record_event
 from services.sla.audit.credit_preview import preview_credits
-from shared.api_client import BILLING
+from shared.contracts.client import BILLING
 from shared.events.sla import QuarterFigures
 from tests.billing.helper import RULES, Billing, billing_database, month_closed, started
 from tests.billing.short_outage import publish_short_outage

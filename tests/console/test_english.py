@@ -10,7 +10,7 @@ SERVICES = Path(__file__).parents[2] / "services"
 CONSOLE = sorted(SERVICES.glob("console/templates/*/en.toml"))
 STATUS_PAGE = [SERVICES / "status/pages/translations/en.toml"]
 EMAILS = sorted(SERVICES.glob("support/email/templates/*en.t*"))
-TERMS = SERVICES.parent / "shared/terms_wording/translations/en.toml"
+TERMS = SERVICES.parent / "shared/terms/wording/translations/en.toml"
 EVERYWHERE = [*CONSOLE, *STATUS_PAGE, *EMAILS, SERVICES / "billing/locales/en.toml", TERMS]
 
 WORDING = [

@@ -6,9 +6,9 @@ from datetime import date
 
 import pytest
 
-from services.console.forms import Form
-from services.console.page_renderer import read_locale
-from shared.api_client import RequestRefused, ServiceAway
+from services.console.pages.forms import Form
+from services.console.pages.renderer import read_locale
+from shared.contracts.client import RequestRefused, ServiceAway
 from shared.time import format_instant
 
 GERMAN = read_locale("de", "layout")

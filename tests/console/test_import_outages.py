@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 from fastapi import FastAPI
 from playwright.sync_api import Page, expect
 
-from shared.api_client import BILLING, STATUS
+from shared.contracts.client import BILLING, STATUS
 from shared.user_input.tables import MAX_TABLE_BYTES
 from tests.commands.helper import serve_api
 from tests.console.conftest import find_accessibility_problems

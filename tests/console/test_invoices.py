@@ -13,13 +13,13 @@ from pydantic import SecretStr
 from sqlalchemy import insert
 
 from services.billing.api import build_api
-from services.billing.connectors.webhook import WebhookConnector, WebhookSettings
-from services.billing.credit_transfers import list_transfers
 from services.billing.tables import invoice_starts
+from services.billing.transfers.connectors.webhook import WebhookConnector, WebhookSettings
+from services.billing.transfers.jobs import list_transfers
 from shared.database import write_transaction
 from tests.billing.helper import RULES, Billing, billing_database, credit
-from tests.billing.test_connectors import SECRET, transfer
-from tests.billing.test_final_invoices import raise_and_cancel
+from tests.billing.invoices.test_final_invoices import raise_and_cancel
+from tests.billing.transfers.test_connectors import SECRET, transfer
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems
 from tests.databases import SetClock

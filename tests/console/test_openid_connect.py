@@ -11,7 +11,7 @@ import pytest
 from playwright.sync_api import Browser, Page
 
 from cli.local.ports import free_port
-from services.console.diagnose_sign_in import diagnose
+from services.console.access.diagnose_sign_in import diagnose
 from services.console.settings import ConsoleSettings
 from tests.console.conftest import StartConsole, is_ready
 from tests.waiting import eventually

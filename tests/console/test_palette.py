@@ -6,8 +6,8 @@ import pytest
 from fastapi import FastAPI
 from structlog.testing import capture_logs
 
-from services.console.screen import find_screens
-from shared.locale import LANGUAGES, read_translations
+from services.console.staff.screen import find_screens
+from shared.locales.locale import LANGUAGES, read_translations
 from tests.commands.helper import serve_api
 from tests.console.console import new_console, sign_in
 from tests.databases import SetClock

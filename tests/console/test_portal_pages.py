@@ -10,12 +10,12 @@ from playwright.sync_api import expect
 from sqlalchemy import event
 
 from services.billing.api import build_api
-from services.billing.claims.record import list_claims
+from services.billing.credits.claims.record import list_claims
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
-from shared.api_client import send_request
-from shared.http import add_portal_routes, new_api
-from shared.locale import LANGUAGES
+from shared.contracts.client import send_request
+from shared.locales.locale import LANGUAGES
+from shared.web.api import add_portal_routes, new_api
 from tests.billing.helper import DEFAULT_LIMITS, RULES, credit
 from tests.commands.helper import TOKEN, garant, serve_api
 from tests.console.conftest import find_accessibility_problems
@@ -297,7 +297,9 @@ def test_a_credit_is_explained_claimed_once_and_proved_by_the_evidence(browser, 
 @pytest.fixture
 def unexplained(monkeypatch):
     """The explanations of this test never come."""
-    monkeypatch.setattr("services.console.credit_explanations.explain_progressively", lambda *_: ())
+    monkeypatch.setattr(
+        "services.console.background.credit_explanations.explain_progressively", lambda *_: ()
+    )
 
 
 @pytest.mark.usefixtures("unexplained")

@@ -9,7 +9,7 @@ from fastapi import FastAPI
 from fastapi.responses import HTMLResponse
 from starlette.middleware.gzip import GZipMiddleware
 
-from services.console.progress_response import respond_with_progress
+from services.console.pages.progress_response import respond_with_progress
 from tests.commands.helper import serve_api
 from tests.waiting import WITHIN_S
 

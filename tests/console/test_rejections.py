@@ -13,10 +13,10 @@ from services.support.api import build_api
 from services.support.rejections.rejection import describe_rejection
 from services.support.rejections.rejection_store import store_rejections
 from services.support.settings import SupportSettings
-from shared.api_client import SUPPORT
-from shared.codec import encode
+from shared.contracts.client import SUPPORT
 from shared.database import wall_clock
 from shared.events import MaintenanceCancelled, Source
+from shared.events.codec import encode
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import form_token, new_console, sign_in

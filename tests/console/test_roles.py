@@ -6,9 +6,9 @@ import pytest
 import requests
 from authlib.common.errors import AuthlibBaseError
 
-from services.console import openid_connect
-from services.console.openid_connect import IdentityProvider, NoRole, SignInFailed
-from services.console.roles import GOOGLE, roles_of, why_no_role
+from services.console.access import openid_connect
+from services.console.access.openid_connect import IdentityProvider, NoRole, SignInFailed
+from services.console.access.roles import GOOGLE, roles_of, why_no_role
 from services.console.settings import ConsoleSettings
 from shared.settings import SettingsInvalid
 

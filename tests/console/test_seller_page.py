@@ -3,7 +3,7 @@
 from services.billing.api import build_api
 from services.billing.tables import BILLING_DATABASE
 from tests.billing.helper import RULES
-from tests.billing.test_invoice_rules import QR_IBAN
+from tests.billing.invoices.test_invoice_rules import QR_IBAN
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.console import form_token, new_console, sign_in
 from tests.databases import migrated_database

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from fastapi import FastAPI
 
+from services.console.screens.today.setup_steps import list_steps
+from services.console.screens.today.subscription_tasks import find_unmeasured
 from services.console.settings import ConsoleSettings
-from services.console.setup_steps import list_steps
-from services.console.subscription_tasks import find_unmeasured
 from tests.commands.helper import serve_api
 from tests.console.console import new_console, sign_in
 from tests.status.helper import clock

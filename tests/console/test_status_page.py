@@ -9,10 +9,10 @@ from typing import Any
 import httpx2 as httpx
 from playwright.sync_api import Page, expect
 
-from shared.api_client import STATUS, SUPPORT
-from shared.codec import decode_event
+from shared.contracts.client import STATUS, SUPPORT
 from shared.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
-from shared.kafka import read_topic
+from shared.events.codec import decode_event
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import TERMS_EVENTS, UPTIME_CHANGES, Topic
 from tests.console.conftest import find_accessibility_problems, public_page

@@ -12,9 +12,9 @@ from services.support.api import build_api
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.without_support import mark_without_support
-from shared.api_client import SUPPORT
+from shared.contracts.client import SUPPORT
 from shared.database import write_transaction
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import StartConsole, find_accessibility_problems, signed_in
 from tests.databases import SetClock

@@ -9,11 +9,11 @@ from zoneinfo import ZoneInfo
 import pytest
 from playwright.sync_api import Page, expect
 
-from shared.api_client import BILLING, STATUS
 from shared.calendar import day_start
-from shared.codec import decode_event
+from shared.contracts.client import BILLING, STATUS
 from shared.events import DowntimeCorrected
-from shared.kafka import read_topic
+from shared.events.codec import decode_event
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.time import HOUR, MINUTE, format_instant
 from shared.topics import UPTIME_CHANGES

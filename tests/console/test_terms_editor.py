@@ -12,22 +12,22 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
-from services.console.page_renderer import read_locale
+from services.console.pages.renderer import read_locale
 from services.console.screens.terms.findings import describe_warnings
 from services.console.screens.terms.wording import describe_value, find_label
-from shared.api_client import STATUS
+from shared.contracts.client import STATUS
 from shared.events import TermsPublishedV2
-from shared.locale import LANGUAGES
-from shared.terms import BUILT_IN, Claim, Exact, MaintenanceLimit, PerDay, Plan, Tier, Tiers
-from shared.terms_drafts.findings import CONTRADICTIONS, TRAPS
-from shared.terms_drafts.preview import compare_terms
-from shared.terms_drafts.shapes import SHAPES
-from shared.terms_drafts.traps import find_traps
+from shared.locales.locale import LANGUAGES
+from shared.terms.drafts.findings import CONTRADICTIONS, TRAPS
+from shared.terms.drafts.preview import compare_terms
+from shared.terms.drafts.shapes import SHAPES
+from shared.terms.drafts.traps import find_traps
+from shared.terms.model import BUILT_IN, Claim, Exact, MaintenanceLimit, PerDay, Plan, Tier, Tiers
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.console.random_terms import random_terms
 from tests.plans import with_plans
-from tests.status.test_plans_in_use import GOLD, journal_of
-from tests.terms_drafts.status_api import serve_terms
+from tests.shared.terms.drafts.status_api import serve_terms
+from tests.status.terms.test_plans_in_use import GOLD, journal_of
 
 
 def press(page, name):

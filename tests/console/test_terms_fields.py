@@ -8,11 +8,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from services.console.forms import Form
-from services.console.page_renderer import read_locale
+from services.console.pages.forms import Form
+from services.console.pages.renderer import read_locale
 from services.console.screens.terms.plan_switch import go_to_other_part
 from services.console.screens.terms.terms_fields import read_terms, write_fields
-from shared.terms import BUILT_IN, Terms
+from shared.terms.model import BUILT_IN, Terms
 from tests.console.random_terms import random_terms
 
 

@@ -8,10 +8,10 @@ from datetime import date
 
 from playwright.sync_api import expect
 
-from shared.api_client import STATUS
+from shared.contracts.client import STATUS
 from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems, signed_in
-from tests.terms_drafts.status_api import serve_terms
+from tests.shared.terms.drafts.status_api import serve_terms
 
 
 def test_a_vendor_picks_holidays_reviews_and_publishes(browser, start_console, tmp_path):

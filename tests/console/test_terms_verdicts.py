@@ -5,19 +5,19 @@ from __future__ import annotations
 from playwright.sync_api import expect
 
 from services.status.api import build_api
-from services.status.event_publisher import EventPublisher
+from services.status.publishing.event_publisher import EventPublisher
 from services.status.settings import DATABASE
 from services.status.subscribers.webhook_addresses import AddressRules
-from services.status.terms_api import terms_routes
-from shared.codec import encode
+from services.status.terms.api import terms_routes
 from shared.errors import Unavailable
+from shared.events.codec import encode
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from tests.commands.helper import TOKEN, serve_api
 from tests.console.conftest import find_accessibility_problems, signed_in
 from tests.databases import migrated_database
 from tests.sla.story import published
-from tests.status.test_verdicts import IN_TIME, NOW, TOO_LATE, with_terms
+from tests.status.history.test_verdicts import IN_TIME, NOW, TOO_LATE, with_terms
 
 
 def test_terms_are_listed_by_verdict_and_a_form_says_why_it_was_not_taken(browser, start_console, tmp_path):

@@ -9,7 +9,7 @@ from string import Formatter
 
 import pytest
 
-from shared.locale import LANGUAGES, Language, read_translations
+from shared.locales.locale import LANGUAGES, Language, read_translations
 
 FOLDERS = sorted(folder.name for folder in files("services.console").joinpath("templates").iterdir())
 

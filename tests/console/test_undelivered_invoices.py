@@ -7,8 +7,8 @@ from playwright.sync_api import expect
 
 from services.billing.api import build_api
 from tests.billing.helper import Billing, billing_database
-from tests.billing.test_invoice_documents import put
-from tests.billing.test_undelivered_invoices import NUMBER, posting
+from tests.billing.invoices.test_invoice_documents import put
+from tests.billing.invoices.test_undelivered_invoices import NUMBER, posting
 from tests.commands.helper import TOKEN, garant, garant_json, serve_api
 from tests.console.conftest import find_accessibility_problems
 from tests.console.test_invoices import open_page

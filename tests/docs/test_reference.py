@@ -14,8 +14,10 @@ from pydantic_settings import BaseSettings
 
 from cli.audit.replay import replay_lines
 from cli.audit.verification import WHAT_TO_DO
-from shared import events, logs, terms
-from shared.codec import decode_event
+from shared import events
+from shared.events.codec import decode_event
+from shared.runtime import logs
+from shared.terms import model as terms
 from shared.topics import TOPICS, Spread
 
 ROOT = Path(__file__).resolve().parents[2]

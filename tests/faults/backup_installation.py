@@ -17,11 +17,11 @@ from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.api_client import send_request
+from shared.contracts.client import send_request
 from shared.events import Event
-from shared.kafka import read_topic
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from shared.topics import JOURNAL
 from tests.faults.garant_processes import GarantProcess, foreign_environment, is_ready, process_starter
 from tests.postgres_server import PostgresServer, find_programs

@@ -25,7 +25,7 @@ from typing import Final
 
 from cli.local.child_process import ForkedProcess, ends_with_starter
 from cli.local.ports import HOST
-from shared.api_client import send_request
+from shared.contracts.client import send_request
 from tests.plugins.overhead import skip_version_pause
 from tests.plugins.shared_servers import until_the_end
 
@@ -199,7 +199,7 @@ def main() -> None:
     _make_clock_changeable()
     for name in IMPORTED:
         importlib.import_module(name)
-    importlib.import_module("services.console.screen").find_screens()
+    importlib.import_module("services.console.staff.screen").find_screens()
     skip_version_pause()
     gc.freeze()
     os.environ.clear()  # a process has only the variables that it was started with

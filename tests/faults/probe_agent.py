@@ -16,10 +16,10 @@ from cli.local.ports import HOST, free_port
 from services.probe.check_result import SlotResults
 from services.probe.publisher import WaitingEvent, decode_record, encode_record
 from services.probe.spool import Spool
-from shared.api_client import send_request
-from shared.codec import decode_probe_event
+from shared.contracts.client import send_request
 from shared.events import CheckOutcome, ProbeEvent, ProbeResults, TargetDeclared
-from shared.kafka import read_topic
+from shared.events.codec import decode_probe_event
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.time import SECOND, Instant
 from shared.topics import PROBE_RESULTS

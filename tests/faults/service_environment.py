@@ -7,8 +7,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from tests.broker import new_prefix
 from tests.faults.garant_processes import GarantProcess, foreign_environment
 from tests.faults.small_disk import SmallDisk

@@ -31,11 +31,11 @@ from services.support.tables import (
     tickets,
 )
 from shared import events
-from shared.cloudevents import ORIGIN
-from shared.codec import decode_event, encode
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events import JournalPosition
-from shared.kafka import read_topic
+from shared.events.codec import decode_event, encode
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
 from shared.time import DAY, HOUR, Instant
 from shared.topics import DEAD_LETTERS, DEADLINES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TOPIC_OF, Topic

@@ -16,7 +16,7 @@ import pytest
 from cli.archive.manifest import read_manifest
 from cli.archive.storage import Storage
 from shared.events import Check, ProbeResult, TargetDeclared, TargetObserved
-from shared.kafka import partition_offsets, read_topic
+from shared.kafka.blocking_reader import partition_offsets, read_topic
 from shared.time import HOUR, MINUTE, Instant
 from shared.topics import BILLING_CREDITS, CREDITS, JOURNAL, PROBE_RESULTS, SUBSCRIPTION_EVENTS
 from tests.faults.backup_installation import DATABASES, Installation

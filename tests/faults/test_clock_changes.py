@@ -7,8 +7,8 @@ from pathlib import Path
 
 from kafka import KafkaConsumer, TopicPartition
 
-from shared.codec import decode_probe_event
 from shared.events import ProbeResults
+from shared.events.codec import decode_probe_event
 from shared.settings import KafkaSettings
 from shared.time import HOUR, MINUTE
 from shared.topics import PROBE_RESULTS

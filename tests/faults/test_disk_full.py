@@ -15,9 +15,9 @@ from sqlalchemy import select
 from cli.local.ports import free_port
 from services.billing.settings import TOKEN as BILLING_TOKEN
 from services.billing.tables import BILLING_DATABASE, ledger_entries
-from shared.codec import encode
 from shared.database import open_engine
-from shared.tokens import service_token
+from shared.events.codec import encode
+from shared.security.tokens import service_token
 from shared.topics import CREDITS
 from tests.billing.helper import credit
 from tests.faults.garant_processes import GarantProcess, is_ready, process_starter

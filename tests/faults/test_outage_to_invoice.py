@@ -16,11 +16,11 @@ import pytest
 
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
-from shared.api_client import send_request
 from shared.calendar import local_date
-from shared.kafka import read_topic
+from shared.contracts.client import send_request
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import parse_instant
 from shared.topics import CREDITS, MONTHS, QUOTA, UPTIME_CHANGES, Topic
 from tests.faults.garant_processes import GarantProcess, is_ready, process_starter

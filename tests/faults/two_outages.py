@@ -10,7 +10,7 @@ from aiokafka.admin import AIOKafkaAdminClient, RecordsToDelete
 
 from shared.events import Check, Event, ProbeResult, TargetDeclared, TermsPublished
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import HOUR, Instant, parse_instant
 from shared.topics import Topic
 

@@ -9,7 +9,7 @@ import pytest
 from services.sla.figures.budget_causes import group_by_cause, sum_stakes
 from shared import events
 from shared.errors import Unavailable
-from shared.terms import Maintenance, PerDay, Tiers
+from shared.terms.model import Maintenance, PerDay, Tiers
 from shared.time import HOUR, MINUTE
 from tests.figures.budgets import ServedBudgets, mistyped_target, tight_november
 from tests.sla.other_terms import promise, subscribed, tiers, uptime

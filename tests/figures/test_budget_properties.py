@@ -12,7 +12,7 @@ from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import budget_of
 from services.sla.figures.replica import JournalReplica
 from shared import events
-from shared.terms import (
+from shared.terms.model import (
     CreditTerms,
     Exact,
     Maintenance,

@@ -15,12 +15,12 @@ from services.sla.projections.history import STATE_VERSION
 from services.sla.sla_snapshots import Snapshot
 from services.sla.state_store import StateStore
 from services.status.figures.follow_journal import follow_journal
-from shared.codec import encode_state
 from shared.database import wall_clock
 from shared.errors import Unavailable
 from shared.events import terms_event
-from shared.kafka import service_broker
-from shared.terms import BUILT_IN
+from shared.events.codec import encode_state
+from shared.kafka.publish import service_broker
+from shared.terms.model import BUILT_IN
 from shared.topics import JOURNAL, SLA_STATE
 from tests.ordered_producer import ordered_producer
 from tests.sla.story import Story, started

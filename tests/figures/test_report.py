@@ -18,7 +18,7 @@ from services.sla.projections.subscriptions import daily_rate
 from shared import calendar, events
 from shared.errors import InvalidRequest, NotFound, Unavailable
 from shared.money import parse_amount
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import DAY
 from tests.figures.reported_story import Reported
 from tests.oracle.random_histories import history

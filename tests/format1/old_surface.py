@@ -101,7 +101,7 @@ def _container_lines() -> list[str]:
 
 
 def _settings() -> dict[str, str]:
-    logs = import_module("shared.logs")
+    logs = import_module("shared.runtime.logs")
     settings = {logs.LEVEL: logs.DEFAULT}
     for file in (*Path("services").rglob("*.py"), *Path("shared").rglob("*.py")):
         if "env_prefix" not in file.read_text():

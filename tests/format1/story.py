@@ -17,7 +17,7 @@ from kafka import KafkaProducer
 
 from shared.calendar import add_months, local_date, month_of
 from shared.database import wall_clock
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import HOUR, MINUTE, format_instant
 from tests.format1.old_release import ZAMMAD_SECRET, OldRelease
 from tests.waiting import eventually
@@ -29,7 +29,9 @@ history.INTERVAL_S = 3600
 run()
 """
 """With its usual slots of five minutes, each copy of the month would take megabytes."""
-_PRINT_TERMS = "import msgspec, shared.terms as terms; print(msgspec.json.encode(terms.BUILT_IN).decode())"
+_PRINT_TERMS = (
+    "import msgspec, shared.terms.model as terms; print(msgspec.json.encode(terms.BUILT_IN).decode())"
+)
 _JUERG = "Jürg Müller <juerg@mueller.example>"
 
 

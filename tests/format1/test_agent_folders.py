@@ -17,9 +17,9 @@ from cli.format1.agent_folders import convert_agent_folder, is_old_agent_folder
 from cli.local.ports import free_port
 from services.probe.publisher import WaitingEvent, decode_record
 from services.probe.spool import Spool
-from shared.codec import encode
 from shared.errors import OperatorError
 from shared.events import TargetDeclared
+from shared.events.codec import encode
 from shared.settings import KafkaSettings
 from tests.format1.old_installation import unpack_home
 from tests.probe.test_publishing import CONFIGURATION, agent, count, published

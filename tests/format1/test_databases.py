@@ -37,11 +37,11 @@ from cli.format1.databases.old_schema import OLD_TABLES
 from cli.format1.old_backup import OldBackup
 from cli.format1.old_topics import NotConverted
 from services.billing import api as billing_api
-from services.billing.credit_ledger import book_credit
-from services.billing.quarantine import quarantine_credit
+from services.billing.credits.ledger import book_credit
+from services.billing.credits.quarantine import quarantine_credit
 from services.billing.settings import BillingSettings
 from services.status import api as status_api
-from services.status.incidents import incidents_since
+from services.status.incidents.store import incidents_since
 from services.status.subscribers.dispatch import Dispatcher
 from services.status.subscribers.notifications import addressed
 from services.status.subscribers.webhook_addresses import AddressRules
@@ -49,8 +49,8 @@ from services.support import api as support_api
 from services.support.consumer import TOPICS, ConsumedEvent, handle_events
 from services.support.email.outbox import select_due_emails
 from services.support.notifications.write_notifications import write_due_notifications
-from shared.codec import Undecodable, decode_credit, decode_emitted_event, decode_event
 from shared.database import SENDING, DatabaseUnusable, migrate, open_engine, read_transaction, try_lock
+from shared.events.codec import Undecodable, decode_credit, decode_emitted_event, decode_event
 from shared.time import HOUR, MINUTE
 from shared.topics import CREDITS, DEADLINES, NOTICES, QUOTA, TERMS_EVENTS, UPTIME_CHANGES, Topic
 from tests.databases import KINDS, SetClock, empty_url

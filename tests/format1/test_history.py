@@ -22,7 +22,7 @@ from cli.format1.old_topics import NotConverted
 from cli.main import app
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
-from shared.codec import decode_event
+from shared.events.codec import decode_event
 from shared.topics import CREDITS, JOURNAL, REJECTED, UPTIME_CHANGES
 from tests.format1.old_installation import recorded_replay, unpack_backup, unpack_replay_file
 

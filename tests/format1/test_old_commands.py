@@ -18,7 +18,7 @@ from cli.format1.successors.command_lines import translate_command
 from cli.format1.successors.table import COMMANDS, FLAGS, OWN_COMMANDS
 from cli.lazy_group import load_command
 from cli.main import app
-from services.billing.credit_limits import CreditLimits
+from services.billing.credits.limits import CreditLimits
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
 from tests.billing.helper import CREDIT, RULES, credit

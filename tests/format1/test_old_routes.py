@@ -20,12 +20,12 @@ from cli.format1.successors.routes import RouteTable, add_old_routes
 from cli.format1.successors.rows import Route
 from cli.format1.successors.table import ROUTES
 from cli.local.ports import free_port
-from services.billing.credit_limits import CreditLimits
+from services.billing.credits.limits import CreditLimits
 from services.status.pages.page_files import SiteFiles
 from services.status.pages.renderer import PageRenderer
 from services.support.tables import outgoing_emails
 from shared.database import write_transaction
-from shared.http_limits import MAX_BODY_BYTES
+from shared.web.limits import MAX_BODY_BYTES
 from tests.billing.helper import RULES, credit
 from tests.commands.helper import TOKEN
 from tests.format1.old_names import Services, build_services

@@ -18,11 +18,11 @@ from kafka.admin import NewTopic
 from cli.format1.databases.convert import CONVERSIONS
 from cli.format1.old_backup import OldBackup
 from cli.main import app
-from shared.api_client import BILLING, SUPPORT
+from shared.contracts.client import BILLING, SUPPORT
 from shared.database import DatabaseUnusable, migrate, open_engine
-from shared.kafka import partition_offsets, read_topic
+from shared.kafka.blocking_reader import partition_offsets, read_topic
+from shared.kafka.topic_admin import TopicMismatch, ensure_topics, open_admin
 from shared.settings import KafkaSettings
-from shared.topic_admin import TopicMismatch, ensure_topics, open_admin
 from shared.topics import CREDITS, JOURNAL
 from tests.format1.old_installation import old_databases, recorded_answers, unpack_backup, unpack_home
 from tests.garant_up import garant_in, new_environment, running

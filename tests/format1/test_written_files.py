@@ -9,8 +9,8 @@ import pytest
 from cli.publish import Unpublishable, read_events
 from services.probe import config
 from services.probe.declarations import declaration
-from services.status import page_config
-from shared.codec import encode
+from services.status.site import config as page_config
+from shared.events.codec import encode
 from tests.format1.old_installation import FIXTURE
 from tests.upgrade.answers import find_losses
 

@@ -17,14 +17,14 @@ from rich.console import Console
 from cli.local.jars import fetch_jars
 from cli.local.local_kafka import DEPLOY
 from cli.local.run_state import read_run
-from shared.api_client import BILLING
 from shared.calendar import local_date, month_of, next_month
+from shared.contracts.client import BILLING
 from shared.database import wall_clock
 from shared.events import SubscriptionStarted
+from shared.kafka.ordered_producer import partition_of
 from shared.money import parse_amount
-from shared.ordered_producer import partition_of
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.topics import SUBSCRIPTION_EVENTS
 from tests.garant_up import garant_in, new_environment, running
 from tests.installed.environments import (

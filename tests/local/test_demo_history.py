@@ -17,10 +17,10 @@ from cli.local.demo.claim_history import plan_claimed_outage
 from cli.local.demo.probe_history import make_results, plan_near_miss, plan_outages
 from cli.local.find_broker import find_kafka
 from cli.platform.asyncapi import document
-from shared.api_client import BILLING, STATUS, SUPPORT
-from shared.codec import decode_emitted_event, encode
+from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.events import CreditGranted, MonthClosed, SubscriptionStarted
-from shared.kafka import read_topic
+from shared.events.codec import decode_emitted_event, encode
+from shared.kafka.blocking_reader import read_topic
 from shared.money import parse_amount
 from shared.settings import KafkaSettings
 from shared.time import HOUR, MINUTE, parse_instant

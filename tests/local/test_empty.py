@@ -15,8 +15,8 @@ from rich.console import Console
 from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
 from cli.local.up import _choose_content
-from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import local_date
+from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.settings import KafkaSettings
 from tests.broker import new_prefix
 from tests.console.conftest import console_address, find_accessibility_problems, signed_in

@@ -14,10 +14,10 @@ from kafka import KafkaProducer
 from cli.local.local_kafka import BrokerFailed
 from cli.local.ports import accepts, free_port
 from cli.local.run_state import read_run
-from shared.health import PortTaken
-from shared.kafka import read_topic
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.topic_admin import ensure_topics
+from shared.runtime.health import PortTaken
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from shared.topics import TERMS_EVENTS
 from tests.conftest import StartKafka
 from tests.waiting import eventually

@@ -14,7 +14,7 @@ from cli.local.programs import ProbesInvalid, garant_programs
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
 from services.probe.config import load as load_probes
-from services.status.page_config import load
+from services.status.site.config import load
 from tests.garant_up import garant_in
 
 PROBES = """

@@ -15,12 +15,12 @@ import pytest
 
 from cli.local.ports import HOST
 from cli.local.run_state import read_run
-from shared.api_client import BILLING, STATUS, SUPPORT
-from shared.codec import decode_emitted_event
+from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.events import QuotaWarned, ResponseDue, ResponseMet
-from shared.kafka import read_topic
+from shared.events.codec import decode_emitted_event
+from shared.kafka.blocking_reader import read_topic
+from shared.security.tokens import PORTAL_TOKEN, read_token
 from shared.settings import KafkaSettings
-from shared.tokens import PORTAL_TOKEN, read_token
 from shared.topics import DEADLINES, QUOTA
 from tests.broker import new_prefix
 from tests.cluster.portal_pod import ASK, CONFINED

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cli.publish import publish_events
-from shared.kafka import read_topic
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, PROBE_RESULTS
 from shared.tracing import spans

@@ -39,7 +39,7 @@ def replay_with_product(lines: list[dict[str, Any]]) -> list[Event]:
 def replay_with_restarts(lines: list[dict[str, Any]]) -> list[Event]:
     """The same from a projection that now and then goes on from its snapshot, without what it had cached."""
     from services.sla.sla_snapshots import Snapshot
-    from shared.codec import encode_state, state_decoder
+    from shared.events.codec import encode_state, state_decoder
     from tests.sla.story import Story
 
     rng, story, emitted = Random(len(lines)), Story(), list[bytes]()

@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 
 from services.sla.projections.support_hours import SupportHours
-from shared.codec import decode_event, encode
 from shared.events import TermsPublished
-from shared.terms import BUILT_IN
+from shared.events.codec import decode_event, encode
+from shared.terms.model import BUILT_IN
 from shared.time import DAY, HOUR, MINUTE
 from tests.oracle.clock import zone_named
 from tests.oracle.support_hours import DAYS, OpenMinutes

@@ -10,13 +10,13 @@ from aiokafka.errors import KafkaConnectionError
 
 from cli.outages import review
 from services.billing.api import build_api
-from services.billing.credit_limits import CreditLimits
-from services.billing.limit_preview_api import limit_preview_routes
+from services.billing.credits.limit_preview_api import limit_preview_routes
+from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
-from shared.codec import decode_credit
 from shared.errors import OperatorError
 from shared.events import SubscriptionStarted, TargetStateChanged
-from shared.kafka import partition_offsets
+from shared.events.codec import decode_credit
+from shared.kafka.blocking_reader import partition_offsets
 from shared.money import Amount, format_amount
 from shared.time import parse_instant
 from shared.topics import CREDITS, UPTIME_CHANGES
@@ -25,8 +25,8 @@ from tests.commands import helper
 from tests.commands.helper import garant, garant_json, refusal, run, serve_api
 from tests.databases import SetClock
 from tests.sla.service import SlaProcess, credits_by_name, values
+from tests.status.targets.test_targets import publish
 from tests.status.test_service import TOKEN, StatusPage
-from tests.status.test_targets import publish
 from tests.waiting import eventually
 
 TABLE = """target,start,end,reason

@@ -15,8 +15,8 @@ from services.sla.audit.outage_import.plan import KeptSpan, ObservedSpan, plan_i
 from services.sla.audit.outage_import.run import correction_event
 from services.status.pages.feeds import _subjects
 from services.status.subscribers.announcements import find_announcements
-from shared.codec import encode
-from shared.terms import Exact
+from shared.events.codec import encode
+from shared.terms.model import Exact
 from shared.time import DAY, HOUR, MINUTE
 from tests.sla.story import (
     Story,

@@ -8,7 +8,7 @@ from services.sla.audit.outage_import.period import read_period_end, read_zone
 from services.sla.audit.outage_import.problems import MESSAGES, ImportRefused
 from services.sla.audit.outage_import.table import read_outages
 from services.sla.audit.outage_import.targets import KnownTargets
-from shared.locale import read_translations
+from shared.locales.locale import read_translations
 from shared.time import format_instant, parse_instant
 
 KNOWN = KnownTargets({"shop": "Webshop Müller", "mail": "Mail"}, {"shop": "shop.example"})

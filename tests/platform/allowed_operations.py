@@ -12,7 +12,7 @@ from aiokafka.protocol.fetch import FetchRequest
 from kafka.errors import ClusterAuthorizationFailedError, TopicAlreadyExistsError
 from kafka.errors import TopicAuthorizationFailedError as TopicDenied
 
-from shared.kafka_security import aiokafka_arguments, connect
+from shared.kafka.security import aiokafka_arguments, connect
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, TOPICS
 

@@ -9,11 +9,10 @@ import pytest
 from kafka import KafkaAdminClient
 from kafka.admin import ConfigResource, ConfigResourceType, NewTopic
 
-from shared import topic_admin
-from shared.kafka_permissions import ACCESS
-from shared.kafka_security import blocking_arguments
-from shared.settings import KafkaSettings
-from shared.topic_admin import (
+from shared.kafka import topic_admin
+from shared.kafka.permissions import ACCESS
+from shared.kafka.security import blocking_arguments
+from shared.kafka.topic_admin import (
     TooFewBrokers,
     TopicMismatch,
     describe_layout,
@@ -21,6 +20,7 @@ from shared.topic_admin import (
     ensure_topics,
     topic_config,
 )
+from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MONTHS, PROBE_RESULTS, TOPICS, Topic
 from tests.platform.running import run
 from tests.platform.secure_kafka import SecureKafka

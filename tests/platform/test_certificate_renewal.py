@@ -13,8 +13,8 @@ import trustme
 from cli.local.ports import HOST, free_port
 from cli.platform.check_certificates import diagnose_certificates
 from cli.platform.check_settings import ServiceInputs
-from shared.api_client import send_request
-from shared.kafka_security import BrokerRefused, aiokafka_arguments, connect
+from shared.contracts.client import send_request
+from shared.kafka.security import BrokerRefused, aiokafka_arguments, connect
 from shared.settings import KafkaSettings
 from shared.time import DAY, format_instant
 from tests.certificates import NOW, authority_pem, issue

@@ -11,9 +11,9 @@ from kafka import KafkaAdminClient
 from kafka.admin import NewTopic
 
 from cli.platform.check_settings import SERVICE_KINDS
-from shared.kafka_security import blocking_arguments
+from shared.kafka.security import blocking_arguments
+from shared.kafka.topic_admin import describe_layout, ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import describe_layout, ensure_topics
 from shared.topics import CREDITS, TOPICS
 from tests.databases import empty_url
 from tests.platform.running import Run, run

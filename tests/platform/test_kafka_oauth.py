@@ -16,22 +16,16 @@ import pytest
 from aiokafka import conn
 
 from cli.platform.permissions import apply_grants
-from shared import kafka_oauth
-from shared.kafka import (
-    BrokerUnreachable,
-    open_consumer,
-    open_reader,
-    partition_offsets,
-    read_topic,
-    send_record,
-    service_broker,
-    wait_for_broker,
-)
-from shared.kafka_security import TOKEN_PROVIDER, BrokerRefused, aiokafka_arguments, check_connection
-from shared.oauth import ClientCredentials, TokenRefused
+from shared.kafka import oauth as kafka_oauth
+from shared.kafka.blocking_reader import BrokerUnreachable, open_reader, partition_offsets, read_topic
+from shared.kafka.publish import send_record, service_broker
+from shared.kafka.security import TOKEN_PROVIDER, BrokerRefused, aiokafka_arguments, check_connection
+from shared.kafka.topic_admin import describe_layout, ensure_topics
+from shared.kafka.topic_reader import open_consumer
+from shared.kafka.wait import wait_for_broker
 from shared.settings import ConflictingSettings, KafkaSettings, SettingsInvalid
-from shared.topic_admin import describe_layout, ensure_topics
 from shared.topics import TERMS_EVENTS
+from shared.web.oauth import ClientCredentials, TokenRefused
 from tests.platform.running import run
 from tests.platform.secure_kafka import PARTITIONS
 from tests.token_server import CLIENT_ID, CLIENT_SECRET, token_server

@@ -10,7 +10,7 @@ import pytest
 
 from cli.platform.permissions import acl_commands, all_grants
 from shared import topics
-from shared.kafka_permissions import ACCESS, ACCESSES, Access, Grant, grants
+from shared.kafka.permissions import ACCESS, ACCESSES, Access, Grant, grants
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, JOURNAL, SLA_STATE, TOPICS, UPTIME_STATE, Topic
 
@@ -26,7 +26,7 @@ def imported_topics(service: str) -> set[str]:
             if isinstance(node, ast.ImportFrom) and node.module == "shared.topics":
                 found = [getattr(topics, alias.name) for alias in node.names]
                 names |= {topic.name for topic in found if isinstance(topic, Topic)}
-            elif isinstance(node, ast.ImportFrom) and node.module == "shared.terms_follower":
+            elif isinstance(node, ast.ImportFrom) and node.module == "shared.terms.follower":
                 names.add(topics.TERMS_EVENTS.name)
     return names
 

@@ -34,7 +34,6 @@ from services.probe.check_result import SlotResults
 from services.probe.publisher import Publisher, encode_record
 from services.sla.audit.evidence.replay_file import fetch_evidence
 from services.sla.audit.quick_explanation import explain_progressively
-from shared.codec import encode
 from shared.events import (
     CheckOutcome,
     MaintenanceAnnounced,
@@ -43,12 +42,15 @@ from shared.events import (
     TargetDeclared,
     TermsPublished,
 )
-from shared.kafka import BrokerUnreachable, read_topic, send_record, service_broker, wait_for_broker
-from shared.kafka_permissions import ACCESS, ACCESSES, Access, user
-from shared.kafka_security import BrokerRefused, blocking_arguments, watch_connection
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import BrokerUnreachable, read_topic
+from shared.kafka.permissions import ACCESS, ACCESSES, Access, user
+from shared.kafka.publish import send_record, service_broker
+from shared.kafka.security import BrokerRefused, blocking_arguments, watch_connection
+from shared.kafka.topic_admin import ensure_topics
+from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
 from shared.time import HOUR, Instant
-from shared.topic_admin import ensure_topics
 from shared.topics import (
     CREDITS,
     DEAD_LETTERS,
@@ -408,7 +410,7 @@ async def test_a_service_that_is_refused_for_a_while_logs_when_it_began_and_ende
     secure: SecureKafka, idle: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     log = CapturingLogger()
-    monkeypatch.setattr("shared.kafka_security.log", log)
+    monkeypatch.setattr("shared.kafka.security.log", log)
     settings = secure.settings("support", idle, check_every_s=0.05)
     watching = asyncio.create_task(watch_connection(settings))
     await asyncio.to_thread(secure.create_user, "support", idle, f"{PASSWORD}-other")

@@ -15,9 +15,9 @@ from jsonschema import Draft202012Validator
 from cli.local.local_kafka import broker_properties
 from cli.platform.permissions import all_grants
 from cli.platform.strimzi import QUOTAS, STRIMZI, UnusableName, topics, users
-from shared.kafka_permissions import ACCESSES, Grant
+from shared.kafka.permissions import ACCESSES, Grant
+from shared.kafka.topic_admin import topic_config
 from shared.settings import KafkaSettings
-from shared.topic_admin import topic_config
 from shared.topics import MAX_RECORD_BYTES, TOPICS
 from tests.chart.test_chart_schemas import mistakes
 from tests.platform.running import run

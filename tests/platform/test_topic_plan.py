@@ -10,8 +10,8 @@ from hypothesis import settings as tried
 from hypothesis import strategies as st
 
 from cli.platform.topics import SettingChange, plan_topics
+from shared.kafka.topic_admin import BrokerLayout, TopicLayout, topic_config
 from shared.settings import KafkaSettings
-from shared.topic_admin import BrokerLayout, TopicLayout, topic_config
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE, TOPICS
 
 BROKERS = 3

@@ -7,9 +7,9 @@ from kafka import KafkaAdminClient
 from kafka.errors import PolicyViolationError
 
 from cli.platform import topics as command
-from shared import topic_admin
-from shared.topic_admin import change_topic_settings, describe_layout, ensure_topics, topic_config
-from shared.topic_policy import COMPACTION_SETTINGS, TopicsRefused
+from shared.kafka import topic_admin
+from shared.kafka.topic_admin import change_topic_settings, describe_layout, ensure_topics, topic_config
+from shared.kafka.topic_policy import COMPACTION_SETTINGS, TopicsRefused
 from shared.topics import JOURNAL, SLA_STATE, TOPICS, UPTIME_STATE
 from tests.platform.running import run
 from tests.platform.test_apply_topics import config_of, create, empty  # noqa: F401

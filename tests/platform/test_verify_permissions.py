@@ -10,8 +10,8 @@ from kafka.admin import ACL, ACLOperation, ACLPermissionType, ResourcePattern, R
 
 from cli.audit.snapshot_proof import EMITTED_TOPICS
 from services.billing.tables import BILLING_DATABASE
-from shared.kafka_permissions import user
-from shared.topic_admin import ensure_topics
+from shared.kafka.permissions import user
+from shared.kafka.topic_admin import ensure_topics
 from shared.topics import JOURNAL
 from tests.databases import migrated_database
 from tests.platform.running import run

@@ -9,9 +9,9 @@ import pytest
 from services.probe.check_runner import probes_of
 from services.probe.config import load, parse
 from services.probe.declarations import declaration
-from shared.codec import decode_probe_event, encode
 from shared.events import MAX_CHECKS, MAX_LOCATIONS
-from shared.yaml_files import ConfigurationInvalid
+from shared.events.codec import decode_probe_event, encode
+from shared.user_input.yaml_text import ConfigurationInvalid
 
 GOOD = """\
 locations: [zurich, geneva, lugano]

@@ -15,9 +15,9 @@ from services.probe.check_runner import check_once
 from services.probe.config import Configuration, parse
 from services.probe.configured_targets import TargetReader, merge_targets
 from services.probe.declarations import Declarations
-from shared.codec import Undecodable, decode_probe_event, decode_target, encode
 from shared.events import Check, CheckOutcome, ProbeResults, TargetConfigured, TargetDeclared
-from shared.kafka import read_topic
+from shared.events.codec import Undecodable, decode_probe_event, decode_target, encode
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import PROBE_RESULTS, PROBE_TARGETS
 from tests.librdkafka import produce

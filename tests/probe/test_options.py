@@ -10,10 +10,10 @@ from services.probe.config import Configuration, Http, parse
 from services.probe.configured_targets import merge_targets, read_target
 from services.probe.declarations import declaration
 from services.probe.request_headers import SecretUnavailable
-from shared.check_options import is_secret_header, read_certificates
-from shared.codec import decode_target, encode
-from shared.probe_checks import parse_check
-from shared.yaml_files import ConfigurationInvalid
+from shared.events.codec import decode_target, encode
+from shared.targets.check_options import is_secret_header, read_certificates
+from shared.targets.checks import parse_check
+from shared.user_input.yaml_text import ConfigurationInvalid
 from tests.probe.test_configured_targets import GOLDEN
 
 HIDDEN = "hunter2"

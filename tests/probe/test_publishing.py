@@ -18,11 +18,11 @@ import pytest
 
 from cli.local.ports import free_port
 from services.probe.publisher import WaitingEvent, decode_record
-from shared.codec import decode_probe_event, encode
 from shared.events import ProbeResults, TargetDeclared
-from shared.kafka import Record, read_topic
+from shared.events.codec import decode_probe_event, encode
+from shared.kafka.blocking_reader import Record, read_topic
+from shared.kafka.topic_admin import ensure_topics
 from shared.settings import KafkaSettings
-from shared.topic_admin import ensure_topics
 from shared.topics import PROBE_RESULTS
 from tests.conftest import StartKafka
 from tests.waiting import WITHIN_S

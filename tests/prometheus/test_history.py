@@ -6,17 +6,17 @@ import yaml
 from cli.outages.prometheus_history import choose_source, read_history
 from services.probe.check_runner import probes_of
 from services.probe.config import Configuration
+from services.probe.prometheus.client import MAX_POINTS, QueryFailed, run_query
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.reader import PrometheusReader
-from shared.api_client import STATUS
+from shared.contracts.client import STATUS
 from shared.errors import OperatorError
-from shared.prometheus_query import MAX_POINTS, QueryFailed, run_query
 from shared.time import MINUTE, SECOND, parse_instant
 from tests.commands.helper import garant, garant_json, refusal
 from tests.outages.test_commands import billing, subscription
 from tests.prometheus.servers import running_prometheus, write_blocks
 from tests.sla.service import SlaProcess, credits_by_name
-from tests.status.test_targets import publish
+from tests.status.targets.test_targets import publish
 from tests.waiting import eventually
 
 __all__ = ["billing"]

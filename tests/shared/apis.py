@@ -14,8 +14,8 @@ import services.status.api
 import services.support.api
 from services.billing.settings import BillingSettings
 from services.billing.tables import BILLING_DATABASE
-from services.status import page_config
 from services.status.settings import DATABASE as STATUS_DATABASE
+from services.status.site import config as page_config
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE

@@ -90,8 +90,8 @@ def test_rounding_agrees_with_decimal_arithmetic(exact: Fraction) -> None:
 
 
 MONEY_PATH = [
-    *("shared/money.py", "shared/terms.py", "shared/calendar.py"),
-    *("services/billing/invoice_draft.py", "services/billing/credit_balances.py"),
+    *("shared/money.py", "shared/terms/model.py", "shared/calendar.py"),
+    *("services/billing/invoices/draft.py", "services/billing/credits/balances.py"),
     *sorted(str(file.relative_to(ROOT)) for file in (ROOT / "services/sla/projections").glob("*.py")),
 ]
 

@@ -15,12 +15,12 @@ import services.billing.settings
 import services.sla.settings
 import services.status.settings
 import services.support.settings
-from services.billing.connectors.stripe import StripeSettings
 from services.billing.tables import BILLING_DATABASE
+from services.billing.transfers.connectors.stripe import StripeSettings
 from shared.database import DatabaseUnusable, migrate, open_engine, write_transaction
 from shared.errors import OperatorError
+from shared.security.tokens import TokenMissing, caller_token, service_token
 from shared.settings import Settings, SettingsInvalid
-from shared.tokens import TokenMissing, caller_token, service_token
 
 TOKEN = services.billing.settings.TOKEN
 SECRET = "swordfish"  # noqa: S105 - a test's

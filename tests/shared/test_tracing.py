@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 from opentelemetry.sdk.trace.sampling import ALWAYS_OFF, ALWAYS_ON, Decision
 
-from shared.cloudevents import Origin, event_headers
+from shared.kafka.cloudevents import Origin, event_headers
 from shared.tracing import spans
 from shared.tracing.context import (
     TRACEPARENT,

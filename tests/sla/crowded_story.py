@@ -9,7 +9,7 @@ from random import Random
 
 from shared import calendar, events
 from shared.events import Event
-from shared.terms import Exact, Tier, Tiers
+from shared.terms.model import Exact, Tier, Tiers
 from shared.time import DAY, HOUR, MINUTE, Instant
 from tests.sla.story import (
     announced,

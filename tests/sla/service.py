@@ -24,7 +24,8 @@ from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_worker import SlaWorker
 from services.sla.uptime_worker import UptimeWorker
 from shared.events import Check, Event, ProbeResult, SubscriptionStarted, TargetDeclared
-from shared.kafka import read_topic, service_broker
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.publish import service_broker
 from shared.money import Amount
 from shared.settings import KafkaSettings
 from shared.time import HOUR, MINUTE, Instant, parse_instant

@@ -18,10 +18,10 @@ from msgspec.structs import replace
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from shared import events
-from shared.codec import encode, encode_entry
 from shared.events import EmittedEvent, Source
+from shared.events.codec import encode, encode_entry
 from shared.money import format_amount, parse_amount
-from shared.terms import BUILT_IN, Maintenance, Terms
+from shared.terms.model import BUILT_IN, Maintenance, Terms
 from shared.time import Instant, format_instant
 
 HOUR = 3_600_000

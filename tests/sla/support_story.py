@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from shared import events
 from shared.events import EmittedEvent
-from shared.terms import BUILT_IN, SupportTerms, Terms
+from shared.terms.model import BUILT_IN, SupportTerms, Terms
 from tests.sla.story import ZURICH, Story, When, instant, started
 
 

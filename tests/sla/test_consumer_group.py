@@ -21,8 +21,8 @@ from services.sla.consumer_group import (
     member_arguments,
     share_partitions,
 )
-from shared.codec import decode_entry
-from shared.kafka import read_topic
+from shared.events.codec import decode_entry
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, PROBE_RESULTS, UPTIME_CHANGES
 from tests.sla.conftest import StartSla

@@ -15,8 +15,8 @@ from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
 from shared import events
-from shared.codec import encode, encode_entry
 from shared.events import Event, ProbeEvent
+from shared.events.codec import encode, encode_entry
 from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from tests.sla.probe_story import declared, result
 from tests.sla.story import (

@@ -17,10 +17,11 @@ from cli.publish import publish_events
 from services.sla.journal_writer import now_ms
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
 from services.sla.state_store import read_manifest
-from shared.codec import decode_probe_event, encode, encode_entry
 from shared.events import Check, Event, ProbeResult, TargetDeclared
-from shared.kafka import read_topic, service_broker
-from shared.ordered_producer import OutgoingRecord, append_records
+from shared.events.codec import decode_probe_event, encode, encode_entry
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.ordered_producer import OutgoingRecord, append_records
+from shared.kafka.publish import service_broker
 from shared.settings import KafkaSettings
 from shared.time import MINUTE, Instant
 from shared.topics import JOURNAL, PROBE_RESULTS, SLA_STATE, UPTIME_CHANGES

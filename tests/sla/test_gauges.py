@@ -10,7 +10,7 @@ from prometheus_client import REGISTRY
 from cli.publish import publish_events
 from services.sla.gauges import update_target_gauges
 from shared.events import TargetStateChanged
-from shared.kafka import read_topic
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.time import DAY, MINUTE, Instant
 from shared.topics import JOURNAL

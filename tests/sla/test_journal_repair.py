@@ -17,9 +17,9 @@ from services.sla.journal_repair import apply_repair, plan_repair
 from services.sla.journal_writer import now_ms
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.codec import encode
 from shared.events import WorkLogged
-from shared.kafka import read_partition
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import read_partition
 from shared.time import HOUR, Instant
 from shared.topics import (
     DEAD_LETTERS,

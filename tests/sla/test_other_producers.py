@@ -11,11 +11,12 @@ from msgspec.structs import replace
 from cli.publish import publish_events
 from services.sla.journal_entries import RULES, encode_record, read_entry
 from services.sla.journal_writer import now_ms
-from shared.codec import encode
 from shared.events import FirstResponseSent, TermsPublished, TicketOpened
-from shared.kafka import read_ranges, read_topic, service_broker
-from shared.ordered_producer import append_records, partition_of
-from shared.terms import BUILT_IN
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import read_ranges, read_topic
+from shared.kafka.ordered_producer import append_records, partition_of
+from shared.kafka.publish import service_broker
+from shared.terms.model import BUILT_IN
 from shared.time import Instant
 from shared.topics import (
     DEAD_LETTERS,

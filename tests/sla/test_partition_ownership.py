@@ -17,8 +17,9 @@ from kafka.admin import NewTopic
 
 from services.sla.partition_ownership import PartitionOwnership
 from services.sla.state_store import StateStore
-from shared.kafka import RecordsMissing, check_next_offsets, service_broker
-from shared.kafka_security import blocking_arguments
+from shared.kafka.publish import service_broker
+from shared.kafka.security import blocking_arguments
+from shared.kafka.topic_reader import RecordsMissing, check_next_offsets
 from shared.settings import KafkaSettings
 from shared.topics import SLA_STATE, TICKET_EVENTS
 from tests.waiting import until

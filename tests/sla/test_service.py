@@ -8,11 +8,11 @@ from datetime import date
 from msgspec.structs import replace
 
 from cli.publish import publish_events
-from shared.codec import encode
 from shared.events import TermsPublished, TicketClosed, TicketOpened
-from shared.kafka import read_topic
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN, WEEKDAYS, Week
+from shared.terms.model import BUILT_IN, WEEKDAYS, Week
 from shared.time import HOUR, MINUTE, Instant
 from shared.topics import (
     DEAD_LETTERS,

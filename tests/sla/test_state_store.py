@@ -19,8 +19,9 @@ from kafka.admin import NewTopic
 from msgspec.structs import replace
 
 from services.sla.state_store import MANIFEST_KEY, StateStore
-from shared.kafka import read_topic, service_broker
-from shared.kafka_security import blocking_arguments
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.publish import service_broker
+from shared.kafka.security import blocking_arguments
 from shared.settings import KafkaSettings
 from shared.topics import UPTIME_STATE
 from tests.broker import new_prefix

@@ -11,7 +11,7 @@ from services.sla import partition_ownership, uptime_publisher
 from services.sla.consumer_group import RulesAwareBroker
 from services.sla.partition_ownership import MembershipLost
 from services.sla.uptime_worker import UptimeWorker
-from shared.kafka import service_broker
+from shared.kafka.publish import service_broker
 from shared.time import MINUTE
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
 from tests.sla.probe_story import T0, declared, result

@@ -6,7 +6,6 @@ from types import SimpleNamespace
 from typing import Any
 
 from cli.publish import publish_events
-from shared.codec import encode
 from shared.events import (
     MAX_EVIDENCE,
     MAX_RESULTS,
@@ -15,7 +14,8 @@ from shared.events import (
     ProbeResults,
     TargetStateChanged,
 )
-from shared.kafka import read_topic
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
 from shared.time import MINUTE, Instant
 from shared.topics import DEAD_LETTERS, PROBE_RESULTS, UPTIME_CHANGES

@@ -19,7 +19,7 @@ from cli.local.jars import fetch_jars
 from services.status.pages.page_folder import PageFolder
 from services.status.pages.renderer import PageRenderer, asset_name
 from services.status.settings import DATABASE
-from shared.locale import LANGUAGES
+from shared.locales.locale import LANGUAGES
 from tests.databases import migrated_database
 from tests.status import sites
 

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from sqlalchemy import Engine, select
 
-from services.status.site import (
+from services.status.site.model import (
     Component,
     ComponentOutage,
     Condition,

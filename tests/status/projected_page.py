@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from services.status.history.projection import PageProjection, ProjectionState
-from services.status.page_config import ComponentConfig, GroupConfig, PageConfig
-from services.status.site import Component, Condition, Site
-from shared.codec import encode
+from services.status.site.config import ComponentConfig, GroupConfig, PageConfig
+from services.status.site.model import Component, Condition, Site
 from shared.events import TermsPublished
-from shared.locale import LANGUAGES
+from shared.events.codec import encode
+from shared.locales.locale import LANGUAGES
 from shared.time import MINUTE
 from shared.topics import TOPIC_OF
 from tests.sla.story import When, instant

@@ -11,7 +11,7 @@ from unittest.mock import patch
 import uvicorn
 from fastapi import APIRouter
 
-from shared.http import new_api
+from shared.web.api import new_api
 
 
 @contextmanager

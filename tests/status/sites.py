@@ -9,8 +9,7 @@ import msgspec
 
 from services.status.pages.page_files import SiteFiles
 from services.status.pages.renderer import PageRenderer
-from services.status.public_terms import public_terms
-from services.status.site import (
+from services.status.site.model import (
     Component,
     ComponentOutage,
     Condition,
@@ -28,9 +27,10 @@ from services.status.site import (
     Update,
     mark_incidents,
 )
-from shared.locale import LANGUAGES
-from shared.terms import BUILT_IN, BUILT_IN_SUPPORT, Plan
-from shared.terms_versions import TermsVersion
+from services.status.terms.public_terms import public_terms
+from shared.locales.locale import LANGUAGES
+from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT, Plan
+from shared.terms.versions import TermsVersion
 
 ZONE = "Europe/Zurich"
 NOW = 1_795_887_010_000

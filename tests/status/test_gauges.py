@@ -24,7 +24,7 @@ from shared.events import (
     TargetStateChanged,
 )
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN_OUTAGE
+from shared.terms.model import BUILT_IN_OUTAGE
 from shared.time import DAY, HOUR, MINUTE, Instant
 from shared.topics import PROBE_TARGETS
 from tests.figures.replicas import replica_of

@@ -10,17 +10,17 @@ import pytest
 from kafka import KafkaAdminClient
 
 from services.status.targets.latest_results import LatestResults
-from shared.codec import encode
 from shared.database import wall_clock
 from shared.errors import Unavailable
 from shared.events import CheckOutcome, ProbeResults
-from shared.kafka_security import blocking_arguments
+from shared.events.codec import encode
+from shared.kafka.security import blocking_arguments
 from shared.time import DAY, HOUR, MINUTE
 from shared.topics import JOURNAL, PROBE_RESULTS, TERMS_EVENTS, UPTIME_CHANGES
 from tests.librdkafka import CODECS, Raw, produce
 from tests.sla.service import sla_service
 from tests.sla.story import announced, instant, maintenance_cancelled, published, terms_with
-from tests.status.test_consumer import DOWN, NOW, UP, changed, publish, reading
+from tests.status.history.test_consumer import DOWN, NOW, UP, changed, publish, reading
 from tests.waiting import until
 
 

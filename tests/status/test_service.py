@@ -26,7 +26,7 @@ from services.support.tables import outgoing_emails
 from shared.database import wall_clock
 from shared.events import State, TargetStateChanged
 from shared.settings import KafkaSettings
-from shared.webhook_signature import signed_headers
+from shared.web.webhook_signature import signed_headers
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.postgres_server import PostgresServer
 from tests.status.helper import ANNA, rows

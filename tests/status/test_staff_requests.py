@@ -10,12 +10,12 @@ from contextlib import closing
 import pytest
 
 from cli.local.ports import free_port
-from services.status.event_publisher import EventPublisher
+from services.status.publishing.event_publisher import EventPublisher
 from shared.calendar import local_date
-from shared.codec import encode
 from shared.database import wall_clock
-from shared.kafka import read_topic
-from shared.terms import BUILT_IN
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import read_topic
+from shared.terms.model import BUILT_IN
 from shared.time import DAY, HOUR, format_instant
 from shared.topics import JOURNAL, PROBE_TARGETS, REJECTED, TERMS_EVENTS, UPTIME_CHANGES
 from tests.commands.helper import garant, refusal
@@ -23,9 +23,9 @@ from tests.librdkafka import Raw, open_producer, send, wait_for_markers
 from tests.postgres_server import PostgresServer
 from tests.sla.service import sla_service
 from tests.sla.story import published
-from tests.status.test_maintenance import plan
+from tests.status.maintenance.test_maintenance import plan
+from tests.status.targets.test_targets import SHOP, ask
 from tests.status.test_service import TOKEN, StatusPage, report
-from tests.status.test_targets import SHOP, ask
 from tests.waiting import WITHIN_S, eventually
 
 

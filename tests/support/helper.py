@@ -37,9 +37,9 @@ from services.support.tables import (
     ticket_events,
     tickets,
 )
-from shared.codec import decode_event
 from shared.database import next_number, write_transaction
 from shared.events import Event
+from shared.events.codec import decode_event
 from shared.time import Instant, parse_instant
 from tests.databases import KINDS, SetClock, migrated_database
 from tests.mail.servers import MailServer

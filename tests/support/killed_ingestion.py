@@ -19,8 +19,8 @@ from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.message_store import read_position
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
-from shared import logs
 from shared.database import open_engine, read_transaction, wall_clock
+from shared.runtime import logs
 from tests.support.helper import email, support_settings
 
 EMAILS = (email(), email(), email("x", message_id="<2@x>", more=["References: <1@demo.example>"]))

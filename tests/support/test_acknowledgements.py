@@ -44,7 +44,7 @@ from shared.events import (
     TicketUncovered,
     TicketWithdrawn,
 )
-from shared.locale import LANGUAGES, Language
+from shared.locales.locale import LANGUAGES, Language
 from shared.time import HOUR, Instant, parse_instant
 from shared.topics import DEADLINES, QUOTA, SUBSCRIPTION_EVENTS, Topic
 from tests.billing.helper import started

@@ -20,7 +20,7 @@ from services.support.email.compose_email import (
 )
 from services.support.email.encoded_words import CONTROL, contains_control, sanitize_header
 from services.support.email.parse_email import parse_email
-from shared.email_address import InvalidAddress
+from shared.user_input.email_address import InvalidAddress
 from tests.support.outgoing_emails import EMAIL
 
 NEWLINE = "x\nBcc: eve@evil.example"

@@ -16,8 +16,8 @@ from services.support import translations
 from services.support.email.render_email import RenderedEmail, render_email, render_reply
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from shared import events
-from shared.locale import LANGUAGES, Language
-from shared.terms import BUILT_IN, Exact, HolidayHours, Maintenance, Terms, Tier, Tiers, Week
+from shared.locales.locale import LANGUAGES, Language
+from shared.terms.model import BUILT_IN, Exact, HolidayHours, Maintenance, Terms, Tier, Tiers, Week
 from shared.time import parse_instant
 
 ZONE = "Europe/Zurich"

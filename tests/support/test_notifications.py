@@ -22,7 +22,7 @@ from services.support.tickets.ticket_events import NewTicket, open_ticket, recor
 from shared import events
 from shared.database import read_transaction, write_transaction
 from shared.money import Amount
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import HOUR, MINUTE, SECOND, Instant, parse_instant
 from shared.topics import TOPIC_OF
 from tests.support.helper import SetClock

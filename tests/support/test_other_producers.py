@@ -10,10 +10,10 @@ from sqlalchemy import select
 from services.support.consumer import subscribe, wait_for_subscriptions
 from services.support.settings import SupportSettings
 from services.support.tables import subscriptions
-from shared.codec import encode
 from shared.database import read_transaction, wall_clock
 from shared.events import SubscriptionCancelled
-from shared.service_runner import KafkaConnection
+from shared.events.codec import encode
+from shared.runtime.service_runner import KafkaConnection
 from shared.topics import SUBSCRIPTION_EVENTS
 from tests.librdkafka import Raw, produce
 from tests.sla.service import subscription

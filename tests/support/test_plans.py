@@ -27,8 +27,8 @@ from services.support.tickets.worklist import read_worklist
 from shared import events
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events.terms import terms_event
-from shared.locale import LANGUAGES
-from shared.terms import BUILT_IN, Plan
+from shared.locales.locale import LANGUAGES
+from shared.terms.model import BUILT_IN, Plan
 from shared.time import DAY, HOUR, MINUTE
 from tests.sla.service import sla_service
 from tests.sla.story import cancelled, changed, started

@@ -18,14 +18,14 @@ from services.support.gauges import update_gauges
 from services.support.rejections.consumer import follow_rejections
 from services.support.rejections.rejection import describe_rejection
 from services.support.rejections.rejection_store import read_last_records, store_rejections
-from shared.codec import encode
 from shared.database import wall_clock
 from shared.events import EventRejected, JournalPosition, MaintenanceCancelled, Source
-from shared.kafka import read_topic
-from shared.service_runner import KafkaConnection
+from shared.events.codec import encode
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.topic_admin import ensure_topics
+from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.time import format_instant
-from shared.topic_admin import ensure_topics
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED, SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES
 from tests.effort import tries
 from tests.ordered_producer import ordered_producer

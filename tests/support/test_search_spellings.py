@@ -5,7 +5,7 @@ from sqlalchemy import literal, select, update
 
 from services.support.tables import ticket_words
 from shared.database import read_transaction, write_transaction
-from shared.text_search import contains_text
+from shared.database.text_search import contains_text
 from tests.support.helper import PERSON, open_ticket
 from tests.support.test_find_tickets import found
 

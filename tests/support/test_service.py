@@ -23,11 +23,11 @@ from services.support.contacts.contacts import Contact, put_contact
 from services.support.metrics import REGISTRY
 from services.support.tables import SUPPORT_DATABASE, messages, outgoing_emails, tickets
 from services.support.translations import format_instant
-from shared.cloudevents import DEAD_LETTER_REASON, ORIGIN
-from shared.codec import decode_emitted_event, decode_event, encode
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events import JournalPosition, ResponseDue, SubscriptionStarted, TicketOpened, TicketUncovered
-from shared.kafka import read_topic
+from shared.events.codec import decode_emitted_event, decode_event, encode
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.cloudevents import DEAD_LETTER_REASON, ORIGIN
 from shared.money import Amount
 from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, DEADLINES, QUOTA, TERMS_EVENTS, TICKET_EVENTS

@@ -16,7 +16,7 @@ from services.support.sign_in.sessions import check_session, end_session, start_
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.errors import NotFound
-from shared.locale import LANGUAGES
+from shared.locales.locale import LANGUAGES
 from shared.time import DAY, HOUR, MINUTE
 from tests.support.helper import ANNA, Inbox, add_customers, email, support_settings
 from tests.support.outgoing_emails import read_outbox

@@ -7,7 +7,7 @@ import pytest
 from services.support.inbox.severity import SEVERITIES, parse_severity
 from services.support.inbox.threads import reply_subject, strip_subject, ticket_ids_in
 from services.support.translations import severity_names
-from shared.locale import LANGUAGES, Language
+from shared.locales.locale import LANGUAGES, Language
 
 OURS = "support@garant.example"
 

@@ -18,12 +18,12 @@ from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from shared import events
 from shared.calendar import local_date
-from shared.codec import encode
 from shared.database import migrate, open_engine, wall_clock
+from shared.events.codec import encode
 from shared.events.terms import terms_event
-from shared.locale import LANGUAGES
-from shared.terms import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Plan
-from shared.terms_wording.describe import describe_terms
+from shared.locales.locale import LANGUAGES
+from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Plan
+from shared.terms.wording.describe import describe_terms
 from shared.time import MINUTE
 from shared.topics import NOTICES
 from tests.ordered_producer import ordered_producer

@@ -12,8 +12,8 @@ from sqlalchemy import Engine, select
 
 from services.support.email.parse_email import parse_email
 from services.support.tables import outbox, outgoing_emails, ticket_events, tickets
-from shared.codec import decode_event
 from shared.database import read_transaction
+from shared.events.codec import decode_event
 from tests.support.helper import (
     FRIDAY,
     PERSON,

@@ -186,12 +186,12 @@ def _settings(modules: list[ModuleType]) -> Things:
             if inspect.isclass(kind) and issubclass(kind, BaseSettings) and kind.model_config["env_prefix"]:
                 for name in kind.model_fields:
                     yield f"setting {(kind.model_config['env_prefix'] + name).upper()}", ()
-    yield f"setting {import_module('shared.logs').LEVEL}", ()  # read before the others
+    yield f"setting {import_module('shared.runtime.logs').LEVEL}", ()  # read before the others
 
 
 def _metrics(modules: list[ModuleType]) -> Things:
     registry = CollectorRegistry()
-    import_module("shared.metrics").register_process_metrics(registry, "any")
+    import_module("shared.runtime.metrics").register_process_metrics(registry, "any")
     owners = [*modules, import_module("services.probe.metrics").Metrics()]
     for metric in (*(one for owner in owners for one in vars(owner).values()), *registry._collector_to_names):
         if isinstance(metric, MetricWrapperBase):

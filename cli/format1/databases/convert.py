@@ -35,8 +35,8 @@ from shared.database import (
     parsed_url,
     redacted_url,
 )
-from shared.failpoints import failpoint
-from shared.unconverted import UNFINISHED
+from shared.runtime.failpoints import failpoint
+from shared.runtime.unconverted import UNFINISHED
 
 
 class Conversion(Struct, frozen=True):

@@ -13,7 +13,7 @@ from cli.format1.databases.old_schema import OLD_TABLES
 from cli.format1.events import convert_event
 from shared.database import DatabaseConfig
 from shared.database.schema import apply_migrations
-from shared.failpoints import failpoint
+from shared.runtime.failpoints import failpoint
 
 FIRST_REVISION = "0001"
 

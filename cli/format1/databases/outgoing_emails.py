@@ -16,7 +16,7 @@ from services.support.inbox.threads import message_id_digest
 from services.support.notifications.pending_notifications import PENDING, make_id
 from services.support.tables import ERASED
 from shared import events
-from shared.codec import decode_emitted_event, encode
+from shared.events.codec import decode_emitted_event, encode
 from shared.topics import DEADLINES, NOTICES, QUOTA
 
 IN_DOUBT = "interrupted before the upgrade: it may have arrived. Check the relay's log before you resend it"

@@ -16,10 +16,10 @@ from cli.format1.databases.history import read_events
 from cli.format1.databases.new_database import NewDatabase
 from cli.format1.databases.old_database import OldDatabase, Values
 from services.status.api_requests import NewIncident, NewUpdate
-from services.status.idempotency import digest_request
-from services.status.site import Impact, in_every_language
-from shared.codec import decode_event
-from shared.locale import LANGUAGES
+from services.status.publishing.idempotency import digest_request
+from services.status.site.model import Impact, in_every_language
+from shared.events.codec import decode_event
+from shared.locales.locale import LANGUAGES
 from shared.topics import UPTIME_CHANGES
 
 _PURPOSES = {"confirm": "confirm", "news": "change", "forget": "erase"}

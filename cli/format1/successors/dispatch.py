@@ -11,7 +11,7 @@ from cli.format1.successors.command_lines import translate_command
 from cli.format1.successors.environment import translate_settings
 from cli.format1.successors.table import OWN_COMMANDS, WORKERS
 from cli.lazy_group import load_command
-from shared.api_wrapper import set_api_wrapper
+from shared.web.api_wrapper import set_api_wrapper
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp

@@ -16,8 +16,8 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from cli.format1.successors.fields import translate_answer, translate_body
 from cli.format1.successors.rows import Route
 from cli.format1.successors.table import ROUTES
-from shared.http_limits import MAX_BODY_BYTES
 from shared.settings import Settings
+from shared.web.limits import MAX_BODY_BYTES
 
 _NEXT_QUERY = re.compile(r'<\?([^>]*)>; rel="next"')
 

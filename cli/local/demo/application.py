@@ -6,7 +6,7 @@ import asyncio
 from contextlib import suppress
 from pathlib import Path
 
-from shared.stop_signal import on_stop_signal
+from shared.runtime.stop_signal import on_stop_signal
 
 _LOOK_S = 0.2
 _PAGE = b"<!doctype html><title>Demo</title><h1>The demo application is up</h1>\n"

@@ -13,12 +13,12 @@ from sqlalchemy import Engine
 
 from cli.local.demo.probe_history import Outage
 from services.billing import backdate
-from services.billing.parties import InvoicingRules
+from services.billing.customers.parties import InvoicingRules
 from shared.calendar import add_months, day_start, local_date, month_of
 from shared.events import SubscriptionStarted
-from shared.locale import Language
+from shared.locales.locale import Language
 from shared.money import parse_amount
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import HOUR, MINUTE
 from shared.user_input.yaml_document import read_bundled
 

@@ -14,13 +14,13 @@ from cli.local.demo.status_posts import post_as_olga
 from cli.local.demo.subscription import EVERY_OUTAGE
 from cli.local.demo.wait import wait_until
 from cli.publish import publish_events
-from shared.api_client import BILLING
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
-from shared.demonstration import DEMO_TERMS_WITH_CLAIMS
+from shared.contracts.client import BILLING
 from shared.events import terms_event
+from shared.runtime.demonstration import DEMO_TERMS_WITH_CLAIMS
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN, Claim, CreditTerms, Plan
+from shared.terms.model import BUILT_IN, Claim, CreditTerms, Plan
 from shared.time import HOUR, MINUTE, SECOND, Instant, format_instant
 
 _SUBSCRIPTION, _TARGET, _PLAN = "alpine-analytics", "alpine-cloud", "dedicated"

@@ -15,8 +15,8 @@ from cli.local.empty.installation import is_marked_empty
 from cli.local.ports import HOST, accepts
 from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
-from shared.api_client import send_request
-from shared.private_files import home_folder, make_private_folder
+from shared.contracts.client import send_request
+from shared.security.private_files import home_folder, make_private_folder
 from shared.time import format_instant
 
 TARGET = "demo-app"

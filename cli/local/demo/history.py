@@ -36,15 +36,15 @@ from services.billing.backdate import open_database as open_billing
 from services.billing.settings import BillingSettings
 from services.support.backdate import open_database as open_support
 from services.support.settings import SupportSettings
-from shared.api_client import BILLING, STATUS, SUPPORT
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
-from shared.codec import decode_entry, decode_event
+from shared.contracts.client import BILLING, STATUS, SUPPORT
 from shared.events import TargetsObserved, TargetStateChanged
-from shared.kafka import open_reader, read_topic
-from shared.private_files import home_folder
+from shared.events.codec import decode_entry, decode_event
+from shared.kafka.blocking_reader import open_reader, read_topic
+from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 from shared.time import DAY, HOUR, MINUTE, Instant, format_instant
 from shared.topics import JOURNAL
 from shared.user_input.yaml_document import read_bundled

@@ -12,8 +12,8 @@ from cli.local.ports import HOST
 from shared.calendar import add_months, day_start, local_date, month_of, next_month
 from shared.clock import Clock, wall_clock
 from shared.events import Check, CheckOutcome, Event, ProbeResults, TargetConfigured, TargetDeclared
-from shared.promise_rules import allowed_downtime
-from shared.terms import BUILT_IN, BUILT_IN_UPTIME
+from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME
+from shared.terms.rules import allowed_downtime
 from shared.time import DAY, HOUR, MINUTE, Instant
 
 HISTORY_DAYS = 90

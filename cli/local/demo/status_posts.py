@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from cli.local.demo.wait import wait_until
-from shared.api_client import STATUS, RequestRefused
+from shared.contracts.client import STATUS, RequestRefused
 
 _WAIT_S = 120.0
 

@@ -11,14 +11,14 @@ from msgspec.structs import replace
 from cli.local.find_broker import find_kafka
 from cli.local.mail_server import CUSTOMER
 from cli.publish import publish_events
-from shared.api_client import BILLING, SUPPORT
 from shared.calendar import local_date, month_of, next_month
-from shared.codec import decode_event
-from shared.demonstration import DEMO_TERMS, DEMO_VERSIONS
+from shared.contracts.client import BILLING, SUPPORT
 from shared.events import TermsPublished
-from shared.kafka import read_topic
+from shared.events.codec import decode_event
+from shared.kafka.blocking_reader import read_topic
+from shared.runtime.demonstration import DEMO_TERMS, DEMO_VERSIONS
 from shared.settings import KafkaSettings
-from shared.terms import BUILT_IN, BUILT_IN_OUTAGE
+from shared.terms.model import BUILT_IN, BUILT_IN_OUTAGE
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS
 
 ACCOUNT = "demo"

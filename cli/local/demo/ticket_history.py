@@ -20,11 +20,11 @@ from services.sla.projections.support_hours import SupportHours
 from services.support import backdate
 from services.support.settings import SupportSettings
 from shared import events
-from shared.author import set_author
 from shared.calendar import day_start, local_date
-from shared.terms import BUILT_IN, BUILT_IN_SUPPORT
+from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT
 from shared.time import HOUR, MINUTE, SECOND, Instant
 from shared.user_input.yaml_document import read_bundled
+from shared.web.author import set_author
 
 _TICKETS = Path(__file__).parent / "tickets.yaml"
 _SATURDAY = 5

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from shared.api_client import RequestRefused
+from shared.contracts.client import RequestRefused
 from shared.errors import OperatorError
 
 T = TypeVar("T")

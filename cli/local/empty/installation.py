@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from shared.errors import OperatorError
-from shared.private_files import create_atomically
+from shared.security.private_files import create_atomically
 
 DEMO_PROBES_NAME = "demo-probes.yaml"
 """Every release writes this file into the home in which it runs the demonstration."""

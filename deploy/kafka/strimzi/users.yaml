@@ -1,4 +1,4 @@
-# Written by `garant platform strimzi` from shared/topics.py, shared/kafka_permissions.py and the settings.
+# Written by `garant platform strimzi` from shared/topics.py, shared/kafka/permissions.py and the settings.
 # Do not edit it (docs/how-to/kafka-on-kubernetes.md).
 ---
 apiVersion: kafka.strimzi.io/v1

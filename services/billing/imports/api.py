@@ -11,6 +11,8 @@ from fastapi import APIRouter, Query, Response
 from msgspec import to_builtins
 from sqlalchemy import Engine
 
+from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.currencies import find_default_currencies
 from services.billing.imports import messages
 from services.billing.imports.contact_handovers import finish_handover, list_contacts, queue_handover
 from services.billing.imports.plan_rows import plan_import
@@ -23,13 +25,11 @@ from services.billing.imports.waiting_terms import (
     list_waiting_terms,
     sum_waiting,
 )
-from services.billing.parties import InvoicingRules
-from services.billing.seller.currencies import find_default_currencies
 from shared.calendar import local_date
-from shared.codec import encode
 from shared.database import Clock, read_transaction, write_transaction
-from shared.http import AnyId
-from shared.paging import PAGED, CutPage
+from shared.events.codec import encode
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage
 
 
 def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partitions: int = 1) -> APIRouter:

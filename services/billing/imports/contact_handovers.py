@@ -16,8 +16,8 @@ from sqlalchemy import Connection, Engine, Row, delete, insert, select
 
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
+from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
 from shared.database import Clock, read_transaction, write_transaction
-from shared.support_client import REFUSED, SupportAway, SupportClient
 from shared.time import SECOND
 
 log = structlog.get_logger()

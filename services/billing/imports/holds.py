@@ -10,7 +10,7 @@ from itertools import takewhile
 from msgspec import Struct
 from sqlalchemy import Connection, exists, func, select
 
-from services.billing.subscription_state import Subscription, Term
+from services.billing.subscriptions.state import Subscription, Term
 from services.billing.tables import import_holds, invoice_starts, invoices
 
 IS_WAITING = ~exists().where(invoice_starts.c.subscription == import_holds.c.subscription)

@@ -9,11 +9,11 @@ from pydantic import BaseModel, Field, StringConstraints, field_validator, model
 
 from services.billing.api_requests import Day, Id, Money, PlanName, RequestBody, Targets
 from services.billing.api_responses import Money as MoneyText
-from services.billing.credit_ledger import MAX_IN_QUERY
+from services.billing.credits.ledger import MAX_IN_QUERY
 from shared.customer_import.columns import ADDRESS_COLUMNS
-from shared.http import AnyId, Text
-from shared.locale import Language
-from shared.paging import PageById
+from shared.locales.locale import Language
+from shared.web.api import AnyId, Text
+from shared.web.paging import PageById
 
 
 class ImportedContact(RequestBody):

@@ -12,14 +12,14 @@ from msgspec import Struct, structs
 from pydantic import ValidationError
 from sqlalchemy import Connection, select
 
-from services.billing.accepted_terms import accepted_terms
+from services.billing.customers.parties import Customer, check_real_country, iso_country
 from services.billing.imports.messages import ImportRow
 from services.billing.imports.quota_check import PricedSubscription, check_quota
-from services.billing.parties import Customer, check_real_country, iso_country
-from services.billing.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
-from services.billing.statements.printable import PRINTED_AS, find_transliterated
-from services.billing.subscription_state import Subscription, apply_event
-from services.billing.subscriptions import read_subscriptions
+from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
+from services.billing.subscriptions.state import Subscription, apply_event
+from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import customers, invoice_starts
 from shared.calendar import term_of
 from shared.customer_import.findings import finding
@@ -27,8 +27,8 @@ from shared.customer_import.report import Change, RowResult
 from shared.errors import InvalidRequest
 from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from shared.money import format_amount, parse_amount
-from shared.terms_drafts.quota_currency import QUOTA_WARNING
-from shared.terms_versions import TermsVersions
+from shared.terms.drafts.quota_currency import QUOTA_WARNING
+from shared.terms.versions import TermsVersions
 from shared.user_input.countries import list_missing_parts
 
 _NEEDED_TO_START = ("account", "price", "term", "starts_on")

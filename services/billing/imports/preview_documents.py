@@ -13,23 +13,23 @@ from typing import Literal
 from msgspec import Struct, structs
 from sqlalchemy import Connection, Engine, select
 
-from services.billing.credit_ledger import MAX_IN_QUERY, read_entries
-from services.billing.credit_notes import preview_credit_note
-from services.billing.customers import Parties, find_parties
-from services.billing.final_invoices import find_final_invoice
+from services.billing.credits.ledger import MAX_IN_QUERY, read_entries
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.store import Parties, find_parties
 from services.billing.imports.holds import ImportHold, read_holds
 from services.billing.imports.messages import ImportRow
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.imports.store_rows import import_rows
 from services.billing.imports.waiting_terms import sum_fees
-from services.billing.invoice_draft import InvoiceDraft
-from services.billing.invoice_preview import draft_for_parties, preview_for_parties
-from services.billing.invoice_schedule import HELD, MAX_TERMS_AT_ONCE, read_uninvoiced_terms
-from services.billing.invoices import lock_invoices
-from services.billing.issue_invoices import issue_for_parties
-from services.billing.parties import InvoiceBlocked, InvoicingRules
-from services.billing.subscription_state import Subscription, Term
-from services.billing.subscriptions import find_held_subscriptions, read_subscriptions
+from services.billing.invoices.credit_notes import preview_credit_note
+from services.billing.invoices.draft import InvoiceDraft
+from services.billing.invoices.final_invoices import find_final_invoice
+from services.billing.invoices.issue import issue_for_parties
+from services.billing.invoices.preview import draft_for_parties, preview_for_parties
+from services.billing.invoices.schedule import HELD, MAX_TERMS_AT_ONCE, read_uninvoiced_terms
+from services.billing.invoices.store import lock_invoices
+from services.billing.subscriptions.state import Subscription, Term
+from services.billing.subscriptions.store import find_held_subscriptions, read_subscriptions
 from services.billing.tables import invoices, subscriptions
 from shared.calendar import local_date
 from shared.customer_import.report import InvoiceState, PlannedInvoice

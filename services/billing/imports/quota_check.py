@@ -10,13 +10,13 @@ from msgspec import structs
 from pydantic import BaseModel, Field
 from sqlalchemy import Engine
 
-from services.billing.accepted_terms import accepted_terms
 from services.billing.api_requests import Day, Money, PlanName
-from services.billing.parties import InvoicingRules
+from services.billing.customers.parties import InvoicingRules
+from services.billing.subscriptions.accepted_terms import accepted_terms
 from shared.calendar import local_date, term_of
 from shared.database import Clock, read_transaction
-from shared.terms_drafts.quota_currency import QuotaMismatch, find_quota_mismatch
-from shared.terms_versions import TermsVersions
+from shared.terms.drafts.quota_currency import QuotaMismatch, find_quota_mismatch
+from shared.terms.versions import TermsVersions
 
 
 class PricedSubscription(BaseModel):

@@ -13,18 +13,18 @@ from typing import Literal
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, insert, select, update
 
-from services.billing.credit_ledger import MAX_IN_QUERY
-from services.billing.customers import Parties, find_parties
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.store import Parties, find_parties
 from services.billing.imports.holds import IS_WAITING, read_holds
-from services.billing.invoice_preview import draft_for_parties
-from services.billing.parties import InvoiceBlocked, InvoicingRules
-from services.billing.subscription_state import Subscription, Term
-from services.billing.subscriptions import read_subscription, read_subscriptions
+from services.billing.invoices.preview import draft_for_parties
+from services.billing.subscriptions.state import Subscription, Term
+from services.billing.subscriptions.store import read_subscription, read_subscriptions
 from services.billing.tables import import_holds, invoice_starts, subscriptions
-from shared.author import current_author
 from shared.database import Clock, lock_names, read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.money import Amount
+from shared.web.author import current_author
 
 Decision = Literal["released", "invoiced-elsewhere"]
 

@@ -10,15 +10,15 @@ from fastapi import APIRouter, Path, Query, Response
 from pydantic import BaseModel, Field
 from sqlalchemy import Engine
 
-from services.billing.parties import InvoicingRules
+from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.months import read_account_months
 from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
 from services.billing.statements.statement import Statement, gather_statement
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction
-from shared.http import AnyId
-from shared.locale import Language
+from shared.locales.locale import Language
+from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$", examples=["2027-01"])]
 

@@ -9,11 +9,11 @@ from typing import Any, Literal
 
 from pydantic import BaseModel, Field
 
-from services.billing.credit_balances import CreditBalance, LedgerEntry, compute_balances
-from services.billing.invoice_draft import credit_day
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.invoices.draft import credit_day
 from shared.calendar import local_date, month_of
-from shared.credit_periods import period_dates
 from shared.figures.fields import Money
+from shared.terms.credit_periods import period_dates
 
 Outcome = Literal[
     "deducted", "settled", "written-off", "open", "to-take-back", "under-review", "claimable", "expired"

@@ -7,14 +7,14 @@ from datetime import date
 from msgspec import Struct
 from sqlalchemy import Connection
 
-from services.billing.accepted_terms import accepted_terms
-from services.billing.awaited_months import is_ever_closed
-from services.billing.closed_months import find_booked_months, list_months
-from services.billing.plans import uptime_promise
-from services.billing.subscription_state import Subscription
-from services.billing.subscriptions import list_subscription_ids, read_subscription_pages
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.awaited_months import is_ever_closed
+from services.billing.subscriptions.closed_months import find_booked_months, list_months
+from services.billing.subscriptions.plans import uptime_promise
+from services.billing.subscriptions.state import Subscription
+from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from shared.calendar import day_start, month_of, next_month
-from shared.terms_versions import TermsVersions
+from shared.terms.versions import TermsVersions
 from shared.time import HOUR
 
 

@@ -7,15 +7,15 @@ from typing import Any
 
 from msgspec import json, to_builtins
 
-from services.billing.invoice_document import address_of, seller_party
-from services.billing.invoice_pdf import address_lines
-from services.billing.statements.printable import MISSING, printable, transliterate
+from services.billing.invoices.documents.document import address_of, seller_party
+from services.billing.invoices.documents.pdf import address_lines
+from services.billing.invoices.documents.printable import MISSING, printable, transliterate
+from services.billing.invoices.documents.typesetting import TypesettingFailed, typeset
 from services.billing.statements.sections import Section, write_sections
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import statement_locale
-from services.billing.typesetting import TypesettingFailed, typeset
 from shared.errors import InvalidRequest
-from shared.locale import Language, Locale
+from shared.locales.locale import Language, Locale
 from shared.time import MINUTE
 
 MOST_ROWS = 400

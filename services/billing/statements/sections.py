@@ -11,8 +11,8 @@ from services.billing.statements.credits import CreditPart, StatementCredit
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
 from shared.figures.account_month import FirstResponse, Outage, Quota, SubscriptionMonth, Uptime
-from shared.format_duration import format_minutes
-from shared.locale import Locale
+from shared.locales.durations import format_minutes
+from shared.locales.locale import Locale
 from shared.money import format_amount
 
 _LONGEST_SUBJECT = 120

@@ -9,11 +9,11 @@ from urllib.parse import urlencode
 
 from pydantic import ValidationError
 
-from shared.api_client import quote_path, send_request
+from shared.contracts.client import quote_path, send_request
+from shared.contracts.support.client import REFUSED, SupportClient
 from shared.errors import Unavailable
 from shared.figures.account_month import AccountMonth
-from shared.support_client import REFUSED, SupportClient
-from shared.tokens import TokenMissing
+from shared.security.tokens import TokenMissing
 
 _TIMEOUT_S = 10.0
 _TICKETS_AT_ONCE = 50

@@ -13,23 +13,23 @@ from datetime import date
 from pydantic import BaseModel, Field, ValidationError
 from sqlalchemy import Connection, Engine, select
 
-from services.billing.credit_ledger import read_entries
-from services.billing.customers import read_customer
-from services.billing.find_credits import read_last_revisions
-from services.billing.holds.unpromised import find_hidden_credits
-from services.billing.parties import Customer, InvoiceBlocked, InvoicingRules, Seller
-from services.billing.seller.store import current_seller
+from services.billing.credits.holds.unpromised import find_hidden_credits
+from services.billing.credits.ledger import read_entries
+from services.billing.credits.search import read_last_revisions
+from services.billing.customers.parties import Customer, InvoiceBlocked, InvoicingRules, Seller
+from services.billing.customers.seller.store import current_seller
+from services.billing.customers.store import read_customer
 from services.billing.statements.credits import StatementCredit, add_calculations, is_for_month, list_credits
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.sources import Sources
 from services.billing.tables import quarantine
 from shared.calendar import local_date, month_of
+from shared.contracts.support.client import SupportAway
 from shared.database import Clock, read_transaction
 from shared.errors import NotFound, Unavailable
 from shared.figures.account_month import AccountMonth, FirstResponse, SubscriptionMonth
 from shared.figures.fields import Time
-from shared.locale import LANGUAGES, Language
-from shared.support_client import SupportAway
+from shared.locales.locale import LANGUAGES, Language
 
 
 class Statement(BaseModel):

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
-from services.billing.invoice_document import describe_credit, invoice_locale
-from services.billing.invoice_draft import InvoiceLine
-from shared.locale import Language, Locale, read_translations
+from services.billing.invoices.documents.document import describe_credit, invoice_locale
+from services.billing.invoices.draft import InvoiceLine
+from shared.locales.locale import Language, Locale, read_translations
 from shared.money import Amount
 
 

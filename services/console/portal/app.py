@@ -17,22 +17,22 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.middleware.gzip import GZipMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from services.console.assets import Assets
-from services.console.browser_security import add_security_headers, is_same_origin
-from services.console.credit_explanations import CreditExplanations
-from services.console.evidence_files import EvidenceFiles
+from services.console.access.browser_security import add_security_headers, is_same_origin
+from services.console.background.credit_explanations import CreditExplanations
+from services.console.background.evidence_files import EvidenceFiles
+from services.console.pages.assets import Assets
 from services.console.portal import credit_links, pages, sign_in
 from services.console.portal.customer_request import Portal, read_customer
 from services.console.portal.error_pages import add_error_pages
 from services.console.portal.settings import PortalSettings
 from services.sla.audit.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
-from shared import health
 from shared.clock import Clock, wall_clock
-from shared.http import add_health
-from shared.metrics import register_process_metrics
+from shared.runtime import health
+from shared.runtime.metrics import register_process_metrics
+from shared.security.tokens import PORTAL_TOKEN, service_token
 from shared.settings import KafkaSettings
-from shared.tokens import PORTAL_TOKEN, service_token
+from shared.web.api import add_health
 
 log = structlog.get_logger()
 

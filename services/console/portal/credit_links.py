@@ -12,8 +12,8 @@ from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
 from services.console.settings import ConsoleSettings
-from shared.api_client import send_request
-from shared.locale import preferred_language
+from shared.contracts.client import send_request
+from shared.locales.locale import preferred_language
 
 log = structlog.get_logger()
 

@@ -11,16 +11,16 @@ from fastapi import Depends, Request
 from starlette.datastructures import FormData
 from starlette.exceptions import HTTPException
 
-from services.console.access_errors import ForeignForm, SignInNeeded
-from services.console.page_context import PageContext, choose_language
-from services.console.page_renderer import read_locale
+from services.console.access.errors import ForeignForm, SignInNeeded
+from services.console.pages.context import PageContext, choose_language
+from services.console.pages.renderer import read_locale
 from services.console.portal.sessions import Contact, Session, check_session
 from services.console.portal.settings import PortalSettings
 from services.console.portal.vendor import KnownVendor, Vendor
-from shared import api_client
-from shared.api_client import ServiceClient, quote_path
 from shared.clock import Clock
-from shared.tokens import PORTAL_TOKEN
+from shared.contracts import client as api_client
+from shared.contracts.client import ServiceClient, quote_path
+from shared.security.tokens import PORTAL_TOKEN
 
 BILLING, SUPPORT, STATUS = (
     service._replace(token=PORTAL_TOKEN, timeout_s=10.0)

@@ -11,11 +11,11 @@ from fastapi.exceptions import RequestValidationError
 from fastapi.responses import RedirectResponse, Response
 from starlette.exceptions import HTTPException
 
-from services.console.access_errors import ForeignForm, SignInNeeded
-from services.console.browser_security import add_security_headers
+from services.console.access.browser_security import add_security_headers
+from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.portal.customer_request import CustomerContext
-from shared.api_client import RequestRefused
-from shared.tokens import TokenMissing
+from shared.contracts.client import RequestRefused
+from shared.security.tokens import TokenMissing
 
 log = structlog.get_logger()
 

@@ -11,8 +11,8 @@ from hashlib import sha256
 import msgspec
 from msgspec import Struct
 
-from shared.api_client import RequestRefused, ServiceClient
-from shared.locale import Language
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.locales.locale import Language
 
 SECRET = re.compile(r"[A-Za-z0-9_-]{43}")
 """The form of the secrets of sessions and of links."""

@@ -15,6 +15,8 @@ import structlog
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 
+from services.console.access.sessions import cookie_arguments
+from services.console.access.sign_in import local_path
 from services.console.portal.customer_request import (
     LANGUAGE_COOKIE,
     CustomerContext,
@@ -22,10 +24,8 @@ from services.console.portal.customer_request import (
     read_session,
 )
 from services.console.portal.sessions import Session
-from services.console.sessions import cookie_arguments
-from services.console.sign_in import local_path
-from shared.api_client import RequestRefused
-from shared.locale import LANGUAGES
+from shared.contracts.client import RequestRefused
+from shared.locales.locale import LANGUAGES
 from shared.time import DAY
 
 log = structlog.get_logger()

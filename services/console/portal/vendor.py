@@ -7,11 +7,11 @@ from contextlib import suppress
 import msgspec
 from msgspec import Struct
 
-from shared.api_client import RequestRefused, ServiceClient
 from shared.clock import Clock
-from shared.terms import BUILT_IN
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.security.tokens import TokenMissing
+from shared.terms.model import BUILT_IN
 from shared.time import SECOND
-from shared.tokens import TokenMissing
 
 _ASK_AFTER_MS = 10 * SECOND
 _TIMEOUT_S = 3.0

@@ -10,9 +10,9 @@ from urllib.parse import urlencode
 from fastapi import Query
 from fastapi.responses import Response
 
-from services.console.budgets import TIGHT, BudgetWording, address_of_cause, read_budgets
-from services.console.screen import Screen
-from services.console.staff_request import StaffRequest
+from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, read_budgets
+from services.console.staff.request import StaffRequest
+from services.console.staff.screen import Screen
 from shared.figures.budget import Budget, BudgetCause
 
 SCREEN = Screen("budgets", position=7, shortcut="b")

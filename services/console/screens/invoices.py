@@ -9,13 +9,13 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.pdf_response import pass_on_pdf
-from services.console.people import Role
-from services.console.screen import Match, Screen
+from services.console.access.people import Role
+from services.console.pages.pdf_response import pass_on_pdf
 from services.console.screens.credits.screen import read_reason
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused, quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Match, Screen
 from shared.calendar import local_date
+from shared.contracts.client import RequestRefused, quote_path
 from shared.money import format_amount, parse_amount
 from shared.time import parse_instant
 

@@ -7,8 +7,8 @@ import os
 from pathlib import Path
 
 from services.probe.http import tls_context
+from services.probe.prometheus.client import PrometheusServer, QueryFailed
 from services.probe.prometheus.config import Header, PrometheusLocation, Secret
-from shared.prometheus_query import PrometheusServer, QueryFailed
 
 
 def load_server(source: PrometheusLocation) -> PrometheusServer:

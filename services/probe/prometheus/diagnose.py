@@ -7,12 +7,12 @@ import time
 from collections.abc import Sequence
 
 from services.probe.check_runner import Probe
+from services.probe.prometheus.client import QueryFailed, run_query
 from services.probe.prometheus.config import PrometheusLocation
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times
 from services.probe.prometheus.readings import Samples, group_series, read_series, select_series
-from shared.diagnosis import Diagnosis
-from shared.prometheus_query import QueryFailed, run_query
+from shared.runtime.diagnosis import Diagnosis
 
 _WITHIN_S = 8.0
 _MAX_QUERIES = 10

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 
 from services.probe.check_result import Outcome
 from services.probe.config import Target
+from services.probe.prometheus.client import run_query, split_range
 from services.probe.prometheus.config import PrometheusLocation
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times, narrow_query, query_of_check
 from services.probe.prometheus.readings import group_series, read_series, select_series
 from services.probe.prometheus.scrape_votes import ScrapeVotes
 from shared.events import State
-from shared.prometheus_query import run_query, split_range
 from shared.time import HOUR, SECOND
 
 _TIMEOUT_S = 120.0

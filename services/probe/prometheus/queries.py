@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from services.probe.config import Http, Icmp, Target, Tcp
+from services.probe.prometheus.client import quote_string
 from services.probe.prometheus.config import MATCHERS, SELECTOR, STRING, PrometheusLocation
-from shared.prometheus_query import quote_string
 
 PART = "garant_part"
 """The label that tells a series' value from the time of its sample and from the duration of its probe."""

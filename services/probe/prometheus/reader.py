@@ -9,6 +9,7 @@ from collections.abc import Callable
 import structlog
 
 from services.probe.check_result import CheckResult
+from services.probe.prometheus.client import QueryFailed, run_query
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times
 from services.probe.prometheus.readings import (
@@ -20,7 +21,6 @@ from services.probe.prometheus.readings import (
     unknown,
 )
 from services.probe.prometheus.scrape_votes import ScrapeVotes
-from shared.prometheus_query import QueryFailed, run_query
 
 log = structlog.get_logger()
 

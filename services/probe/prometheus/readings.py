@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from services.probe.check_result import CheckResult
+from services.probe.prometheus.client import Series
 from services.probe.prometheus.queries import PART, CheckQuery
-from shared.prometheus_query import Series
 from shared.time import DAY
 
 _MAX_ERROR = 200

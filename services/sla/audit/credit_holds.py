@@ -8,7 +8,7 @@ import time
 from msgspec.structs import replace
 
 from services.sla.audit.credit_preview import CreditPreview
-from shared.api_client import ServiceClient
+from shared.contracts.client import ServiceClient
 from shared.errors import OperatorError
 from shared.money import format_amount, parse_amount
 

@@ -26,10 +26,10 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from services.sla.projections.timeline import Timeline
 from services.sla.projections.uptime import left_out_ms, next_close
 from shared import calendar
-from shared.credit_periods import is_credit_promised, is_quarter, period_dates
 from shared.events import CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
+from shared.terms.credit_periods import is_credit_promised, is_quarter, period_dates
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 """What becomes of a credit:

@@ -14,7 +14,7 @@ from services.sla.checkpoints.check import CheckedCheckpoints, check_checkpoints
 from services.sla.checkpoints.replay import replay_from_checkpoints
 from services.sla.checkpoints.store import CheckpointUnusable
 from services.sla.projections.history import History
-from shared.kafka_permissions import PermissionMissing
+from shared.kafka.permissions import PermissionMissing
 from shared.settings import KafkaSettings
 
 

@@ -10,8 +10,6 @@ from msgspec import Struct
 from services.sla.audit.journal import KafkaJournal
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.cloudevents import ORIGIN
-from shared.codec import Undecodable, decode_credit, decode_entry, decode_event
 from shared.errors import OperatorError
 from shared.events import (
     Credit,
@@ -22,8 +20,9 @@ from shared.events import (
     MaintenanceCancelled,
     TargetStateChanged,
 )
-from shared.kafka import Record, read_topic
-from shared.read_topic import OffsetLookup
+from shared.events.codec import Undecodable, decode_credit, decode_entry, decode_event
+from shared.kafka.blocking_reader import OffsetLookup, Record, read_topic
+from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
 from shared.time import Instant
 from shared.topics import CREDITS

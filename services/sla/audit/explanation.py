@@ -34,12 +34,12 @@ from services.sla.projections.timeline import Timeline, TimelineState, spans_bet
 from services.sla.projections.uptime import closes_at
 from shared import events
 from shared.calendar import day_start, local_date
-from shared.credit_periods import period_dates
 from shared.errors import OperatorError
 from shared.events import Credit
 from shared.money import Amount
-from shared.promise_rules import excluded_is_up, excludes_maintenance, measured_time
-from shared.terms import Terms
+from shared.terms.credit_periods import period_dates
+from shared.terms.model import Terms
+from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
 from shared.time import HOUR, Instant, format_instant, parse_instant
 
 CONTEXT = HOUR

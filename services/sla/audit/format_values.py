@@ -7,7 +7,7 @@ from decimal import Decimal
 from fractions import Fraction
 
 from shared.calendar import zone
-from shared.locale import format_offset
+from shared.locales.locale import format_offset
 from shared.time import HOUR, MINUTE, SECOND
 
 

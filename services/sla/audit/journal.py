@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from shared.errors import OperatorError
-from shared.kafka import Record, partition_offsets, read_partition
+from shared.kafka.blocking_reader import Record, partition_offsets, read_partition
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 

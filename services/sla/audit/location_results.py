@@ -12,8 +12,7 @@ from services.sla.audit.explanation import CONTEXT, Explanation
 from services.sla.audit.probe_evidence import probe_origin, results_in
 from services.sla.projections.uptime_projection import MAX_CLOCK_AHEAD
 from shared.events import ProbeResult
-from shared.kafka import offsets_since, read_partition
-from shared.read_topic import OffsetLookup
+from shared.kafka.blocking_reader import OffsetLookup, offsets_since, read_partition
 from shared.settings import KafkaSettings
 from shared.time import DAY, MINUTE, Instant
 from shared.topics import PROBE_RESULTS

@@ -10,10 +10,10 @@ from msgspec import Struct
 from services.sla.journal_entries import CLOCK_ADVANCED, find_problem
 from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS, JournalRoutes, account_of
 from services.sla.projections.sla_projection import journal_corrupted
-from shared.cloudevents import ORIGIN, Origin, origin_scope, parse_origin, remember_origin
-from shared.codec import Undecodable, compact, decode_entry, type_of
 from shared.events import JournalEntry
-from shared.kafka import Record
+from shared.events.codec import Undecodable, compact, decode_entry, type_of
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN, Origin, origin_scope, parse_origin, remember_origin
 from shared.topics import JOURNAL, Topic
 
 ReadPartition = Callable[[Topic, int], Iterable[Record]]

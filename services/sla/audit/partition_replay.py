@@ -20,7 +20,7 @@ from shared.events import EmittedEvent
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.audit.journal import Journal
     from services.sla.checkpoints.check import CheckedCheckpoints
-    from shared.kafka import Record
+    from shared.kafka.blocking_reader import Record
     from shared.settings import KafkaSettings
 
 BATCH = 500

@@ -10,8 +10,8 @@ from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import MonthFigures
 from shared.calendar import add_months, local_date, month_of, quarter_name
-from shared.credit_periods import is_quarter, period_dates
 from shared.events import Credit
+from shared.terms.credit_periods import is_quarter, period_dates
 from shared.time import parse_instant
 
 

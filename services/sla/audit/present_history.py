@@ -15,10 +15,16 @@ from services.sla.journal_routing import JournalRoutes, account_of, read_routes
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import restore_history
-from shared.codec import Undecodable, decode_event, encode, encode_entry
 from shared.events import ClockAdvanced, EmittedEvent, Event, SubscriptionChanged, SubscriptionStarted
-from shared.kafka import BrokerUnreachable, Record, open_reader, partition_offsets, read_topic
-from shared.read_topic import OffsetLookup
+from shared.events.codec import Undecodable, decode_event, encode, encode_entry
+from shared.kafka.blocking_reader import (
+    BrokerUnreachable,
+    OffsetLookup,
+    Record,
+    open_reader,
+    partition_offsets,
+    read_topic,
+)
 from shared.settings import KafkaSettings
 from shared.topics import SUBSCRIPTION_EVENTS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 

@@ -10,13 +10,12 @@ from typing import Any, Protocol
 from msgspec import Struct
 
 from services.sla.audit.credit_revisions import JournalledEvent
+from services.sla.fetching.range_reader import RangeReader, open_range_reader
 from services.sla.projections.uptime_projection import MAX_CLOCK_AHEAD
-from shared.cloudevents import Origin, parse_origin
-from shared.codec import Undecodable, decode_probe_event
 from shared.events import ProbeResult, ProbeResults, TargetStateChanged
-from shared.kafka import offsets_since, open_reader
-from shared.range_reader import RangeReader, open_range_reader
-from shared.read_topic import OffsetLookup
+from shared.events.codec import Undecodable, decode_probe_event
+from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader
+from shared.kafka.cloudevents import Origin, parse_origin
 from shared.settings import KafkaSettings
 from shared.time import DAY, Instant
 from shared.topics import PROBE_RESULTS, Topic

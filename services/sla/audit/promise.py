@@ -5,10 +5,10 @@ from __future__ import annotations
 from msgspec import Struct
 
 from services.sla.projections.terms import TermsVersion
-from shared.locale import Language
-from shared.terms import BUILT_IN, Exact, Maintenance, PerDay, StartedDay, Terms, Tiers, UptimeTerms
-from shared.terms_wording import describe
-from shared.terms_wording.sections import Block, Paragraph
+from shared.locales.locale import Language
+from shared.terms.model import BUILT_IN, Exact, Maintenance, PerDay, StartedDay, Terms, Tiers, UptimeTerms
+from shared.terms.wording import describe
+from shared.terms.wording.sections import Block, Paragraph
 
 
 class Promise(Struct, frozen=True):

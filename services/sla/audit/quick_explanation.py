@@ -30,11 +30,10 @@ from services.sla.checkpoints.store import CheckpointUnusable
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import restore_history
 from shared.calendar import day_start
-from shared.credit_periods import period_dates
 from shared.events import Credit
-from shared.kafka import offsets_since, open_reader
-from shared.read_topic import OffsetLookup
+from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader
 from shared.settings import KafkaSettings
+from shared.terms.credit_periods import period_dates
 from shared.time import DAY, parse_instant
 from shared.topics import JOURNAL
 

@@ -19,7 +19,6 @@ from services.sla.figures.responses import promised_due_at
 from services.sla.projections.history import History
 from services.sla.projections.terms import TermsRejected, TermsVersion, TermsVersions, publish_terms
 from shared.calendar import local_date
-from shared.credit_periods import is_credit_promised
 from shared.errors import OperatorError
 from shared.events import (
     CreditGranted,
@@ -29,7 +28,8 @@ from shared.events import (
     ResponseMissed,
     TermsPublished,
 )
-from shared.terms import Terms
+from shared.terms.credit_periods import is_credit_promised
+from shared.terms.model import Terms
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.audit.journal import Journal

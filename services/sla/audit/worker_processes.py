@@ -11,8 +11,8 @@ from multiprocessing import forkserver
 from multiprocessing.connection import Connection, wait
 from typing import Any, TypeVar, cast
 
-from shared import logs
 from shared.errors import OperatorError
+from shared.runtime import logs
 
 T = TypeVar("T")
 Task = Callable[[], Iterator[T]]

@@ -26,10 +26,10 @@ from services.sla.checkpoints.store import (
     Stored,
     decoding,
 )
+from services.sla.fetching.range_reader import open_range_reader
 from services.sla.projections.history import History
-from shared.kafka import Record
-from shared.kafka_permissions import PERMISSION_ERRORS
-from shared.range_reader import open_range_reader
+from shared.kafka.blocking_reader import Record
+from shared.kafka.permissions import PERMISSION_ERRORS
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS
 

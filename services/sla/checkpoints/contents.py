@@ -18,9 +18,9 @@ from msgspec.structs import replace
 from services.sla.audit.credit_revisions import target_event
 from services.sla.projections.history import History
 from services.sla.projections.subscriptions import SubscriptionHistory
-from shared.cloudevents import ORIGIN
-from shared.codec import Undecodable, decode_credit, encode_state
-from shared.kafka import Record
+from shared.events.codec import Undecodable, decode_credit, encode_state
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN
 
 _NAMES_A_SHARD = 200
 

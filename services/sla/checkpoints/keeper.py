@@ -23,8 +23,8 @@ from services.sla.checkpoints import store as stores
 from services.sla.checkpoints.memory import spare_bytes
 from services.sla.checkpoints.store import CheckpointReader, CheckpointUnusable, open_store
 from services.sla.checkpoints.writer import update_checkpoints
-from shared import logs
-from shared.range_reader import open_range_reader
+from services.sla.fetching.range_reader import open_range_reader
+from shared.runtime import logs
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, SLA_STATE
 

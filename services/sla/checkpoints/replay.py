@@ -26,13 +26,14 @@ from services.sla.audit.credit_revisions import (
 )
 from services.sla.checkpoints.contents import Checkpoint, Shards, look_up, unpack_events, unpack_target_events
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, Listed, decoding
+from services.sla.fetching.range_reader import open_range_reader
 from services.sla.projections.history import History, extend_digest
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.timeline import Timeline
 from shared import events
-from shared.cloudevents import ORIGIN
-from shared.codec import (
+from shared.events import DecodedEntry, JournalPosition
+from shared.events.codec import (
     Undecodable,
     decode_entry,
     decode_entry_with_event,
@@ -40,9 +41,8 @@ from shared.codec import (
     encode,
     state_decoder,
 )
-from shared.events import DecodedEntry, JournalPosition
-from shared.kafka import Record
-from shared.range_reader import open_range_reader
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL
 

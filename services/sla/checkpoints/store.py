@@ -21,12 +21,12 @@ from kafka.errors import KafkaError
 from msgspec import Struct
 
 from services.sla.checkpoints.contents import CreditOffsets, Shards, unpack_credit_offsets
+from services.sla.fetching.range_reader import RangeReader
 from services.sla.projections.history import STATE_VERSION
 from services.sla.projections.rules_version import RULES_VERSION
 from services.sla.state_store import PIECE_BYTES, SOURCE, Piece
-from shared.cloudevents import event_headers
-from shared.kafka_security import blocking_arguments
-from shared.range_reader import RangeReader
+from shared.kafka.cloudevents import event_headers
+from shared.kafka.security import blocking_arguments
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, MAX_RECORD_BYTES, SLA_STATE, Topic
 

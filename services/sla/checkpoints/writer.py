@@ -36,13 +36,13 @@ from services.sla.checkpoints.store import (
     decoding,
     open_store,
 )
+from services.sla.fetching.range_reader import open_range_reader
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.codec import encode_state, state_decoder
 from shared.events import CreditGranted
-from shared.kafka import Record
-from shared.kafka_permissions import PermissionMissing
-from shared.range_reader import open_range_reader
+from shared.events.codec import encode_state, state_decoder
+from shared.kafka.blocking_reader import Record
+from shared.kafka.permissions import PermissionMissing
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL
 

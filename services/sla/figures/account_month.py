@@ -39,8 +39,8 @@ from shared.figures.account_month import (
     Uptime,
     Work,
 )
-from shared.promise_rules import excluded_is_up, measured_time
-from shared.terms import UptimeTerms
+from shared.terms.model import UptimeTerms
+from shared.terms.rules import excluded_is_up, measured_time
 
 _STATED: dict[TimelineState, State] = {
     TimelineState.UP: "up",

@@ -18,7 +18,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from services.sla.projections.timeline import NEVER, TimelineState
 from shared import calendar, events
 from shared.errors import Unavailable
-from shared.terms import PerDay
+from shared.terms.model import PerDay
 from shared.time import MINUTE
 
 _SLICE_S = 0.01

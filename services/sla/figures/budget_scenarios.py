@@ -15,8 +15,8 @@ from services.sla.projections.outages import counted_downtime, find_outages, out
 from services.sla.projections.periods import period_bounds
 from services.sla.projections.spans import join_equal
 from services.sla.projections.uptime import Shortfall, shortfall_credit
-from shared.promise_rules import allowed_downtime, excluded_is_up, measured_time
-from shared.terms import Exact, PerDay, Tiers, UptimeTerms
+from shared.terms.model import Exact, PerDay, Tiers, UptimeTerms
+from shared.terms.rules import allowed_downtime, excluded_is_up, measured_time
 from shared.time import HOUR, MINUTE
 
 _MAX_ESTIMATES = 8

@@ -15,9 +15,9 @@ from msgspec import Struct
 
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from shared.codec import decode_entry_with_event
 from shared.errors import Unavailable
 from shared.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
+from shared.events.codec import decode_entry_with_event
 
 log = structlog.get_logger()
 

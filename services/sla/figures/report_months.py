@@ -18,10 +18,10 @@ from services.sla.projections.periods import has_window, month_name
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import SubscriptionHistory, daily_rate
 from shared import calendar
-from shared.credit_periods import is_credit_promised
 from shared.money import round_half_up
-from shared.promise_rules import excluded_is_up, measured_time
-from shared.terms_versions import TermsVersions
+from shared.terms.credit_periods import is_credit_promised
+from shared.terms.rules import excluded_is_up, measured_time
+from shared.terms.versions import TermsVersions
 
 _TICKETS_AT_ONCE = 1_000
 

@@ -19,7 +19,7 @@ from services.sla.projections.history import History
 from shared import calendar
 from shared.errors import Unavailable
 from shared.events import DecodedEntry, EmittedEvent, TermsPublished
-from shared.terms import BUILT_IN
+from shared.terms.model import BUILT_IN
 
 _decoder = msgspec.json.Decoder(Months)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from services.sla.projections.deadlines import TicketHistory
 from shared.figures.account_month import ResponseOutcome
-from shared.terms_versions import TermsVersions
+from shared.terms.versions import TermsVersions
 
 
 def promised_due_at(ticket: TicketHistory, terms: TermsVersions) -> int | None:

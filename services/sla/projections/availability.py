@@ -27,7 +27,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, all_targ
 from services.sla.projections.terms import TermsVersion, TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline, TimelineSpan, TimelineState, spans_between
 from shared import calendar
-from shared.promise_rules import terms_of_month, terms_of_quarter
+from shared.terms.rules import terms_of_month, terms_of_quarter
 from shared.time import HOUR
 
 _NO_TIMELINE = Timeline()

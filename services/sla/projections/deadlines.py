@@ -20,7 +20,7 @@ from shared.events import (
     Severity,
     TicketKind,
 )
-from shared.terms import BUILT_IN, SupportTerms, minutes_of_allowance
+from shared.terms.model import BUILT_IN, SupportTerms, minutes_of_allowance
 from shared.time import MINUTE, Instant
 
 _RANK: dict[str, int] = {"limited": 0, "moderate": 1, "serious": 2, "down": 3}

@@ -12,8 +12,8 @@ from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.terms import TermsVersion
 from services.sla.projections.timeline import Timeline, maintenance_ends
 from shared import calendar
-from shared.promise_rules import excludes_maintenance
-from shared.terms import Maintenance
+from shared.terms.model import Maintenance
+from shared.terms.rules import excludes_maintenance
 from shared.time import HOUR
 
 ExcludedSpans = list[tuple[int, int]]

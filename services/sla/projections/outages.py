@@ -20,8 +20,8 @@ from services.sla.projections.credit_amounts import (
 )
 from services.sla.projections.terms import TermsVersion
 from shared import calendar
-from shared.promise_rules import counted_length, is_long_outage
-from shared.terms import Exact
+from shared.terms.model import Exact
+from shared.terms.rules import counted_length, is_long_outage
 from shared.time import HOUR, Instant, format_instant
 
 

@@ -21,8 +21,8 @@ from services.sla.projections.uptime_projection import (
     events_of,
 )
 from shared import events
-from shared.codec import Undecodable, decode_probe_event
 from shared.events import MAX_RESULTS, ProbeEvent, TargetDeclared
+from shared.events.codec import Undecodable, decode_probe_event
 from shared.time import Instant, parse_instant
 
 _BACKSLASH: Final = ord("\\")

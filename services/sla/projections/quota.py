@@ -19,7 +19,7 @@ from services.sla.projections.subscriptions import QuotaYear, SubscriptionHistor
 from services.sla.projections.terms import TermsVersions
 from shared import calendar
 from shared.events import POSITION_PENDING, QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
-from shared.terms import QuotaTerms
+from shared.terms.model import QuotaTerms
 
 QuotaEvent = QuotaOpened | QuotaChanged | QuotaUsed | QuotaWarned | QuotaRestored
 

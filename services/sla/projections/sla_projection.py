@@ -26,8 +26,8 @@ from services.sla.projections.tickets import Tickets
 from services.sla.projections.timeline import NEVER, Timeline
 from services.sla.projections.timers import DEADLINE, QUOTA, UPTIME, Timer, Timers
 from shared import calendar, events
-from shared.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
 from shared.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition, Source
+from shared.events.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
 from shared.money import Amount
 
 

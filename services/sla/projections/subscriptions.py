@@ -13,7 +13,7 @@ from msgspec import UNSET, Struct
 from shared import calendar
 from shared.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
 from shared.money import Amount
-from shared.terms import Claim
+from shared.terms.model import Claim
 
 T = TypeVar("T")
 

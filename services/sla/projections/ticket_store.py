@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 import msgspec
 
 from services.sla.projections.deadlines import TicketHistory
-from shared.codec import encode_state
+from shared.events.codec import encode_state
 
 
 class TicketStore(Mapping[str, TicketHistory]):

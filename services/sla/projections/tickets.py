@@ -15,7 +15,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory, is_activ
 from services.sla.projections.support_hours import SupportHours
 from shared import calendar, events
 from shared.events import POSITION_PENDING, EmittedEvent
-from shared.terms import SupportTerms
+from shared.terms.model import SupportTerms
 
 
 class Tickets:

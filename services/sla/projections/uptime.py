@@ -35,9 +35,9 @@ from services.sla.projections.periods import ends_quarter, has_window, period_bo
 from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, daily_rate, twelfth_rate
 from shared import calendar
 from shared.events import QuarterFigures
-from shared.promise_rules import excluded_is_up, lowest_tier, measured_time, reaches_uptime
-from shared.promise_rules import left_out_ms as left_out_ms
-from shared.terms import Exact, PerDay, Tiers, UptimeTerms
+from shared.terms.model import Exact, PerDay, Tiers, UptimeTerms
+from shared.terms.rules import excluded_is_up, lowest_tier, measured_time, reaches_uptime
+from shared.terms.rules import left_out_ms as left_out_ms
 from shared.time import HOUR, MINUTE
 
 _NO_TIME = dict.fromkeys(Availability, 0)

@@ -13,7 +13,7 @@ from services.status.alerts.alert_store import SentAlert, list_alerts, queue_ale
 from shared.alerts.messages import StaffAlert, TrialAlert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import NotFound
-from shared.http import AnyId
+from shared.web.api import AnyId
 
 
 def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, clock: Clock) -> APIRouter:

@@ -18,8 +18,8 @@ from services.status.alerts.alert_store import EmailState, oldest_waiting
 from services.status.alerts.checkpoints import STALE_MS
 from services.status.tables import alerts
 from shared.alerts.messages import AlertReceipt
+from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
 from shared.database import Clock, read_transaction, write_transaction
-from shared.support_client import REFUSED, SupportAway, SupportClient
 from shared.time import SECOND
 
 log = structlog.get_logger()

@@ -18,7 +18,7 @@ from services.status.alerts.budget_alerts import sum_credits
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached, checkpoint_of, first_start
 from services.status.alerts.recent_outages import TargetOutages
 from shared.alerts.messages import MAX_LISTED, AlertedOutage, OutagesNearCredit
-from shared.terms import PerDay
+from shared.terms.model import PerDay
 from shared.time import MINUTE
 
 NEAR_PERCENT = 75

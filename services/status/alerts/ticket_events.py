@@ -9,8 +9,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from services.status.alerts.checkpoints import STALE_MS
-from shared.codec import decode_entry_with_event
 from shared.events import SeverityChanged, TicketClosed, TicketOpened, TicketWithdrawn
+from shared.events.codec import decode_entry_with_event
 from shared.time import HOUR
 
 BACKLOG_MS = 6 * HOUR

@@ -20,8 +20,8 @@ from services.sla.figures.replica import JournalReplica
 from shared.clock import Clock
 from shared.errors import Unavailable
 from shared.figures.budget import Budget, BudgetCause
-from shared.http import AnyId, Text
-from shared.paging import PAGED, CutPage, PageByNumber
+from shared.web.api import AnyId, Text
+from shared.web.paging import PAGED, CutPage, PageByNumber
 
 log = structlog.get_logger()
 

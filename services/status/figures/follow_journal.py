@@ -18,14 +18,14 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import STATE_VERSION, History
 from services.sla.sla_snapshots import decode_snapshot
 from services.sla.state_store import StateStore
-from services.status.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.clock import Clock
 from shared.errors import OperatorError
-from shared.kafka_permissions import permission_missing
+from shared.kafka.permissions import permission_missing
+from shared.kafka.topic_follower import Records, TopicFollower, TopicReplaced
+from shared.kafka.topic_reader import follow_partitions, list_partitions
 from shared.settings import KafkaSettings
-from shared.stored_terms import judge_records
-from shared.terms_follower import read_published_records
-from shared.topic_reader import follow_partitions, list_partitions
+from shared.terms.follower import read_published_records
+from shared.terms.store import judge_records
 from shared.topics import JOURNAL, SLA_STATE
 
 log = structlog.get_logger()

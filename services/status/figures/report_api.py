@@ -14,7 +14,7 @@ from services.sla.figures.report_store import ReportStore
 from shared.clock import Clock
 from shared.errors import Unavailable
 from shared.figures.report import Report
-from shared.http import AnyId
+from shared.web.api import AnyId
 
 log = structlog.get_logger()
 

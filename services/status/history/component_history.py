@@ -38,8 +38,8 @@ from services.status.history.figures import (
 )
 from services.status.history.maintenance import is_running
 from services.status.history.target_history import TargetHistory, is_corrected, staff_corrections
-from services.status.page_config import ComponentConfig
-from services.status.site import (
+from services.status.site.config import ComponentConfig
+from services.status.site.model import (
     DAYS,
     MONTHS,
     Component,

@@ -27,9 +27,9 @@ from services.sla.projections.outages import find_outages
 from services.sla.projections.periods import period_bounds, period_of
 from services.sla.projections.terms import TermsVersions
 from services.sla.projections.uptime import month_figures
-from services.status.site import Figure, Month, Quarter
+from services.status.site.model import Figure, Month, Quarter
 from shared import calendar
-from shared.terms import Terms, Tiers, UptimeTerms
+from shared.terms.model import Terms, Tiers, UptimeTerms
 
 _EXCLUDED = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN)
 

@@ -8,11 +8,11 @@ from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
-from services.status.page_config import ComponentConfig
-from services.status.site import Exclusion, MaintenanceText, MaintenanceWindow, Phase, in_every_language
+from services.status.site.config import ComponentConfig
+from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, Phase, in_every_language
 from shared import calendar
-from shared.promise_rules import excludes_maintenance, terms_of_month
-from shared.terms import UptimeTerms
+from shared.terms.model import UptimeTerms
+from shared.terms.rules import excludes_maintenance, terms_of_month
 
 NO_TEXT = MaintenanceText({}, {}, NEVER)
 

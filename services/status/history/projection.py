@@ -29,10 +29,8 @@ from services.status.history.target_history import (
     take_back_correction,
 )
 from services.status.history.verdicts import JudgedTerms, TermsRecords, accepted_terms, has_terms, judge_terms
-from services.status.page_config import PageConfig, add_components
-from services.status.plans_in_use import KnownSubscriptions
-from services.status.public_terms import public_terms
-from services.status.site import (
+from services.status.site.config import PageConfig, add_components
+from services.status.site.model import (
     ConditionChange,
     Group,
     Incident,
@@ -42,9 +40,9 @@ from services.status.site import (
     SlaDocument,
     mark_incidents,
 )
+from services.status.terms.plans_in_use import KnownSubscriptions
+from services.status.terms.public_terms import public_terms
 from shared import calendar
-from shared.cloudevents import origin_of, origin_scope, remember_origin
-from shared.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
 from shared.events import (
     DowntimeCorrected,
     Event,
@@ -55,7 +53,9 @@ from shared.events import (
     TargetsObserved,
     TermsPublished,
 )
-from shared.terms_versions import TermsVersion
+from shared.events.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
+from shared.kafka.cloudevents import origin_of, origin_scope, remember_origin
+from shared.terms.versions import TermsVersion
 from shared.time import plausible_instant
 from shared.topics import PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 

@@ -21,7 +21,7 @@ from services.sla.projections.timeline import (
     cancel_maintenance,
     record_state,
 )
-from services.status.site import FailureCause
+from services.status.site.model import FailureCause
 from shared.events import (
     DowntimeCorrected,
     Evidence,

@@ -17,8 +17,8 @@ from msgspec.structs import replace
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.terms import TermsVersions, publish_terms
-from shared.codec import decode_entry_with_event
 from shared.events import EventRejected, Source, TermsPublished, TermsPublishedV2
+from shared.events.codec import decode_entry_with_event
 from shared.topics import TERMS_EVENTS
 
 Verdict = Literal["not judged yet", "accepted", "partly rejected", "rejected"]

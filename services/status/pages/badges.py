@@ -6,7 +6,7 @@ from services.status.pages.locale import Locale
 from services.status.pages.overall_state import State, component_state, count, overall_state
 from services.status.pages.plain_text import clip
 from services.status.pages.renderer import fill_template
-from services.status.site import Component, Site
+from services.status.site.model import Component, Site
 
 _COLOURS: dict[State, str] = {
     "up": "#1a7346",

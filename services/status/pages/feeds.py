@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from services.status.pages.locale import Locale
 from services.status.pages.plain_text import displayable, one_line
 from services.status.pages.renderer import fill_template
-from services.status.site import (
+from services.status.site.model import (
     Condition,
     ConditionChange,
     MaintenanceWindow,

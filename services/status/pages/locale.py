@@ -1,5 +1,5 @@
-"""What a language of the status page says beyond `shared.locale`: names, states and causes, and times that
-readers may see in UTC. The translations are in `translations/*.toml`."""
+"""What a language of the status page says beyond `shared.locales.locale`: names, states and causes, and times
+that readers may see in UTC. The translations are in `translations/*.toml`."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Any
 from markupsafe import Markup
 
 from services.status.pages.plain_text import one_line
-from services.status.site import MaintenanceWindow, Texts
-from shared import locale
-from shared.locale import LANGUAGES, Language
+from services.status.site.model import MaintenanceWindow, Texts
+from shared.locales import locale
+from shared.locales.locale import LANGUAGES, Language
 from shared.time import format_instant
 
 _TIME = Markup(

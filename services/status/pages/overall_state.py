@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 
 from services.status.pages.locale import Locale
-from services.status.site import IMPACTS, Component, Condition, Impact, Site
+from services.status.site.model import IMPACTS, Component, Condition, Impact, Site
 
 State = Literal["up", "down", "unmeasured", "silent", "maintenance", "incident", "critical", "nothing"]
 

@@ -28,10 +28,10 @@ from services.status.pages.feeds import (
 from services.status.pages.locale import LOCALES
 from services.status.pages.renderer import PageRenderer, asset, asset_name
 from services.status.pages.statuspage_api import statuspage_documents, uptime_document
-from services.status.site import Component, ConditionChange, Group, MaintenanceWindow, Site
+from services.status.site.model import Component, ConditionChange, Group, MaintenanceWindow, Site
 from shared.calendar import add_months, day_start, local_date
-from shared.locale import LANGUAGES, Language
-from shared.terms_wording.locale import terms_locale
+from shared.locales.locale import LANGUAGES, Language
+from shared.terms.wording.locale import terms_locale
 from shared.time import DAY
 
 GROUPED_OVER = 40

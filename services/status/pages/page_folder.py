@@ -13,8 +13,8 @@ from msgspec import Struct
 from services.status.pages.page_files import PageFile, SiteFiles
 from services.status.pages.renderer import PageRenderer, renew_as_of
 from services.status.public.served_files import write_whole
-from services.status.site import Component, Site
-from shared.locale import Language
+from services.status.site.model import Component, Site
+from shared.locales.locale import Language
 
 OLD_AFTER_MS = 20_000
 """A page whose "as of" is older than this is written again. With a `write` at least every 30 s no page is

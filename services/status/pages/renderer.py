@@ -20,8 +20,8 @@ from services.status.pages.locale import LOCALES, Locale
 from services.status.pages.overall_state import component_state, count, overall_sentence, overall_state
 from services.status.pages.plain_text import displayable, one_line
 from services.status.pages.text_links import feed_html, linked_paragraphs
-from services.status.site import Component, ConditionChange, Site
-from shared.locale import Language
+from services.status.site.model import Component, ConditionChange, Site
+from shared.locales.locale import Language
 from shared.time import format_instant
 
 _FRAGMENTS_MOST = 20_000

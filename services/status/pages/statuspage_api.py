@@ -17,7 +17,7 @@ import msgspec
 from services.status.pages.locale import Locale
 from services.status.pages.overall_state import component_state, count, open_impact, overall_state
 from services.status.pages.plain_text import clean
-from services.status.site import (
+from services.status.site.model import (
     Component,
     Group,
     Incident,

@@ -13,8 +13,8 @@ from markupsafe import Markup, escape
 from msgspec.structs import replace
 
 from services.status.pages.locale import LOCALES, Locale
-from services.status.site import DAYS, Component, Condition, Day, Figure
-from shared.locale import Language
+from services.status.site.model import DAYS, Component, Condition, Day, Figure
+from shared.locales.locale import Language
 
 _STEP, _HEIGHT = 5, 32
 """Of a bar, in units of the drawing: its width with the gap, and its height."""

@@ -1,4 +1,4 @@
-"""The public process as a child of `garant run status`: see `services/status/public_process.py`."""
+"""The public process as a child of `garant run status`: see `services/status/runtime/public_process.py`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pathlib import Path
 
 from services.status.public.app import build_app, in_background, serve
 from services.status.public.origin_client import Origin
-from shared import logs
+from shared.runtime import logs
 
 
 def main(descriptor: str, folder: str, origin: str, public_url: str) -> None:

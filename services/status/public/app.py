@@ -18,8 +18,8 @@ from services.status.public.origin_client import Origin
 from services.status.public.page_cache import PageCache
 from services.status.public.protocol import FORM_PREFIXES
 from services.status.public.server import serve_pages
-from shared.http_limits import limit_bodies
-from shared.stop_signal import on_stop_signal
+from shared.runtime.stop_signal import on_stop_signal
+from shared.web.limits import limit_bodies
 
 log = structlog.get_logger()
 

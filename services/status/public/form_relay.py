@@ -16,7 +16,7 @@ from starlette.types import ASGIApp
 
 from services.status.public.origin_client import Origin
 from services.status.public.protocol import FORMS, VISITOR_HEADER
-from shared.locale import LANGUAGES, Language, read_translations
+from shared.locales.locale import LANGUAGES, Language, read_translations
 
 log = structlog.get_logger()
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 import uvicorn
 from starlette.types import ASGIApp
 
-from shared.health import Server
+from shared.runtime.health import Server
 
 _FINISH_S = 5
 

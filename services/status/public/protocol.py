@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from shared.locale import LANGUAGES
+from shared.locales.locale import LANGUAGES
 
 FORMS = (
     ("POST", "subscribe/"),

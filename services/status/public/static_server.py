@@ -15,8 +15,8 @@ from starlette.types import ASGIApp
 from services.status.public.page_cache import PageCache
 from services.status.public.server import serve_pages
 from shared.errors import OperatorError
-from shared.health import check_port
-from shared.http_limits import HttpConnection, limit_bodies
+from shared.runtime.health import check_port
+from shared.web.limits import HttpConnection, limit_bodies
 
 _FOLDER, _SECURE = "GARANT_STATUS_WEB_FOLDER", "GARANT_STATUS_WEB_SECURE"
 """How the worker processes learn what to serve."""

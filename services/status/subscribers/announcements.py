@@ -8,7 +8,7 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from services.status.site import (
+from services.status.site.model import (
     DAYS,
     MONTHS,
     Condition,

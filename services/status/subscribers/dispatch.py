@@ -15,7 +15,7 @@ import structlog
 from sqlalchemy import Connection, Engine, delete, func, or_, select
 
 from services.status.metrics import ANNOUNCEMENTS
-from services.status.site import ConditionChange, Site
+from services.status.site.model import ConditionChange, Site
 from services.status.subscribers.announcements import (
     Announcement,
     differs_from_last_known,
@@ -27,7 +27,7 @@ from services.status.subscribers.subscriptions import list_subscribers
 from services.status.subscribers.webhooks import queue_calls
 from services.status.tables import announced, notifications, subscribers, webhooks
 from shared.database import Clock, insert_missing, write_transaction
-from shared.failpoints import failpoint
+from shared.runtime.failpoints import failpoint
 from shared.time import DAY, Instant
 
 log = structlog.get_logger()

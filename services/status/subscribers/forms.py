@@ -27,7 +27,7 @@ from services.status.metrics import FORMS
 from services.status.pages.locale import LOCALES
 from services.status.pages.renderer import PageRenderer
 from services.status.public.protocol import FORM_PREFIXES
-from services.status.site import Site
+from services.status.site.model import Site
 from services.status.subscribers.notifications import confirm_body
 from services.status.subscribers.subscriptions import (
     LIMITS,
@@ -39,9 +39,9 @@ from services.status.subscribers.subscriptions import (
     unsubscribe,
 )
 from shared.database import Clock, read_transaction, write_transaction
-from shared.email_address import normalize_address
-from shared.locale import LANGUAGES, Language
+from shared.locales.locale import LANGUAGES, Language
 from shared.time import HOUR, Instant
+from shared.user_input.email_address import normalize_address
 
 log = structlog.get_logger()
 

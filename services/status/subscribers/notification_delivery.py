@@ -17,11 +17,11 @@ from services.status import metrics
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS, addressed, contact_id
 from services.status.subscribers.subscriptions import delete_unconfirmed, unsubscribe
 from services.status.tables import notifications, subscribers, subscription_requests
+from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.status_notifications import MAX_NOTIFICATIONS
 from shared.database import SENDING, Clock, read_transaction, write_transaction
-from shared.failpoints import failpoint
-from shared.leader_election import leadership
-from shared.status_notifications import MAX_NOTIFICATIONS
-from shared.support_client import REFUSED, SupportAway, SupportClient
+from shared.database.leader_election import leadership
+from shared.runtime.failpoints import failpoint
 from shared.time import MINUTE, Instant
 
 log = structlog.get_logger()

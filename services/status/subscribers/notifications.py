@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from services.status.site import (
+from services.status.site.model import (
     Condition,
     ConditionChange,
     Correction,
@@ -16,9 +16,9 @@ from services.status.site import (
     Site,
 )
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
-from shared import status_notifications as messages
-from shared.locale import Language
-from shared.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
+from shared.contracts.support import status_notifications as messages
+from shared.contracts.support.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
+from shared.locales.locale import Language
 from shared.time import HOUR, format_instant
 
 CONFIRM_WITHIN_MS = 48 * HOUR

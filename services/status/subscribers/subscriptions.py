@@ -18,9 +18,9 @@ from sqlalchemy import Connection, Row, delete, func, insert, select, update
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS
 from services.status.tables import notifications, subscribers, subscription_requests
 from shared.database import Clock, insert_missing, lock_name
-from shared.email_address import domain_of, mailbox_key
-from shared.locale import Language
+from shared.locales.locale import Language
 from shared.time import DAY, HOUR, Instant
+from shared.user_input.email_address import domain_of, mailbox_key
 
 _ERASE_AGAIN_MS = HOUR
 """An email may be on its way to support while its recipient unsubscribes, so support is told to erase the

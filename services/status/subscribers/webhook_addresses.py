@@ -18,7 +18,7 @@ import httpcore
 from msgspec import Struct
 
 from shared.errors import InvalidRequest
-from shared.ip_addresses import IpAddress, address_kind
+from shared.security.ip_addresses import IpAddress, address_kind
 
 Lookup = Callable[[str], Awaitable[list[str]]]
 """Resolves a host's name to numeric addresses. Raises OSError."""

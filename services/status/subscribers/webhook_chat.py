@@ -18,9 +18,9 @@ import msgspec
 from services.status.pages.feeds import feed_entry
 from services.status.pages.locale import LOCALES
 from services.status.pages.plain_text import displayable, one_line
-from services.status.site import Correction, Site
+from services.status.site.model import Correction, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods
-from shared.locale import Language
+from shared.locales.locale import Language
 
 _HEADER_LENGTH, _SECTION_LENGTH, _SECTIONS_MOST = 150, 3_000, 4
 """Slack refuses a message with a longer header or section."""

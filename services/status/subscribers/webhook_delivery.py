@@ -29,11 +29,11 @@ from services.status.subscribers.webhook_addresses import (
 from services.status.subscribers.webhooks import delete_old_calls, is_waiting_for, stop_webhook
 from services.status.tables import webhook_calls, webhooks
 from shared.database import CALLING_WEBHOOKS, Clock, read_transaction, write_transaction
-from shared.failpoints import failpoint
-from shared.http_client.retry_after import parse_retry_after
-from shared.leader_election import leadership
+from shared.database.leader_election import leadership
+from shared.runtime.failpoints import failpoint
 from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
-from shared.webhook_signature import signed_headers
+from shared.web.retry_after import parse_retry_after
+from shared.web.webhook_signature import signed_headers
 
 log = structlog.get_logger()
 

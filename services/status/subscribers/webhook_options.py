@@ -7,7 +7,7 @@ from typing import Literal
 from msgspec import Struct
 
 from shared.alerts.kinds import AlertKind
-from shared.locale import Language
+from shared.locales.locale import Language
 
 WebhookFormat = Literal["json", "slack"]
 

@@ -12,8 +12,8 @@ import msgspec
 from sqlalchemy import ColumnElement, Connection, Row, delete, func, insert, select, update
 
 from services.status.api_responses import WebhookCallResponse, WebhookResponse
-from services.status.idempotency import find_repeated
-from services.status.site import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
+from services.status.publishing.idempotency import find_repeated
+from services.status.site.model import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
 from services.status.subscribers.webhook_chat import announcement_chat_body, chat_body
 from services.status.subscribers.webhook_options import PUBLIC_JSON, WebhookOptions

@@ -11,11 +11,11 @@ from typing import Annotated, Any
 import msgspec
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, StringConstraints, model_validator
 
-from shared import check_options as rules
 from shared.errors import InvalidRequest
 from shared.events import Check, CheckOptions, TargetConfigured
-from shared.probe_checks import MAX_PATH_LENGTH, parse_check, read_path
-from shared.target_address import read_host
+from shared.targets import check_options as rules
+from shared.targets.address import read_host
+from shared.targets.checks import MAX_PATH_LENGTH, parse_check, read_path
 
 _MAX_OPTIONS_BYTES = 500_000
 """Of all checks of a target, which share one Kafka record."""

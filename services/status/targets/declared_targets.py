@@ -12,9 +12,9 @@ from sqlalchemy import Engine, delete, select
 
 from services.status.history.projection import PageProjection
 from services.status.tables import declared_targets
-from shared.codec import decode_probe_event, encode
 from shared.database import read_transaction, upsert, write_transaction
 from shared.events import TargetDeclared
+from shared.events.codec import decode_probe_event, encode
 
 _SAVE_EVERY_S = 5.0
 

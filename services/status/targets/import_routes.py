@@ -10,16 +10,16 @@ from fastapi import APIRouter
 from pydantic import BaseModel, ConfigDict, Field
 
 from services.status.api_requests import InstantText
-from services.status.event_publisher import EventPublisher
 from services.status.history.projection import PageProjection
 from services.status.history.target_history import TargetHistory, is_corrected
+from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.target_view import TargetViews
-from shared.author import current_author
 from shared.clock import Clock
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import DowntimeCorrected
 from shared.time import MINUTE, Instant
 from shared.topics import UPTIME_CHANGES
+from shared.web.author import current_author
 
 
 class ImportedCorrection(BaseModel):

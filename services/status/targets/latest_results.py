@@ -15,14 +15,14 @@ from aiokafka.errors import KafkaError
 from msgspec import Struct
 
 from shared.clock import Clock
-from shared.codec import Undecodable, decode_probe_event
 from shared.errors import OperatorError
 from shared.events import ProbeOutcome, ProbeResults, TargetDeclared
-from shared.kafka_permissions import explain_error
-from shared.probe_checks import TRIAL_PREFIX
+from shared.events.codec import Undecodable, decode_probe_event
+from shared.kafka.permissions import explain_error
+from shared.kafka.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
+from shared.targets.checks import TRIAL_PREFIX
 from shared.time import MINUTE
-from shared.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
 from shared.topics import PROBE_RESULTS
 
 log = structlog.get_logger()

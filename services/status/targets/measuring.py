@@ -7,10 +7,10 @@ from typing import Annotated, Literal
 from fastapi import APIRouter, Query
 
 from services.status.history.projection import PageProjection
-from services.status.site import Condition
+from services.status.site.model import Condition
 from services.status.targets.target_view import TargetView, TargetViews
 from shared.clock import Clock
-from shared.http import AnyId
+from shared.web.api import AnyId
 
 Measuring = Literal["measured", "silent", "removed"]
 

@@ -9,14 +9,14 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
 from services.status.api_requests import InstantText
 from services.status.api_responses import Time
-from services.status.site import Condition
+from services.status.site.model import Condition
 from services.status.targets.checks import HostText, ProbeCheck, PromQlText
 from services.status.targets.latest_results import Results
 from shared.events import MAX_CHECKS, MAX_LOCATIONS
-from shared.locale import Language
-from shared.paging import PageByNumber
-from shared.probe_checks import TARGET
+from shared.locales.locale import Language
+from shared.targets.checks import TARGET
 from shared.time import format_instant
+from shared.web.paging import PageByNumber
 
 
 def _one_line(text: str) -> str:

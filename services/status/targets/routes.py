@@ -8,10 +8,10 @@ from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
 
-from services.status.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.history.projection import PageProjection
-from services.status.page_config import new_id
-from services.status.site import Condition, Figure
+from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
+from services.status.site.config import new_id
+from services.status.site.model import Condition, Figure
 from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
 from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults
@@ -31,15 +31,15 @@ from services.status.targets.messages import (
     result_responses,
 )
 from services.status.targets.target_view import TargetView, TargetViews, page_components
-from shared.author import current_author
 from shared.clock import Clock
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import DowntimeCorrected, TargetConfigured
-from shared.paging import PAGED, CutPage
-from shared.probe_checks import TRIAL_PREFIX
+from shared.targets.checks import TRIAL_PREFIX
 from shared.time import MINUTE, Instant, format_instant
 from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
 from shared.user_input.words import matches
+from shared.web.author import current_author
+from shared.web.paging import PAGED, CutPage
 
 _TargetId = Annotated[str, Path(min_length=1, max_length=200)]
 _TrialId = Annotated[str, Path(pattern="^[0-9a-f]{1,40}$")]

@@ -12,7 +12,7 @@ from sqlalchemy import Connection, Select, func, select, union
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.tables import addresses, contacts, subscriptions, tickets
 from shared.calendar import local_date
-from shared.text_search import contains_text
+from shared.database.text_search import contains_text
 
 
 class Account(BaseModel):

@@ -14,9 +14,9 @@ from services.support.contacts.accounts import Account, find_accounts
 from services.support.contacts.contacts import Contact
 from services.support.tickets.remaining_quota import RemainingQuota, list_remaining_quotas
 from shared.database import Clock, read_transaction, write_transaction
-from shared.http import Text
-from shared.locale import Language
-from shared.paging import PAGED, CutPage, PageById
+from shared.locales.locale import Language
+from shared.web.api import Text
+from shared.web.paging import PAGED, CutPage, PageById
 
 ContactId = Annotated[str, Path(pattern=ID)]
 

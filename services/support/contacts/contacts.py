@@ -10,11 +10,11 @@ from sqlalchemy import Connection, Row, delete, insert, select, true, update
 
 from services.support.sign_in.end_access import end_access
 from services.support.tables import addresses, contacts
-from shared.author import current_author
 from shared.database import Clock, lock_name, upsert
-from shared.email_address import InvalidAddress, normalize_address
 from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.locale import Language
+from shared.locales.locale import Language
+from shared.user_input.email_address import InvalidAddress, normalize_address
+from shared.web.author import current_author
 
 IS_CONTACT = contacts.c.erased_at.is_(None) & contacts.c.removed_at.is_(None)
 """The condition of a contact who was neither removed nor erased."""

@@ -15,10 +15,10 @@ from services.support.api_fields import EmailAddress, Id, Line, RequestBody
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.notifications.pending_notifications import PENDING
 from services.support.tables import addresses, contacts, notifications
-from shared.author import current_author
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.email_address import normalize_address
-from shared.locale import Language
+from shared.locales.locale import Language
+from shared.user_input.email_address import normalize_address
+from shared.web.author import current_author
 
 _MAX_IN_QUERY = 500
 

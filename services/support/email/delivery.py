@@ -30,8 +30,8 @@ from services.support.email.smtp_client import (
 from services.support.inbox.threads import link_message
 from services.support.tables import outgoing_emails
 from shared.database import SENDING, Clock, WriteWatch
-from shared.failpoints import failpoint
-from shared.leader_election import Leadership, leadership
+from shared.database.leader_election import Leadership, leadership
+from shared.runtime.failpoints import failpoint
 from shared.time import Instant
 
 log = structlog.get_logger()

@@ -29,10 +29,10 @@ from services.support.inbox.diagnose_authentication import diagnose_headers
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from shared.database import DatabaseUnusable, file_of, open_engine, parsed_url, wall_clock
-from shared.diagnosis import Diagnosis
-from shared.oauth import AccessTokens, RefreshToken, TokenError, TokenRefused
+from shared.runtime.diagnosis import Diagnosis
 from shared.settings import HomeSettings, SettingsInvalid
 from shared.time import DAY
+from shared.web.oauth import AccessTokens, RefreshToken, TokenError, TokenRefused
 
 _WITHIN_S = 10.0
 _ANSWER_S = 6.0

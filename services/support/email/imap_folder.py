@@ -18,8 +18,8 @@ from msgspec import Struct
 
 from services.support.email.mail_login import NotEncrypted, is_this_machine
 from shared.clock import wall_clock
-from shared.oauth import AccessToken, AccessTokens
 from shared.time import DAY, Instant, plausible_instant
+from shared.web.oauth import AccessToken, AccessTokens
 
 Tls = Literal["auto", "implicit", "starttls", "none"]
 """`auto` goes by the port and by what the server offers, and sends no secret to another machine in clear."""

@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 
 from shared.errors import OperatorError
-from shared.ip_addresses import is_loopback_host
+from shared.security.ip_addresses import is_loopback_host
 
 _ENCODED = re.compile(r"[A-Za-z0-9+/_.~-]{60,}={0,2}")
 """A token, or a login in base64, as a server may quote it in part."""

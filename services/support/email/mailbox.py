@@ -24,9 +24,9 @@ from services.support.email.imap_folder import (
     is_session_trouble,
 )
 from services.support.email.mail_login import NotEncrypted, advise_login, hide_secrets
-from shared.failpoints import failpoint
-from shared.oauth import TokenError
+from shared.runtime.failpoints import failpoint
 from shared.time import Instant
+from shared.web.oauth import TokenError
 
 log = structlog.get_logger()
 

@@ -8,8 +8,8 @@ from typing import Literal, Protocol
 from pydantic import SecretStr
 
 from services.support.email.mail_providers import PROVIDERS
-from shared.oauth import AccessTokens, ClientCredentials, Grant, RefreshToken, ServiceAccount
 from shared.settings import SettingsInvalid
+from shared.web.oauth import AccessTokens, ClientCredentials, Grant, RefreshToken, ServiceAccount
 
 Login = Literal["password", "client-credentials", "refresh-token", "service-account"]
 

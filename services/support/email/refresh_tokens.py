@@ -15,7 +15,7 @@ from sqlalchemy import Column, Connection, Engine, String, Table, Text, select
 
 from services.support.tables import metadata
 from shared.database import lock_name, read_transaction, upsert, write_transaction
-from shared.oauth import AccessToken, AccessTokens, RefreshToken
+from shared.web.oauth import AccessToken, AccessTokens, RefreshToken
 
 refresh_tokens = Table(
     "refresh_tokens",

@@ -16,7 +16,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from msgspec import Struct
 
 from services.support.email.encoded_words import sanitize_header
-from shared.locale import Language, elide_articles
+from shared.locales.locale import Language, elide_articles
 
 _WIDTH = 72
 _LONGEST_LABEL = 32

@@ -13,8 +13,8 @@ from services.support.email.encoded_words import sanitize_header
 from services.support.email.mail_login import NotEncrypted, advise_login, hide_secrets
 from services.support.email.smtp_session import SmtpRelay as SmtpRelay
 from services.support.email.smtp_session import open_session
-from shared.failpoints import failpoint
-from shared.oauth import AccessToken, TokenError
+from shared.runtime.failpoints import failpoint
+from shared.web.oauth import AccessToken, TokenError
 
 _ADDRESS = re.compile(r"[^\s<>\"'(),;:]+@[^\s<>\"'(),;:]+")
 _CONNECTION_ERRORS = (aiosmtplib.SMTPException, OSError, EOFError)

@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from services.support.email.imap_folder import Tls
 from services.support.email.mail_login import NotEncrypted, is_this_machine
-from shared.oauth import AccessToken, AccessTokens
+from shared.web.oauth import AccessToken, AccessTokens
 
 _TLS_PORT = 465
 _CONTINUE, _LOGGED_IN = 334, 235

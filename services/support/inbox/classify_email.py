@@ -14,9 +14,9 @@ from services.support.inbox.received_email import ReceivedEmail
 from services.support.inbox.staff_email import find_why_internal, is_written_by_program, went_to_customer
 from services.support.settings import SupportSettings
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
-from shared.email_address import domain_of
 from shared.events import FirstResponseSent, TicketEvent, TicketReopened
 from shared.time import DAY, Instant
+from shared.user_input.email_address import domain_of
 
 REACTION = "an emoji reaction"
 

@@ -15,7 +15,7 @@ from services.support.inbox.provider_headers import (
 )
 from services.support.inbox.sender_authentication import provider_to_read, trusted_results
 from services.support.settings import SupportSettings
-from shared.diagnosis import Diagnosis
+from shared.runtime.diagnosis import Diagnosis
 
 _SERVER = re.compile(r"\s*([A-Za-z0-9][A-Za-z0-9._-]{0,252})(?:\s+\d+)?\s*;")
 

@@ -39,12 +39,12 @@ from services.support.tickets.ticket_events import (
     open_ticket,
     record_event,
 )
-from shared.author import current_author
 from shared.clock import Clock
-from shared.email_address import domain_of
 from shared.errors import InvalidRequest, NotFound
 from shared.events import Severity, TicketReopened
 from shared.time import Instant
+from shared.user_input.email_address import domain_of
+from shared.web.author import current_author
 
 _SPLIT = "split off by a person"
 

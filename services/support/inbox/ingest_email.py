@@ -43,7 +43,7 @@ from services.support.tickets.ticket_events import (
     record_event,
 )
 from shared.database import Clock, next_number, write_transaction
-from shared.failpoints import failpoint
+from shared.runtime.failpoints import failpoint
 
 log = structlog.get_logger()
 

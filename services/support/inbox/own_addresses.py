@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 
 from services.support.inbox.severity import plus_detail
 from services.support.settings import SupportSettings
-from shared.email_address import domain_of
+from shared.user_input.email_address import domain_of
 
 _PUBLIC_DOMAIN = re.compile(
     r"(gmail|googlemail|outlook|hotmail|live|yahoo|icloud|me|aol|gmx|web|bluewin|proton|protonmail|fastmail"

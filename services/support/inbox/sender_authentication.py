@@ -25,7 +25,7 @@ from services.support.inbox.provider_headers import (
     microsoft_results,
 )
 from services.support.settings import SupportSettings
-from shared.email_address import domain_of, domains_aligned
+from shared.user_input.email_address import domain_of, domains_aligned
 
 _MOST_HEADERS = 20
 _MOST_CHARACTERS = 20_000

@@ -11,7 +11,7 @@ from typing import get_args
 from services.support.inbox.threads import strip_subject
 from services.support.translations import severity_keywords, severity_names
 from shared.events import Severity
-from shared.locale import LANGUAGES
+from shared.locales.locale import LANGUAGES
 
 SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 

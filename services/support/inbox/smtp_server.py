@@ -20,7 +20,7 @@ from services.support.email.mime_parts import parse_headers
 from services.support.inbox.ingest_email import NO_UID, ingest_email
 from services.support.settings import SupportSettings
 from shared.clock import Clock
-from shared.failpoints import failpoint
+from shared.runtime.failpoints import failpoint
 from shared.time import DAY, SECOND, Instant
 
 log = structlog.get_logger()

@@ -17,7 +17,7 @@ from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.message_store import read_position
 from services.support.settings import SupportSettings
 from shared.database import WATCHING, Clock, read_transaction
-from shared.leader_election import leadership
+from shared.database.leader_election import leadership
 
 log = structlog.get_logger()
 

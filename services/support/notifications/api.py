@@ -22,11 +22,16 @@ from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
 from shared.alerts.messages import AlertReceipt, StaffAlert
+from shared.contracts.support.invoice_email import (
+    NUMBER,
+    InvoiceEmail,
+    InvoiceEmailDelivery,
+    InvoiceEmailState,
+)
+from shared.contracts.support.status_notifications import NotificationState, StatusNotifications
 from shared.database import Clock, read_transaction, write_transaction
-from shared.failpoints import failpoint
-from shared.invoice_email import NUMBER, InvoiceEmail, InvoiceEmailDelivery, InvoiceEmailState
-from shared.paging import PAGED, CutPage, PageById
-from shared.status_notifications import NotificationState, StatusNotifications
+from shared.runtime.failpoints import failpoint
+from shared.web.paging import PAGED, CutPage, PageById
 
 
 class ErasedEmails(BaseModel):

@@ -18,11 +18,16 @@ from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
 from services.support.tables import announced_credits, outgoing_emails
 from services.support.translations import email_locale
-from shared.customer_emails import AnnouncedCredit, CreditEmail, QueuedEmails, StatementEmail
+from shared.contracts.support.customer_emails import (
+    AnnouncedCredit,
+    CreditEmail,
+    QueuedEmails,
+    StatementEmail,
+)
 from shared.database import lock_name, upsert
-from shared.email_address import InvalidAddress
-from shared.locale import Locale
+from shared.locales.locale import Locale
 from shared.money import format_amount
+from shared.user_input.email_address import InvalidAddress
 
 log = structlog.get_logger()
 

@@ -16,7 +16,7 @@ from services.support.email.write_email import write_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock
-from shared.invoice_email import InvoiceEmail, InvoiceEmailDelivery, InvoiceEmailState
+from shared.contracts.support.invoice_email import InvoiceEmail, InvoiceEmailDelivery, InvoiceEmailState
 
 _KINDS = ("invoice", "credit-note")
 

@@ -16,8 +16,8 @@ from services.support.email.outbox import cancel_emails
 from services.support.tables import counters, notifications, terms
 from services.support.tickets.apply_events import DeadlineEvent
 from shared import events
-from shared.codec import encode
 from shared.database import Clock, insert_missing, upsert
+from shared.events.codec import encode
 from shared.time import SECOND, Instant
 
 Kind = Literal["quota", "at-risk", "missed", "terms"]

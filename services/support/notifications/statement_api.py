@@ -11,9 +11,9 @@ from services.support.notifications.customer_emails import queue_credit_emails, 
 from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import read_own_subjects
-from shared.customer_emails import CreditEmail, QueuedEmails, StatementEmail
+from shared.contracts.support.customer_emails import CreditEmail, QueuedEmails, StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
-from shared.http import AnyId
+from shared.web.api import AnyId
 
 
 def statement_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:

@@ -21,9 +21,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.translations import email_locale, format_duration, format_instant
 from shared.clock import Clock
-from shared.failpoints import failpoint
-from shared.locale import Language
-from shared.status_notifications import (
+from shared.contracts.support.status_notifications import (
     MAX_NAME_LENGTH,
     MAX_TEXT_LENGTH,
     About,
@@ -36,6 +34,8 @@ from shared.status_notifications import (
     NotificationState,
     StatusNotification,
 )
+from shared.locales.locale import Language
+from shared.runtime.failpoints import failpoint
 from shared.time import MINUTE, Instant, parse_instant
 
 log = structlog.get_logger()

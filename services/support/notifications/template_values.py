@@ -18,12 +18,12 @@ from services.support.translations import (
     severity_names,
 )
 from shared import events
-from shared.locale import Language
-from shared.terms import Terms
-from shared.terms_wording.changes import compare_sections
-from shared.terms_wording.describe import describe_terms, shown_version
-from shared.terms_wording.locale import terms_locale
-from shared.terms_wording.sections import Block, Table
+from shared.locales.locale import Language
+from shared.terms.model import Terms
+from shared.terms.wording.changes import compare_sections
+from shared.terms.wording.describe import describe_terms, shown_version
+from shared.terms.wording.locale import terms_locale
+from shared.terms.wording.sections import Block, Table
 from shared.time import Instant
 
 _DAY = timedelta(days=1)

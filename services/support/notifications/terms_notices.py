@@ -20,7 +20,7 @@ from services.support.plans import plan_on, read_plans
 from services.support.tables import notifications, subscriptions, terms
 from shared.database import read_transaction
 from shared.events import TermsNoticeDue
-from shared.terms import BUILT_IN, Terms
+from shared.terms.model import BUILT_IN, Terms
 
 _LOOK_EVERY_S = 1.0
 

@@ -29,12 +29,12 @@ from services.support.settings import SupportSettings
 from services.support.tables import notifications, quotas, subscriptions, tickets
 from shared import events
 from shared.calendar import add_months, local_date, term_of
-from shared.codec import decode_emitted_event
 from shared.database import Clock, WriteWatch, lock_name, read_transaction, write_transaction
-from shared.email_address import InvalidAddress
-from shared.failpoints import failpoint
-from shared.locale import Language
+from shared.events.codec import decode_emitted_event
+from shared.locales.locale import Language
+from shared.runtime.failpoints import failpoint
 from shared.time import MINUTE, SECOND, Instant
+from shared.user_input.email_address import InvalidAddress
 
 log = structlog.get_logger()
 

@@ -17,8 +17,8 @@ from services.support.rejections.rejection_store import (
     resolve_rejections,
 )
 from shared.database import Clock, read_transaction, write_transaction
-from shared.http import AnyId
-from shared.paging import PAGED, CutPage, PageByNumber
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage, PageByNumber
 
 
 class RejectionPage(PageByNumber):

@@ -20,15 +20,15 @@ from services.support import metrics
 from services.support.rejections.rejection import NewRejection, describe_rejection
 from services.support.rejections.rejection_store import LastRecord, read_last_records, store_rejections
 from shared.clock import Clock
-from shared.cloudevents import DEAD_LETTER_REASON, origin_of
-from shared.codec import Undecodable, decode_emitted_event, decode_entry
 from shared.errors import OperatorError
 from shared.events import EventRejected, JournalEntry, Source
-from shared.kafka_permissions import explain_error, permission_missing
-from shared.service_runner import KafkaConnection
+from shared.events.codec import Undecodable, decode_emitted_event, decode_entry
+from shared.kafka.cloudevents import DEAD_LETTER_REASON, origin_of
+from shared.kafka.permissions import explain_error, permission_missing
+from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
+from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.time import plausible_instant, seconds_since
-from shared.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
 from shared.topics import DEAD_LETTERS, JOURNAL, REJECTED
 
 log = structlog.get_logger()

@@ -13,8 +13,8 @@ from typing import Any, Literal
 import msgspec
 from msgspec import Struct
 
-from shared.codec import compact, type_of
 from shared.events import Source
+from shared.events.codec import compact, type_of
 
 RejectionKind = Literal["rejected", "unreadable"]
 

@@ -11,9 +11,9 @@ from sqlalchemy import Connection, Engine, select, update
 from services.support.api_fields import Time
 from services.support.rejections.rejection import NewRejection, RejectionKind
 from services.support.tables import rejection_offsets, rejections
-from shared.author import current_author
 from shared.database import insert_missing, lock_name, read_transaction, upsert, write_transaction
 from shared.errors import NotFound
+from shared.web.author import current_author
 
 RejectionState = Literal["open", "resolved"]
 

@@ -13,10 +13,10 @@ from services.support.email.oauth_grant import Login
 from services.support.email.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.settings import SupportSettings
 from services.support.tables import metadata
-from shared.author import author_column
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
-from shared.demonstration import DEMO_MAIL_DOMAIN
-from shared.email_address import domain_of
+from shared.runtime.demonstration import DEMO_MAIL_DOMAIN
+from shared.user_input.email_address import domain_of
+from shared.web.author import author_column
 
 SkippableStep = Literal["terms", "seller", "targets", "mailbox"]
 

@@ -14,7 +14,7 @@ from services.support.sign_in.secret_values import digest_of
 from services.support.tables import portal_sessions
 from shared.database import lock_name
 from shared.errors import NotFound
-from shared.locale import Language
+from shared.locales.locale import Language
 from shared.time import HOUR
 
 SESSION_MS = 12 * HOUR

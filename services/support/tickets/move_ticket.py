@@ -43,8 +43,8 @@ from services.support.tickets.ticket_events import (
 )
 from shared import events
 from shared.clock import Clock
-from shared.codec import decode_event
 from shared.errors import Conflict, InvalidRequest
+from shared.events.codec import decode_event
 from shared.time import Instant
 
 _ASSIGNMENT = ("assignee", "assigned_at", "assigned_by")

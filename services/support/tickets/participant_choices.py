@@ -9,8 +9,8 @@ from typing import Any
 from sqlalchemy import Connection, Row, func, select
 
 from services.support.tables import messages, participant_choices
-from shared.author import current_author
 from shared.database import upsert
+from shared.web.author import current_author
 
 
 def address_digest(address: str) -> str:

@@ -25,9 +25,9 @@ from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.translations import severity_keywords
 from shared.database import read_transaction
 from shared.errors import NotFound
-from shared.http import AnyId
-from shared.locale import LANGUAGES
-from shared.paging import PageByNumber
+from shared.locales.locale import LANGUAGES
+from shared.web.api import AnyId
+from shared.web.paging import PageByNumber
 
 _FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)
 """What we put below a reply: that one can answer the email."""
@@ -83,7 +83,7 @@ class OwnTicketQuery(PageByNumber):
 
 
 def portal_ticket_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
-    """The routes, for `shared.http.add_portal_routes`."""
+    """The routes, for `shared.web.api.add_portal_routes`."""
     routes = APIRouter(prefix="/accounts/{account}/tickets", tags=["portal"])
     write_to = HowToWrite(
         address=settings.address,

@@ -12,7 +12,7 @@ from sqlalchemy import Connection, Engine, delete, insert, select
 from services.support.api_fields import ID, Line, RequestBody
 from services.support.tables import reply_templates
 from shared.database import lock_name, read_transaction, write_transaction
-from shared.locale import Language
+from shared.locales.locale import Language
 
 TemplateId = Annotated[str, Path(pattern=ID)]
 

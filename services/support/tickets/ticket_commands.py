@@ -10,10 +10,10 @@ from sqlalchemy import Connection, Row, select, update
 from services.support.tables import tickets, work_entries
 from services.support.tickets.ticket_events import event_with_key, lock_ticket, record_event
 from shared import events
-from shared.author import current_author
 from shared.clock import Clock
 from shared.errors import InvalidRequest
 from shared.time import Instant
+from shared.web.author import current_author
 
 
 def record_response(

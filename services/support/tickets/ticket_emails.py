@@ -24,7 +24,7 @@ from services.support.tickets.recipient import BY_CUSTOMER as BY_CUSTOMER
 from services.support.tickets.recipient import find_recipient as find_recipient
 from services.support.tickets.ticket_events import get_ticket
 from shared.clock import Clock
-from shared.email_address import InvalidAddress
+from shared.user_input.email_address import InvalidAddress
 
 _MOST_REFERENCES = 20
 _MESSAGE_ID_LENGTH = 250

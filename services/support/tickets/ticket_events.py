@@ -14,9 +14,9 @@ from sqlalchemy import Connection, Row, insert, select, update
 from services.support.tables import EVENT_OUTBOX, messages, notes, ticket_events, tickets, work_entries
 from services.support.tickets.requester import Requester
 from shared import events
-from shared.codec import decode_event
 from shared.database import Clock, insert_missing, lock_name, next_number
 from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.events.codec import decode_event
 from shared.time import MINUTE, Instant
 
 _CLOCK_TOLERANCE_MS = 5 * MINUTE

@@ -24,8 +24,8 @@ from services.support.tickets.apply_events import drop_deadline
 from services.support.tickets.ticket_events import lock_ticket
 from shared.calendar import day_start, local_date
 from shared.database import Clock, WriteWatch, read_transaction, write_transaction
-from shared.terms import BUILT_IN_VERSION
-from shared.terms_versions import TermsVersions
+from shared.terms.model import BUILT_IN_VERSION
+from shared.terms.versions import TermsVersions
 from shared.time import MINUTE
 
 log = structlog.get_logger()

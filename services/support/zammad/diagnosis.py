@@ -10,7 +10,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE, subscriptions
 from services.support.zammad.delivery_record import ADVICE, read_outcomes
 from shared.database import Clock, DatabaseUnusable, open_read_only, read_transaction, wall_clock
-from shared.diagnosis import Diagnosis
+from shared.runtime.diagnosis import Diagnosis
 from shared.time import DAY, format_instant
 
 _RECENT_MS = 7 * DAY

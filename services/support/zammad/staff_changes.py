@@ -10,7 +10,7 @@ from sqlalchemy import Connection, select
 
 from services.support.tables import ticket_events
 from shared import events
-from shared.codec import decode_event
+from shared.events.codec import decode_event
 
 ENTRY = "zammad-"
 """What begins the names of the work entries that deliveries make."""

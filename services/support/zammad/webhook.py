@@ -15,10 +15,10 @@ from services.support.settings import SupportSettings
 from services.support.zammad.apply_delivery import DeliveryResult, apply_delivery, signature_matches
 from services.support.zammad.delivery_record import ADVICE, DeliveryProblem, note_outcomes
 from services.support.zammad.payload import ZammadDelivery
-from shared.api_document import Problem
 from shared.database import Clock, write_transaction
 from shared.errors import Conflict, InvalidRequest
 from shared.time import MINUTE
+from shared.web.api_document import Problem
 
 log = structlog.get_logger()
 

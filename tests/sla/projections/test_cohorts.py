@@ -9,7 +9,7 @@ from services.sla.projections.availability import SubscriptionView, availability
 from services.sla.projections.uptime import uptime_credit
 from services.sla.sla_snapshots import Snapshot, decode_snapshot
 from shared import events
-from shared.codec import encode_state
+from shared.events.codec import encode_state
 from shared.time import HOUR
 from tests.sla.story import (
     Story,

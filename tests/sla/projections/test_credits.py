@@ -9,7 +9,7 @@ from fractions import Fraction
 import pytest
 
 from services.sla.projections import subscriptions
-from shared.terms import Exact, Terms, Tier, Tiers
+from shared.terms.model import Exact, Terms, Tier, Tiers
 from tests.sla.story import (
     HOUR,
     Story,

@@ -8,7 +8,7 @@ import pytest
 
 from services.sla.projections.tickets import Tickets
 from shared import events
-from shared.terms import BUILT_IN, HolidayHours
+from shared.terms.model import BUILT_IN, HolidayHours
 from tests.sla.story import Story, cancelled, changed, instant, published, reasons, started
 from tests.sla.support_story import (
     answered,

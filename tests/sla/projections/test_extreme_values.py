@@ -15,7 +15,7 @@ from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.state_codec import decode_states, encode_states
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
 from shared import events
-from shared.codec import (
+from shared.events.codec import (
     Undecodable,
     decode_emitted_event,
     decode_probe_event,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shared.terms import Maintenance, OutageTerms, StartedDay
+from shared.terms.model import Maintenance, OutageTerms, StartedDay
 from shared.time import MINUTE
 from tests.sla.other_terms import promise, publish, run_november, subscribed, uptime
 from tests.sla.story import announced, lasting, months, observed, state, totals

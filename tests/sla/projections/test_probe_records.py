@@ -11,8 +11,8 @@ from services.sla.projections import shared_steps, target_state
 from services.sla.projections.probe_records import apply_probe_records
 from services.sla.projections.state_codec import encode_states
 from services.sla.projections.uptime_projection import apply_probe_event
-from shared.codec import Undecodable, decode_probe_event, encode
 from shared.events import MAX_RESULTS, CheckOutcome, ProbeResults, TargetDeclared
+from shared.events.codec import Undecodable, decode_probe_event, encode
 from shared.time import MINUTE, Instant
 from tests.sla.probe_story import T0, declared, result
 

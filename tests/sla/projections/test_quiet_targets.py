@@ -14,7 +14,7 @@ from services.sla.projections.timeline import NEVER, Timeline
 from services.sla.projections.timeline_store import TimelineStore
 from shared import calendar, events
 from shared.events import Event
-from shared.terms import Exact
+from shared.terms.model import Exact
 from shared.time import DAY, HOUR, Instant
 from tests.effort import tries
 from tests.sla.story import (

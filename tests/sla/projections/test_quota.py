@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from shared import events
-from shared.terms import BUILT_IN, QuotaTerms
+from shared.terms.model import BUILT_IN, QuotaTerms
 from tests.sla.story import Story, cancelled, changed, published, reasons, started
 from tests.sla.support_story import answered, classified, logged, opened, recounted, subscribed, summarize
 

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
 from shared import events
-from shared.codec import encode, encode_entry
 from shared.events import EmittedEvent, EventRejected, Source
-from shared.terms import BUILT_IN, WEEKDAYS, Week
+from shared.events.codec import encode, encode_entry
+from shared.terms.model import BUILT_IN, WEEKDAYS, Week
 from shared.time import Instant
 from tests.sla.story import (
     HOUR,

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from services.sla.sla_snapshots import Snapshot
 from shared import events
-from shared.codec import Undecodable, decode_event, encode_state, state_decoder
 from shared.events import POSITION_PENDING, CreditGranted, EmittedEvent, MonthClosed, Source
+from shared.events.codec import Undecodable, decode_event, encode_state, state_decoder
 from shared.time import DAY, format_instant, parse_instant
 from tests.effort import tries
 from tests.oracle.random_histories import history

@@ -14,7 +14,7 @@ from services.sla.projections.timeline import Timeline
 from services.sla.projections.timeline_store import MAX_PACKED, TimelineStore
 from services.sla.projections.uptime_projection import TargetState
 from services.sla.sla_snapshots import Snapshot, decode_snapshot
-from shared.codec import encode_state, state_decoder
+from shared.events.codec import encode_state, state_decoder
 from shared.money import Amount
 from shared.time import Instant
 from tests.sla.example_states import long_story, probe_records

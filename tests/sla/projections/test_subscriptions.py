@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from shared.codec import encode
+from shared.events.codec import encode
 from tests.sla.story import (
     HOUR,
     Story,

@@ -13,9 +13,17 @@ from services.sla.projections import quota
 from services.sla.projections.history import History
 from services.sla.projections.ticket_store import TicketStore
 from shared import calendar
-from shared.codec import encode_state, state_decoder
+from shared.events.codec import encode_state, state_decoder
 from shared.events.terms import terms_event
-from shared.terms import BUILT_IN, BUILT_IN_QUOTA, Allowances, FirstResponseTerms, Plan, QuotaTerms, Week
+from shared.terms.model import (
+    BUILT_IN,
+    BUILT_IN_QUOTA,
+    Allowances,
+    FirstResponseTerms,
+    Plan,
+    QuotaTerms,
+    Week,
+)
 from shared.time import parse_instant
 from tests.sla.story import Story, changed, instant, started
 from tests.sla.support_story import (

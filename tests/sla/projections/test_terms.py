@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from services.sla.projections.terms import TermsVersions
-from shared.codec import encode
 from shared.events import EmittedEvent, TermsNoticeDue
-from shared.terms import BUILT_IN, BUILT_IN_VERSION
+from shared.events.codec import encode
+from shared.terms.model import BUILT_IN, BUILT_IN_VERSION
 from tests.sla.other_terms import publish
 from tests.sla.story import (
     HOUR,

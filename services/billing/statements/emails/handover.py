@@ -9,7 +9,7 @@ from pydantic import BaseModel
 from sqlalchemy import Connection, func, select
 
 from services.billing.tables import subscription_events
-from shared.support_client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
 from shared.time import MINUTE
 
 log = structlog.get_logger()

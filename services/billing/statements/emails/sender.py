@@ -11,9 +11,9 @@ from sqlalchemy import Engine, func, select
 from sqlalchemy.exc import SQLAlchemyError
 
 from services.billing import metrics
-from services.billing.parties import InvoicingRules
+from services.billing.customers.parties import InvoicingRules
+from services.billing.restore.startup_gate import StartupGate
 from services.billing.settings import BillingSettings
-from services.billing.startup_gate import StartupGate
 from services.billing.statements.emails.credits import send_next_credits
 from services.billing.statements.emails.handover import OutboxBusy
 from services.billing.statements.emails.statements import (
@@ -24,9 +24,9 @@ from services.billing.statements.emails.statements import (
 from services.billing.statements.emails.switches import read_switches
 from services.billing.statements.emails.tables import credit_queue, statement_queue
 from services.billing.statements.sources import Sources, StatusAway
+from shared.contracts.support.client import SupportAway
 from shared.database import Clock, read_transaction
 from shared.errors import Unavailable
-from shared.support_client import SupportAway
 from shared.time import SECOND
 
 log = structlog.get_logger()

@@ -15,7 +15,7 @@ from urllib.parse import urlencode
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
 
-from services.billing.parties import InvoicingRules
+from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
 from services.billing.statements.emails.switches import find_switched_on, lock_switches
 from services.billing.statements.emails.tables import email_switches, statement_queue
@@ -25,11 +25,11 @@ from services.billing.statements.sources import Sources
 from services.billing.statements.statement import gather_statement
 from services.billing.tables import import_holds, invoice_starts, subscriptions
 from shared.calendar import day_start, local_date, month_of, next_month
-from shared.customer_emails import StatementEmail
+from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.customer_emails import StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Unavailable
-from shared.locale import LANGUAGES, Language
-from shared.support_client import REFUSED, SupportClient
+from shared.locales.locale import LANGUAGES, Language
 from shared.time import DAY, HOUR, MINUTE
 
 log = structlog.get_logger()

@@ -7,13 +7,13 @@ from typing import Any, Literal
 
 from sqlalchemy import Connection, Row, delete, select, update
 
-from services.billing.credit_balances import CreditBalance
+from services.billing.credits.balances import CreditBalance
 from services.billing.statements.emails.tables import credit_queue, email_switches, statement_queue
 from services.billing.tables import subscriptions
-from shared.author import current_author
 from shared.database import Clock, insert_all, lock_name, upsert
 from shared.events import CreditApproved
 from shared.time import MINUTE
+from shared.web.author import current_author
 
 EmailKind = Literal["statements", "credits"]
 

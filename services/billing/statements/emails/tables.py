@@ -5,7 +5,7 @@ from __future__ import annotations
 from sqlalchemy import BigInteger, Boolean, Column, Date, Integer, String, Table
 
 from services.billing.tables import metadata
-from shared.author import author_column
+from shared.web.author import author_column
 
 email_switches = Table(
     "email_switches",

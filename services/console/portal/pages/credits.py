@@ -15,8 +15,8 @@ from services.console.portal.pages.lists import After, ask_billing, read_page
 from services.console.screens.credits.credit import name_entry
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import address_of
-from shared.api_client import RequestRefused
 from shared.calendar import local_date
+from shared.contracts.client import RequestRefused
 
 ROUTES = APIRouter(prefix="/credits")
 

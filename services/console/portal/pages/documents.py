@@ -16,7 +16,7 @@ from starlette.exceptions import HTTPException
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import read_page
 from services.console.portal.pages.month import MonthName
-from shared.api_client import RequestRefused
+from shared.contracts.client import RequestRefused
 
 ROUTES = APIRouter()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fastapi import APIRouter
 from fastapi.responses import Response
 
-from services.console.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
+from services.console.background.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 
 ROUTES = APIRouter(prefix="/evidence")

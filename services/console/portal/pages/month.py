@@ -12,10 +12,10 @@ from starlette.exceptions import HTTPException
 
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.tickets import read_tickets
-from shared.api_client import RequestRefused
 from shared.calendar import local_date, month_of, next_month
-from shared.credit_periods import period_dates
-from shared.format_duration import format_downtime
+from shared.contracts.client import RequestRefused
+from shared.locales.durations import format_downtime
+from shared.terms.credit_periods import period_dates
 from shared.time import parse_instant
 
 ROUTES = APIRouter()

@@ -11,7 +11,7 @@ from fastapi.responses import Response
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
 from services.console.screens.tickets.timeline import split_quote
-from shared.api_client import quote_path
+from shared.contracts.client import quote_path
 
 ROUTES = APIRouter(prefix="/tickets")
 

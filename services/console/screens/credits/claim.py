@@ -6,9 +6,9 @@ from datetime import date
 from typing import Any
 
 from services.console.screens.credits.screen import read_reason
-from services.console.staff_request import RequestContext
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext
 from shared.calendar import local_date
+from shared.contracts.client import quote_path
 
 
 def read_claim(request: RequestContext, first_day: date | None, last_day: str | None) -> dict[str, Any]:

@@ -7,18 +7,18 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.evidence_files import EvidenceFiles, evidence_download
-from services.console.people import Role
+from services.console.access.people import Role
+from services.console.background.evidence_files import EvidenceFiles, evidence_download
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.gaps import describe_gaps
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import local_date
-from shared.credit_periods import period_dates
+from shared.contracts.client import quote_path
 from shared.money import format_amount, parse_amount
+from shared.terms.credit_periods import period_dates
 from shared.time import parse_instant
 
 _EVIDENCE_WAIT_S = 5.0

@@ -8,15 +8,15 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.people import Role
-from services.console.screen import Match
+from services.console.access.people import Role
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Match
 from shared.calendar import local_date
-from shared.credit_periods import period_dates
+from shared.contracts.client import RequestRefused
 from shared.money import format_amount, parse_amount
+from shared.terms.credit_periods import period_dates
 
 STATUSES = ("held", "open", "deducted")
 _SHOWN_MOST = 50

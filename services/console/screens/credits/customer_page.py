@@ -15,8 +15,8 @@ from starlette.exceptions import HTTPException
 
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import SCREEN, address_of
-from services.console.staff_request import Console, RequestContext
-from shared.api_client import BILLING, RequestRefused
+from services.console.staff.request import Console, RequestContext
+from shared.contracts.client import BILLING, RequestRefused
 
 _TIMEOUT_S = 10.0
 

@@ -10,19 +10,19 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from services.console.credit_explanations import CreditExplanations
-from services.console.page_context import PageContext
+from services.console.background.credit_explanations import CreditExplanations
+from services.console.pages.context import PageContext
 from services.console.screens.credits.timeline import draw_timeline
 from services.sla.audit.calculation import calculation_steps
 from services.sla.audit.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.format_values import format_fraction
 from services.sla.audit.promise import word_promise
-from shared.codec import decode_credit
-from shared.credit_periods import is_quarter
 from shared.events import Credit
+from shared.events.codec import decode_credit
 from shared.money import format_amount
-from shared.terms import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
-from shared.terms_wording.locale import terms_locale
+from shared.terms.credit_periods import is_quarter
+from shared.terms.model import BUILT_IN, BUILT_IN_OUTAGE, BUILT_IN_UPTIME
+from shared.terms.wording.locale import terms_locale
 
 _WAIT_S = 5.0
 """How long a request for more of an explanation waits. The browser asks again."""

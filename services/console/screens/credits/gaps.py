@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 from urllib.parse import urlencode
 
-from services.console.staff_request import RequestContext
+from services.console.staff.request import RequestContext
 from services.sla.audit.monitoring_gaps import find_gaps
 from services.sla.audit.outage_import.plan import ObservedSpan
-from shared.api_client import quote_path
 from shared.calendar import local_date
-from shared.credit_periods import period_dates
+from shared.contracts.client import quote_path
 from shared.errors import OperatorError
+from shared.terms.credit_periods import period_dates
 from shared.time import format_instant
 
 _SHOWN_MOST = 20

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from urllib.parse import quote
 
-from services.console.forms import Form
-from services.console.screen import Screen
-from services.console.staff_request import RequestContext
-from shared.api_client import quote_path
+from services.console.pages.forms import Form
+from services.console.staff.request import RequestContext
+from services.console.staff.screen import Screen
+from shared.contracts.client import quote_path
 
 SCREEN = Screen("credits", position=3, shortcut="r")
 

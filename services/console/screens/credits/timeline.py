@@ -11,7 +11,7 @@ from fractions import Fraction
 
 from msgspec import Struct
 
-from services.console.page_context import PageContext
+from services.console.pages.context import PageContext
 from services.sla.audit.explanation import Explanation
 from services.sla.audit.quick_explanation import ExplainedCredit
 from shared.calendar import day_start, local_date, zone

@@ -7,10 +7,10 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.people import Role
+from services.console.access.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused, quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.client import RequestRefused, quote_path
 from shared.user_input.countries import country_names
 
 _REQUIRED = ("name",)

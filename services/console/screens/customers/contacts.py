@@ -7,11 +7,11 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.people import Role
+from services.console.access.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
-from services.console.staff_request import StaffRequest
-from shared.api_client import RequestRefused, quote_path
-from shared.locale import LANGUAGES
+from services.console.staff.request import StaffRequest
+from shared.contracts.client import RequestRefused, quote_path
+from shared.locales.locale import LANGUAGES
 
 _NEW = "new"
 _ERASE_TIMEOUT_S = 600

@@ -12,12 +12,12 @@ from fastapi.responses import Response
 from msgspec import Struct
 from starlette.exceptions import HTTPException
 
-from services.console.budgets import BudgetWording, read_budgets
+from services.console.lookups.budgets import BudgetWording, read_budgets
 from services.console.screens.customers.address import describe_vat, read_address
 from services.console.screens.customers.screen import SCREEN
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused, quote_path
+from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, local_date, month_of
+from shared.contracts.client import RequestRefused, quote_path
 from shared.figures.budget import Budget
 from shared.user_input.countries import country_names, list_missing_parts
 

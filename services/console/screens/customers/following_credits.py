@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from services.console.staff_request import RequestContext
+from services.console.staff.request import RequestContext
 from services.sla.audit.credit_holds import mark_held
 from services.sla.audit.credit_preview import preview_credits
 from shared.errors import OperatorError
 from shared.events import Event
-from shared.kafka import wait_for_broker
+from shared.kafka.wait import wait_for_broker
 from shared.settings import KafkaSettings
 
 

@@ -15,13 +15,13 @@ from typing import Any
 import structlog
 from fastapi.responses import Response
 
-from services.console.people import Role
-from services.console.progress_response import Progress, respond_with_progress
+from services.console.access.people import Role
+from services.console.pages.progress_response import Progress, respond_with_progress
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.import_report import describe_report
 from services.console.screens.customers.screen import SCREEN
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused, ServiceAway
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.client import RequestRefused, ServiceAway
 from shared.customer_import.columns import COLUMNS, PLAN_COLUMN
 from shared.customer_import.currency import fill_currency, find_rows_without_currency
 from shared.customer_import.report import Report
@@ -29,7 +29,7 @@ from shared.customer_import.run_import import PreviewOutdated, Services, apply_i
 from shared.customer_import.sheet import read_sheet
 from shared.customer_import.sla_preview import add_sla_preview
 from shared.errors import OperatorError
-from shared.plan_names import fetch_plans
+from shared.terms.plan_names import fetch_plans
 from shared.user_input.numbers import read_currency
 from shared.user_input.tables import MAX_TABLE_BYTES, TableUnreadable
 

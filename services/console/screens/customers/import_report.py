@@ -7,11 +7,11 @@ from datetime import timedelta
 from functools import partial
 from typing import Any
 
-from services.console.staff_request import RequestContext
+from services.console.staff.request import RequestContext
 from shared.customer_import.findings import Finding
 from shared.customer_import.report import PlannedInvoice, Report, sum_totals
 from shared.events import SubscriptionStarted
-from shared.locale import Locale
+from shared.locales.locale import Locale
 from shared.money import format_amount
 
 _STATES = ("due", "waiting", "approval", "blocked", "later")

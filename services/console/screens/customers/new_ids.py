@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from services.console.staff_request import RequestContext
-from shared.api_client import RequestRefused
+from services.console.staff.request import RequestContext
+from shared.contracts.client import RequestRefused
 
 
 def check_ids(request: RequestContext, account: str, subscription: str, *, is_new_customer: bool) -> str:

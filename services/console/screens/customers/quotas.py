@@ -5,7 +5,7 @@ from __future__ import annotations
 from fastapi.responses import Response
 
 from services.console.screens.customers.screen import SCREEN
-from services.console.staff_request import StaffRequest
+from services.console.staff.request import StaffRequest
 
 
 @SCREEN.get("/subscriptions/quotas")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from services.console.page_renderer import read_locale
-from services.console.screen import Screen
-from shared.api_client import quote_path
-from shared.locale import LANGUAGES
+from services.console.pages.renderer import read_locale
+from services.console.staff.screen import Screen
+from shared.contracts.client import quote_path
+from shared.locales.locale import LANGUAGES
 
 SCREEN = Screen("customers", position=2, shortcut="c")
 

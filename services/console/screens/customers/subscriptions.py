@@ -9,20 +9,20 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.people import Role
+from services.console.access.people import Role
 from services.console.screens.customers.following_credits import describe_credits
 from services.console.screens.customers.new_ids import check_ids, refuse_account
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
 from services.console.screens.customers.target_picker import TargetPicker
-from services.console.staff_request import RequestContext, StaffRequest
+from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
-from shared.api_client import RequestRefused, quote_path
 from shared.calendar import local_date
-from shared.codec import decode_event, encode
-from shared.locale import LANGUAGES
+from shared.contracts.client import RequestRefused, quote_path
+from shared.events.codec import decode_event, encode
+from shared.locales.locale import LANGUAGES
 from shared.money import format_amount, parse_amount
-from shared.plan_names import fetch_plans
-from shared.terms_drafts.quota_currency import fetch_quota_mismatch
+from shared.terms.drafts.quota_currency import fetch_quota_mismatch
+from shared.terms.plan_names import fetch_plans
 from shared.user_input.numbers import read_currency
 
 _DEPLOYMENTS = ("cloud", "on-premises")

@@ -8,9 +8,9 @@ from functools import partial
 
 from msgspec import Struct
 
-from services.console.forms import is_id
-from services.console.staff_request import RequestContext
-from shared.target_names import TargetNames
+from services.console.pages.forms import is_id
+from services.console.staff.request import RequestContext
+from shared.targets.names import TargetNames
 from shared.user_input.words import spellings
 
 

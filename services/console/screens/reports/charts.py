@@ -10,8 +10,8 @@ from typing import NamedTuple
 from services.console.screens.reports.chart_layout import Chart, Column, lay_out_chart
 from services.console.screens.reports.periods import first_day
 from shared.figures.report import MonthReport, ReportFigures, ReportResponses
-from shared.format_duration import format_minutes
-from shared.locale import Locale
+from shared.locales.durations import format_minutes
+from shared.locales.locale import Locale
 
 _ONE, _HUNDREDTH = Decimal(1), Decimal("0.01")
 

@@ -10,14 +10,14 @@ from urllib.parse import urlencode
 from fastapi import Depends, Query
 from fastapi.responses import Response
 
-from services.console.screen import Screen
 from services.console.screens.reports.charts import draw_charts
 from services.console.screens.reports.periods import first_day, list_months, list_usual_periods
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Screen
+from shared.contracts.client import RequestRefused
 from shared.figures.report import Report
 from shared.figures.report_csv import CSV_FORMATS, write_report_csv
-from shared.tokens import TokenMissing
+from shared.security.tokens import TokenMissing
 from shared.user_input.dates import read_month
 from shared.user_input.errors import UnreadableValue
 

@@ -17,8 +17,8 @@ from services.console.screens.status_page.screen import (
     read_components,
     read_texts,
 )
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.client import quote_path
 
 IMPACTS = ("minor", "major", "critical", "none")
 STATUSES = ("investigating", "identified", "monitoring", "resolved")

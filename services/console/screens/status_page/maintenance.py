@@ -7,7 +7,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.forms import local_moment
+from services.console.pages.forms import local_moment
 from services.console.screens.status_page.screen import (
     SCREEN,
     TEXT_MOST,
@@ -19,9 +19,9 @@ from services.console.screens.status_page.screen import (
     read_components,
     read_texts,
 )
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
+from shared.contracts.client import quote_path
 from shared.time import DAY, HOUR, format_instant, parse_instant
 
 _OVER = ("done", "cancelled")

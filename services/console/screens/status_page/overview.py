@@ -9,10 +9,10 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec import Struct
 
-from services.console.screen import Match
 from services.console.screens.status_page.screen import SCREEN, name_components, pick
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Match
+from shared.contracts.client import quote_path
 from shared.time import parse_instant
 from shared.user_input.words import matches
 

@@ -8,9 +8,9 @@ from fastapi.responses import Response
 
 from services.console.screens.status_page.incidents import IMPACTS, STATUSES
 from services.console.screens.status_page.screen import SCREEN, WRITERS, read_components
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import RequestRefused, quote_path
-from shared.locale import LANGUAGES
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.client import RequestRefused, quote_path
+from shared.locales.locale import LANGUAGES
 from shared.time import HOUR, format_instant
 
 _ASSETS = "/status-page/preview"

@@ -7,11 +7,11 @@ from typing import Annotated, Any
 
 from fastapi import Query
 
-from services.console.forms import Form
-from services.console.people import Role
-from services.console.screen import Screen
-from services.console.staff_request import RequestContext
-from shared.locale import LANGUAGES
+from services.console.access.people import Role
+from services.console.pages.forms import Form
+from services.console.staff.request import RequestContext
+from services.console.staff.screen import Screen
+from shared.locales.locale import LANGUAGES
 
 SCREEN = Screen("status-page", position=5, shortcut="p")
 

@@ -9,12 +9,12 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from services.console.forms import Form
+from services.console.pages.forms import Form
 from services.console.screens.targets.check_options import format_options, read_check
-from shared.check_options import COMMON_OPTIONS
 from shared.events import MAX_CHECKS
-from shared.probe_checks import ParsedCheck, parse_check
-from shared.target_address import check_of_address
+from shared.targets.address import check_of_address
+from shared.targets.check_options import COMMON_OPTIONS
+from shared.targets.checks import ParsedCheck, parse_check
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.urls import read_url
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from services.console.forms import Form
-from shared import check_options as rules
-from shared.locale import Locale
-from shared.target_address import read_host
+from services.console.pages.forms import Form
+from shared.locales.locale import Locale
+from shared.targets import check_options as rules
+from shared.targets.address import read_host
 from shared.time import SECOND
 
 _REDIRECTS = {"": None, "yes": True, "no": False}

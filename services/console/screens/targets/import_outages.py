@@ -9,18 +9,18 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec.structs import asdict
 
-from services.console.forms import describe_unreadable
-from services.console.people import Role
+from services.console.access.people import Role
+from services.console.pages.forms import describe_unreadable
 from services.console.screens.targets.screen import SCREEN
-from services.console.staff_request import RequestContext, StaffRequest
+from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.outage_import.period import read_period_end, read_zone
 from services.sla.audit.outage_import.problems import SHOWN_MOST, ImportRefused, Problem
 from services.sla.audit.outage_import.run import preview_import, publish_import
 from services.sla.audit.outage_import.table import Observations, read_outages
 from services.sla.audit.outage_import.targets import read_known_targets
-from shared.api_client import RequestRefused
+from shared.contracts.client import RequestRefused
 from shared.errors import OperatorError
-from shared.locale import Locale
+from shared.locales.locale import Locale
 from shared.user_input.dates import read_moment
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.tables import MAX_TABLE_BYTES

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shared.locale import Locale
+from shared.locales.locale import Locale
 
 _REASONS = {
     "refused": "refused",

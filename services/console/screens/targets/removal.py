@@ -7,7 +7,7 @@ from functools import partial
 from fastapi.responses import Response
 
 from services.console.screens.targets.screen import SCREEN, address_of
-from services.console.staff_request import StaffRequest
+from services.console.staff.request import StaffRequest
 
 _NAMED_MOST = 1_000
 

@@ -7,10 +7,10 @@ from typing import Any
 
 from msgspec import Struct
 
-from services.console.screen import Screen
 from services.console.screens.targets.reasons import explain_reason
-from shared.api_client import quote_path
-from shared.locale import Locale
+from services.console.staff.screen import Screen
+from shared.contracts.client import quote_path
+from shared.locales.locale import Locale
 
 SCREEN = Screen("targets", position=6, shortcut="s")
 

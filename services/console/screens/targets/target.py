@@ -9,16 +9,16 @@ from typing import Any
 from fastapi.responses import Response
 from msgspec import Struct
 
-from services.console.budgets import BudgetWording, read_budgets
-from services.console.forms import local_moment
-from services.console.people import Role
+from services.console.access.people import Role
+from services.console.lookups.budgets import BudgetWording, read_budgets
+from services.console.pages.forms import local_moment
 from services.console.screens.targets.check_options import list_options
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result
-from services.console.staff_request import RequestContext, StaffRequest
+from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
-from shared.api_client import RequestRefused, quote_path
+from shared.contracts.client import RequestRefused, quote_path
 from shared.errors import OperatorError
 from shared.events import State
 from shared.figures.budget import BudgetCause

@@ -7,8 +7,8 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.forms import Form
-from services.console.people import Role
+from services.console.access.people import Role
+from services.console.pages.forms import Form
 from services.console.screens.targets.check_fields import (
     SCHEMES,
     first_values,
@@ -19,10 +19,10 @@ from services.console.screens.targets.check_fields import (
 )
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.screens.targets.trial import Trial, read_trial
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.check_options import MAX_QUERY_LENGTH
-from shared.probe_checks import TARGET, parse_check
-from shared.target_address import check_of_address, read_target_address
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.targets.address import check_of_address, read_target_address
+from shared.targets.check_options import MAX_QUERY_LENGTH
+from shared.targets.checks import TARGET, parse_check
 from shared.time import DAY, MINUTE, SECOND, parse_instant
 from shared.user_input.errors import UnreadableValue
 

@@ -8,9 +8,9 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.screen import Match
 from services.console.screens.targets.screen import SCREEN, STATES, address_of, summarize_results
-from services.console.staff_request import RequestContext, StaffRequest
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Match
 
 _SHOWN_MOST = 50
 

@@ -8,8 +8,8 @@ from fastapi.responses import Response
 from msgspec import Struct
 
 from services.console.screens.targets.screen import SCREEN, Finding, describe_result
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.client import quote_path
 from shared.time import SECOND
 
 _PATIENCE_MS = 30 * SECOND

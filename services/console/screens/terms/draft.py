@@ -12,7 +12,8 @@ import msgspec
 from fastapi.responses import Response
 from msgspec import Struct
 
-from services.console.people import Role
+from services.console.access.people import Role
+from services.console.background.terms_comparisons import ComparisonTask, TermsComparisons
 from services.console.screens.terms.field_values import ZONE, read_field
 from services.console.screens.terms.findings import describe_warnings, show_mistakes, show_refusal
 from services.console.screens.terms.holiday_picker import add_public_holidays, suggest_regions
@@ -32,19 +33,18 @@ from services.console.screens.terms.terms_fields import (
     write_fields,
 )
 from services.console.screens.terms.wording import describe_differences
-from services.console.staff_request import RequestContext, StaffRequest
-from services.console.terms_comparisons import ComparisonTask, TermsComparisons
+from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.terms_comparison import Comparison
-from shared.api_client import RequestRefused
 from shared.calendar import add_months, local_date, month_of
+from shared.contracts.client import RequestRefused
 from shared.events import TermsPublished
 from shared.money import format_amount
-from shared.terms import BUILT_IN_VERSION
-from shared.terms_drafts.draft_json import DraftInvalid, read_draft
-from shared.terms_drafts.preview import Preview, check_terms, preview_terms, request_body
-from shared.terms_drafts.shapes import SHAPES
-from shared.terms_drafts.zones import list_zones
-from shared.terms_versions import no_terms
+from shared.terms.drafts.draft_json import DraftInvalid, read_draft
+from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
+from shared.terms.drafts.shapes import SHAPES
+from shared.terms.drafts.zones import list_zones
+from shared.terms.model import BUILT_IN_VERSION
+from shared.terms.versions import no_terms
 from shared.time import format_instant
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
-from services.console.forms import Form
-from shared.terms import check_range
+from services.console.pages.forms import Form
+from shared.terms.model import check_range
 from shared.time import HOUR
 from shared.user_input import terms_values as values
 from shared.user_input.durations import read_duration

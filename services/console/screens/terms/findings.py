@@ -8,15 +8,15 @@ from datetime import date
 from decimal import Decimal
 from typing import Any
 
-from services.console.forms import Form
+from services.console.pages.forms import Form
 from services.console.screens.terms.plan_switch import show_part
 from services.console.screens.terms.section_fields import SECTIONS, find_field
 from services.console.screens.terms.terms_fields import find_open_plan, name_open_plan
 from services.console.screens.terms.wording import describe_allowance, find_label
-from shared.api_client import RequestRefused
-from shared.locale import Locale
-from shared.terms_drafts.draft_json import Mistake
-from shared.terms_drafts.findings import MONEY, Finding
+from shared.contracts.client import RequestRefused
+from shared.locales.locale import Locale
+from shared.terms.drafts.draft_json import Mistake
+from shared.terms.drafts.findings import MONEY, Finding
 from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 

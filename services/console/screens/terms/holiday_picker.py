@@ -7,9 +7,9 @@ from datetime import date
 
 import msgspec
 
-from services.console.forms import Form
+from services.console.pages.forms import Form
 from services.console.screens.terms.terms_fields import read_week
-from shared.terms import Week
+from shared.terms.model import Week
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import date_and_hours, find_order, format_holiday, read_holiday
 from shared.user_input.terms_values import read_day
@@ -18,7 +18,7 @@ from shared.user_input.terms_values import read_day
 def add_public_holidays(form: Form, today: date, language: str) -> tuple[str, int] | None:
     """Appends a line for each holiday whose date is not listed; what was typed stays as it is. Returns the
     region's name and the number of new lines, or None where the form has errors."""
-    from shared.terms_drafts import public_holidays  # the library takes a while to load
+    from shared.terms.drafts import public_holidays  # the library takes a while to load
 
     region = form.read("region", public_holidays.read_region)
     years = form.read("years", public_holidays.read_years, required=False)
@@ -42,6 +42,6 @@ def add_public_holidays(form: Form, today: date, language: str) -> tuple[str, in
 
 def suggest_regions(language: str) -> list[str]:
     """The cantons and countries that the form offers."""
-    from shared.terms_drafts import public_holidays
+    from shared.terms.drafts import public_holidays
 
     return public_holidays.suggest_regions(language)

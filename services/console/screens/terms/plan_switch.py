@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from services.console.forms import Form
+from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field
 from services.console.screens.terms.terms_fields import (
     PLANS_MOST,

@@ -10,8 +10,8 @@ from msgspec import UNSET, Struct
 
 from services.console.screens.terms.wording import describe_hours, describe_value, find_label
 from shared.events import TermsPublished
-from shared.locale import Locale
-from shared.terms_drafts.preview import Preview
+from shared.locales.locale import Locale
+from shared.terms.drafts.preview import Preview
 
 _SECTIONS = (
     "general",

@@ -1,5 +1,5 @@
 """The screen that the modules beside this one add their pages to."""
 
-from services.console.screen import Screen
+from services.console.staff.screen import Screen
 
 SCREEN = Screen("terms", position=7, shortcut="e")

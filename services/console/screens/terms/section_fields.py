@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
-from services.console.forms import Form
+from services.console.pages.forms import Form
 from services.console.screens.terms import field_values as kinds
 from services.console.screens.terms.field_values import (
     Kind,
@@ -17,7 +17,7 @@ from services.console.screens.terms.field_values import (
     whole,
     write_field,
 )
-from shared.terms import WEEKDAYS, Interval
+from shared.terms.model import WEEKDAYS, Interval
 from shared.user_input import terms_values as values
 from shared.user_input.numbers import read_percent
 

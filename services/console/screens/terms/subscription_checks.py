@@ -6,7 +6,7 @@ from __future__ import annotations
 from datetime import date
 from typing import Any
 
-from shared.api_client import RequestRefused, ServiceClient
+from shared.contracts.client import RequestRefused, ServiceClient
 
 _NO_PROMISES = dict.fromkeys(("uptime", "outage", "support", "quota"))
 

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from services.console.forms import Form
+from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field, write_field
 from services.console.screens.terms.section_fields import (
     SECTIONS,
@@ -22,8 +22,8 @@ from services.console.screens.terms.section_fields import (
     read_week,
     write_section,
 )
-from shared.api_client import RequestRefused
-from shared.terms import BUILT_IN, WEEKDAYS, Plan
+from shared.contracts.client import RequestRefused
+from shared.terms.model import BUILT_IN, WEEKDAYS, Plan
 from shared.user_input.terms_values import format_hours
 
 __all__ = [

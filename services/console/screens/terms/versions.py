@@ -19,9 +19,9 @@ from services.console.screens.terms.wording import (
     describe_options,
     describe_value,
 )
-from services.console.staff_request import RequestContext, StaffRequest
+from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import local_date
-from shared.terms import BUILT_IN, WEEKDAYS, HolidayHours, Terms, Week
+from shared.terms.model import BUILT_IN, WEEKDAYS, HolidayHours, Terms, Week
 
 __all__ = ["SEVERITIES", "OpenDays", "show", "show_all"]
 

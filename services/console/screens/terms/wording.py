@@ -8,8 +8,8 @@ from typing import Any
 
 from msgspec import UNSET, Struct, structs
 
-from shared.locale import Locale
-from shared.terms import (
+from shared.locales.locale import Locale
+from shared.terms.model import (
     WEEKDAYS,
     Claim,
     Exact,

@@ -7,8 +7,8 @@ from typing import Literal
 from fastapi.responses import Response
 
 from services.console.screens.tickets.screen import SCREEN
-from services.console.staff_request import StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import StaffRequest
+from shared.contracts.client import quote_path
 
 PICTURES = ("image/png", "image/jpeg", "image/gif", "image/webp")
 _SHOWN = (*PICTURES, "text/plain")

@@ -7,11 +7,11 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.people import Role
+from services.console.access.people import Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, name_choices
-from services.console.staff_request import StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import StaffRequest
+from shared.contracts.client import quote_path
 
 _SHOWN_MOST = 50
 _STATES = (

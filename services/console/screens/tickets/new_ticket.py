@@ -7,11 +7,11 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.people import Role
-from services.console.screen import Match
+from services.console.access.people import Role
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices, read_past_moment
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Match
+from shared.contracts.client import quote_path
 from shared.time import Instant, format_instant
 from shared.user_input.words import matches
 

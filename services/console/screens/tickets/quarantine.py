@@ -6,11 +6,11 @@ from functools import partial
 
 from fastapi.responses import Response
 
-from services.console.people import Role
+from services.console.access.people import Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, SEVERITIES, name_choices, read_customer
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.client import quote_path
 
 _ADDRESS = "/tickets/quarantine"
 _REASONS = {

@@ -7,11 +7,11 @@ from typing import Any
 
 from fastapi.responses import Response
 
-from services.console.people import Role
+from services.console.access.people import Role
 from services.console.screens.tickets.screen import SCREEN
-from services.console.staff_request import StaffRequest
-from shared.api_client import quote_path
-from shared.locale import LANGUAGES
+from services.console.staff.request import StaffRequest
+from shared.contracts.client import quote_path
+from shared.locales.locale import LANGUAGES
 
 _ADDRESS = "/tickets/templates"
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from services.console.screen import Screen
-from services.console.staff_request import RequestContext
-from shared.locale import Locale
+from services.console.staff.request import RequestContext
+from services.console.staff.screen import Screen
+from shared.locales.locale import Locale
 from shared.time import MINUTE
 
 SCREEN = Screen("tickets", position=1, shortcut="t")

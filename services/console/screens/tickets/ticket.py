@@ -7,7 +7,7 @@ from typing import Any, Literal
 
 from fastapi.responses import Response
 
-from services.console.people import Role
+from services.console.access.people import Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import (
     KINDS,
@@ -18,9 +18,9 @@ from services.console.screens.tickets.screen import (
     read_past_moment,
 )
 from services.console.screens.tickets.timeline import read_timeline
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
+from shared.contracts.client import quote_path
 from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
 
 _MINUTES_MOST = 1_440

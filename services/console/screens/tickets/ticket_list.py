@@ -9,10 +9,10 @@ from urllib.parse import urlencode
 
 from fastapi.responses import Response
 
-from services.console.screen import Match
 from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, name_choices
-from services.console.staff_request import RequestContext, StaffRequest
-from shared.api_client import quote_path
+from services.console.staff.request import RequestContext, StaffRequest
+from services.console.staff.screen import Match
+from shared.contracts.client import quote_path
 
 _SHOWN_MOST = 50
 _CUSTOMERS_MOST = 3

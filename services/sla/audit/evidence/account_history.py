@@ -15,7 +15,7 @@ from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.timeline import NEVER
 from shared import events
-from shared.codec import decode_entry_with_event
+from shared.events.codec import decode_entry_with_event
 from shared.topics import SUBSCRIPTION_EVENTS
 
 

@@ -21,8 +21,8 @@ from services.sla.audit.worker_processes import run_tasks
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from shared import events
-from shared.codec import decode_line, encode, encode_entry
 from shared.errors import OperatorError
+from shared.events.codec import decode_line, encode, encode_entry
 from shared.settings import KafkaSettings
 from shared.time import Instant
 

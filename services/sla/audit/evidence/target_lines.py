@@ -14,7 +14,7 @@ from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, spans_between
 from shared import events
-from shared.codec import decode_entry_with_event
+from shared.events.codec import decode_entry_with_event
 from shared.time import Instant
 
 Spans = list[tuple[int, int]]

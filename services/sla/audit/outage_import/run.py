@@ -12,12 +12,11 @@ from services.sla.audit.credit_preview import CreditPreview, preview_on
 from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, ObservedSpan, plan_import
 from services.sla.audit.present_history import open_histories
 from services.sla.projections.timeline import Timeline
-from shared.api_client import ServiceClient
-from shared.codec import Undecodable, decode_event, encode
+from shared.contracts.client import ServiceClient
 from shared.errors import OperatorError
 from shared.events import DowntimeCorrected
-from shared.kafka import offsets_since, read_topic
-from shared.read_topic import OffsetLookup
+from shared.events.codec import Undecodable, decode_event, encode
+from shared.kafka.blocking_reader import OffsetLookup, offsets_since, read_topic
 from shared.settings import KafkaSettings
 from shared.time import DAY, Instant, format_instant
 from shared.topics import UPTIME_CHANGES

@@ -6,9 +6,9 @@ import re
 from collections.abc import Callable, Mapping
 
 from services.sla.audit.outage_import.problems import Problem
-from shared.api_client import RequestRefused, ServiceClient
-from shared.probe_checks import TARGET
-from shared.target_names import TargetNames
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.targets.checks import TARGET
+from shared.targets.names import TargetNames
 
 _SHOWN_MOST = 100
 """Characters of a name in a message."""

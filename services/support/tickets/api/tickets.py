@@ -53,11 +53,11 @@ from services.support.tickets.ticket_events import (
 from services.support.tickets.ticket_queries import Ticket, TicketDetails, read_ticket, read_ticket_details
 from services.support.tickets.viewers import Viewer, list_viewers, report_viewer
 from shared import events
-from shared.author import current_author
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict, InvalidRequest
-from shared.http import IdempotencyKey
 from shared.time import Instant
+from shared.web.api import IdempotencyKey
+from shared.web.author import current_author
 
 TicketId = Annotated[str, Path(pattern=ID)]
 StatusChange = Literal["close", "reopen", "withdraw"]

@@ -14,8 +14,8 @@ from services.support.tickets.worklist import (
     read_undelivered,
     read_worklist,
 )
-from shared.author import current_author
 from shared.database import Clock, read_transaction
+from shared.web.author import current_author
 
 
 def worklist_routes(engine: Engine, clock: Clock) -> APIRouter:

@@ -1,0 +1,1 @@
+"""Credits: the ledger, balances, limits, holds, claims, write-offs and settlements."""

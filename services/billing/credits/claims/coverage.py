@@ -1,0 +1,74 @@
+"""Which other credits a claim counts for.
+
+A customer asks about a period or an outage, not about an id. So a claim counts for a credit that was not
+granted yet, and for one that takes the place of the claimed one: a correction has moved the outage's start,
+or a change of plan has turned months into a quarter.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from msgspec import json
+from msgspec.structs import replace
+from sqlalchemy import Connection, Row, select
+
+from services.billing.credits.balances import CreditBalance
+from services.billing.tables import claims, ledger_entries
+from shared.database import insert_all
+from shared.terms.credit_periods import period_dates
+from shared.time import Instant
+
+
+def apply_claims(
+    connection: Connection, balances: Sequence[CreditBalance], now: Instant
+) -> list[CreditBalance]:
+    """Accepts the claims that count for those of the credits that wait for one. Returns these credits as they
+    are then. Of several balances of a credit the last one counts. The caller holds the locks of their
+    subscriptions."""
+    waiting = [one for one in {one.credit: one for one in balances}.values() if one.is_unclaimed]
+    if not waiting:
+        return []
+    recorded = defaultdict[str, list[Row[Any]]](list)
+    of_waiting = claims.c.subscription.in_({one.subscription for one in waiting})
+    for claim in connection.execute(select(claims).where(of_waiting).order_by(claims.c.sequence)):
+        recorded[claim.subscription].append(claim)
+    outages = {one.subscription for one in waiting if one.cause == "outage"} & recorded.keys()
+    ends = _read_outage_ends(connection, outages) if outages else {}
+    claimed, rows = [], []
+    for balance in waiting:
+        if counting := [one for one in recorded[balance.subscription] if _counts_for(one, balance, ends)]:
+            claimed.append(replace(balance, claimed=True))
+            rows.append(_accept(counting[0], balance.credit, now))
+    insert_all(connection, claims, rows)
+    return claimed
+
+
+def _counts_for(claim: Row[Any], balance: CreditBalance, outage_ends: Mapping[str, str]) -> bool:
+    period: str = claim.credit.rpartition("/")[2]
+    if balance.cause == "outage":
+        # Instants are written so that their texts are in the order of time.
+        ends = outage_ends.get(claim.credit, ""), outage_ends.get(balance.credit, "")
+        return max(period, balance.period) < min(ends)
+    asked_for, granted_for = period_dates(period), period_dates(balance.period)
+    if asked_for is None or granted_for is None or claim.asked_on < granted_for[0]:
+        return False
+    is_accepted = claim.accepted or claim.reason is not None or not balance.is_late(claim.asked_on)
+    return is_accepted and asked_for[0] < granted_for[1] and granted_for[0] < asked_for[1]
+
+
+def _read_outage_ends(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
+    """The latest end that any revision gives each outage, by credit."""
+    c, ends = ledger_entries.c, dict[str, str]()
+    of_outages = c.subscription.in_(subscriptions), c.cause == "outage", c.kind == "credit"
+    for credit, record in connection.execute(select(c.credit, c.record).where(*of_outages)):
+        ends[credit] = max(ends.get(credit, ""), str(json.decode(record)["calculation"].get("ends_at", "")))
+    return ends
+
+
+def _accept(claim: Row[Any], credit: str, now: Instant) -> dict[str, Any]:
+    same = ("subscription", "asked_on", "reference", "reason", "author")
+    accepted = {"credit": credit, "accepted": True, "made_for": claim.made_for or claim.credit}
+    return {name: getattr(claim, name) for name in same} | accepted | {"recorded_at": now}

@@ -1,0 +1,115 @@
+"""Records that a customer has asked for a credit, and lists who did."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import date
+from typing import Any
+
+from msgspec import Struct
+from sqlalchemy import Connection, Engine, Row, insert, select
+
+from services.billing.credits.balances import CreditBalance, compute_balances
+from services.billing.credits.claims.coverage import apply_claims
+from services.billing.credits.events import publish_all_approved
+from services.billing.credits.ledger import read_entries
+from services.billing.invoices.draft import credit_day
+from services.billing.subscriptions.store import check_subscription
+from services.billing.tables import claims
+from shared.calendar import local_date
+from shared.database import Clock, lock_name, write_transaction
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.terms.credit_periods import period_dates
+from shared.time import format_instant
+
+
+class Claim(Struct, frozen=True):
+    """The customer asked for `credit` on the local date `asked_on`; None: today. `author` is who records
+    that, and `reason` why it is accepted even if it is late."""
+
+    credit: str
+    author: str
+    asked_on: date | None = None
+    reference: str | None = None
+    reason: str | None = None
+
+
+def record_claim(engine: Engine, subscription: str, claim: Claim, key: str, zone: str, clock: Clock) -> bool:
+    """Lets invoices deduct a credit that had to be claimed, with all its later revisions, unless a daily
+    limit holds it. The claim for a month or quarter that has no credit yet waits for it.
+
+    Returns False where the same key recorded the same claim before. Raises NotFound, Conflict where the key
+    was used for something else, and InvalidRequest where the claim is late, or the credit waits for none.
+    """
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription)
+        check_subscription(connection, subscription)
+        recorded, now = list_claims(connection, subscription), clock()
+        if earlier := next((one for one in recorded if one.claim_key == key), None):
+            if earlier.credit != claim.credit or claim.asked_on not in (None, earlier.asked_on):
+                raise Conflict(f"claim {key!r} was already used for a different request; choose a new ID")
+            return False
+        today = local_date(now, zone)
+        asked_on, period = claim.asked_on or today, claim.credit.rpartition("/")[2]
+        balance = next((one for one in _read(connection, subscription) if one.credit == claim.credit), None)
+        if balance is None and (
+            claim.credit != f"{subscription}/uptime/{period}" or not period_dates(period)
+        ):
+            raise NotFound(
+                f"no credit {claim.credit} of {subscription}; see `garant credit claimable`. Only a month or "
+                f"quarter can be claimed before its credit is granted, as in "
+                f"{subscription}/uptime/{today:%Y-%m}"
+            )
+        if not (credit_day(period, zone) or date.min) <= asked_on <= today:
+            raise InvalidRequest(
+                f"the customer cannot have asked on {asked_on}; give a date from the first day of {period} "
+                "until today"
+            )
+        if balance is not None:
+            _check_claim(balance, asked_on, claim.reason, recorded, zone)
+        connection.execute(
+            insert(claims).values(
+                subscription=subscription,
+                credit=claim.credit,
+                asked_on=asked_on,
+                reference=claim.reference,
+                reason=claim.reason,
+                accepted=balance is not None,
+                claim_key=key,
+                author=claim.author,
+                recorded_at=now,
+            )
+        )
+        balances = _read(connection, subscription)
+        claimed = [one for one in balances if one.credit == claim.credit]
+        publish_all_approved(connection, claimed + apply_claims(connection, balances, now), clock)
+        return True
+
+
+def _read(connection: Connection, subscription: str) -> list[CreditBalance]:
+    return compute_balances(read_entries(connection, subscription))
+
+
+def _check_claim(
+    balance: CreditBalance, asked_on: date, reason: str | None, recorded: Sequence[Row[Any]], zone: str
+) -> None:
+    if first := next((one for one in recorded if one.credit == balance.credit and one.accepted), None):
+        raise InvalidRequest(
+            f"{balance.credit} is claimed already: {first.author} recorded that at "
+            f"{format_instant(first.recorded_at)}"
+        )
+    if not balance.needs_claim:
+        raise InvalidRequest(f"{balance.credit} needs no claim: the customer gets it without asking")
+    if reason is None and balance.is_late(asked_on):
+        granted_on = local_date(balance.booked_at, zone)
+        excuse = f", and was granted only on {granted_on}" if balance.is_late(granted_on) else ""
+        raise InvalidRequest(
+            f"{balance.credit} had to be claimed by {balance.claim_until}{excuse}. Give the date on which "
+            "the customer asked, if that was in time, or a reason to accept the late claim"
+        )
+
+
+def list_claims(connection: Connection, subscription: str) -> Sequence[Row[Any]]:
+    """The claims of a subscription, in the order in which they were recorded."""
+    c = claims.c
+    return connection.execute(select(claims).where(c.subscription == subscription).order_by(c.sequence)).all()

@@ -1,0 +1,117 @@
+"""Publishes on billing.credits what invoices may deduct, and what became of it.
+
+The events are stored in the transaction that changes the ledger, so none is lost. Another billing system
+needs no more than these events: sla.credits also has credits that are held, or that nobody has
+claimed.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from sqlalchemy import Connection, insert, select
+
+from services.billing.credits.balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
+from services.billing.statements.emails.switches import queue_credits
+from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
+from shared.clock import Clock
+from shared.events import CreditApproved, CreditSettled
+from shared.events.billing import SettledBy
+from shared.events.codec import decode_billing_event
+from shared.money import Amount
+from shared.time import Instant
+
+
+def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:
+    """Publishes what invoices may deduct of a credit, if that has changed and it waits for nobody. Where a
+    credit needs a claim again, that is only what they have deducted already.
+
+    A restored database books revisions again that were approved before; those publish nothing. The caller
+    holds the lock of the subscription.
+    """
+    publish_all_approved(connection, [balance], clock)
+
+
+def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
+    """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
+    queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
+    complete = (one for one in balances if not (one.held or one.incomplete or one.is_declined))
+    deductible = [one for one in complete if one.was_automatic or not one.is_unclaimed]
+    if not deductible:
+        return
+    approved, events = _read_approved(connection, {one.subscription for one in deductible}), []
+    for balance in deductible:
+        earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
+        before = sum(one.amount for one in earlier)
+        total = min(before, balance.granted - balance.claimable) if balance.is_unclaimed else balance.granted
+        if total != before and all(one.revision <= revision for one in earlier):
+            event = CreditApproved(
+                account=balance.account,
+                subscription=balance.subscription,
+                credit=balance.credit,
+                revision=revision,
+                amount=Amount(total - before),
+                total=Amount(total),
+                currency=balance.currency,
+                cause=balance.cause,  # type: ignore[arg-type]
+                period=balance.period,
+            )
+            earlier.append(event)
+            events.append((event, {"subscription": event.subscription}))
+    CREDIT_OUTBOX.add_all(connection, events, clock)
+    queue_credits(connection, [event for event, _ in events], (), clock)
+
+
+def _read_approved(
+    connection: Connection, subscriptions: Collection[str]
+) -> defaultdict[tuple[str, str], list[CreditApproved]]:
+    """What was approved so far, by subscription and credit."""
+    c = credit_events.c
+    approved = defaultdict[tuple[str, str], list[CreditApproved]](list)
+    for text in connection.scalars(select(c.event).where(c.subscription.in_(subscriptions))).all():
+        if isinstance(event := decode_billing_event(text.encode()), CreditApproved):
+            approved[event.subscription, event.credit].append(event)
+    return approved
+
+
+def record_use(
+    connection: Connection,
+    now: Instant,
+    document: str,
+    of: CreditBalance | LedgerEntry | UnsettledCredit,
+    amount: int,
+    /,
+    **entry: Any,
+) -> None:
+    """Adds a ledger entry that changes what is open `of` a credit by `amount`, and publishes it.
+
+    `document` is the number of the invoice or credit note, or the reference of a payment. `entry` has the
+    other columns of the ledger entry. The settlement of a price change is published, too: a restored database
+    would otherwise refund it again.
+    """
+    names = ("account", "subscription", "credit", "cause", "period", "currency")
+    same = {name: getattr(of, name) for name in names}
+    connection.execute(insert(ledger_entries).values(booked_at=now, amount=amount, **same, **entry))
+    key = entry.get("settlement_key")
+    event = CreditSettled(
+        account=of.account,
+        subscription=of.subscription,
+        credit=of.credit,
+        amount=Amount(-amount),
+        currency=of.currency,
+        document=document,
+        by=_settled_by(document, entry),
+        settlement=None if key == document else key,
+    )
+    CREDIT_OUTBOX.add(connection, event, lambda: now, None, subscription=event.subscription)
+
+
+def _settled_by(document: str, entry: Mapping[str, Any]) -> SettledBy:
+    if entry["kind"] != "settlement":
+        return "void" if entry["kind"] == "reversal" else "invoice"
+    if entry.get("document") is not None:
+        is_lost_invoice = entry["settlement_key"].startswith(f"{RESTORED}{document}/")
+        return "void" if is_lost_invoice else "other-system"
+    return "hand" if entry["settlement_key"] == document else "credit-note"

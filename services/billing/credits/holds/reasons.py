@@ -1,0 +1,44 @@
+"""Why a credit needs a review (ADR 0012).
+
+The reason follows from the credit's last revision and from what billing knows now, so the order in which the
+topics are read makes no difference in the end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sqlalchemy import Connection, func, select
+
+from services.billing.credits.balances import ReviewReason
+from services.billing.credits.holds.unmeasured import rest_on_gaps
+from services.billing.credits.holds.unpromised import rest_on_built_in_terms
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import ledger_entries, releases
+from shared.events import Credit
+
+
+def find_review_reasons(connection: Connection, credits: Sequence[Credit]) -> list[ReviewReason | None]:
+    """The reason for each revision, or None. A total that a person has released needs no second review, nor
+    does a lower one."""
+    terms = accepted_terms(connection)
+    built_in = rest_on_built_in_terms(connection, credits, terms)
+    found = zip(built_in, rest_on_gaps(connection, credits, terms), strict=True)
+    reasons: list[ReviewReason | None] = [
+        "unpromised" if is_built_in else "unmeasured" if has_gaps else None for is_built_in, has_gaps in found
+    ]
+    released = _read_released_totals(connection, credits) if any(reasons) else {}
+    return [
+        reason if credit.total > released.get(credit.credit, 0) else None
+        for credit, reason in zip(credits, reasons, strict=True)
+    ]
+
+
+def _read_released_totals(connection: Connection, credits: Sequence[Credit]) -> dict[str, int]:
+    c, entry = releases.c, ledger_entries.c
+    query = (
+        select(c.credit, func.max(entry.total))
+        .join_from(releases, ledger_entries, c.through_entry == entry.sequence)
+        .where(c.subscription.in_({one.subscription for one in credits}))
+    )
+    return dict(connection.execute(query.group_by(c.credit)).all())

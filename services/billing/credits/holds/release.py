@@ -1,0 +1,181 @@
+"""Credits that a daily limit or a review holds: lists and releases them (ADR 0012)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import date
+from hashlib import sha256
+
+from msgspec import Struct
+from msgspec.structs import replace
+from sqlalchemy import Connection, Engine, case, cast, func, insert, select
+
+from services.billing.credits.balances import ReviewReason, compute_balances
+from services.billing.credits.events import publish_all_approved
+from services.billing.credits.ledger import CHECK_OF_ENTRY, publish_credit, read_entries
+from services.billing.credits.limits import HoldReason
+from services.billing.credits.search import credit_subscription
+from services.billing.credits.sums import HELD_CREDITS
+from services.billing.tables import ledger_entries, limit_checks, releases
+from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.money import Amount, format_amount
+from shared.time import Instant, format_instant
+
+
+class HeldCredit(Struct, frozen=True):
+    """A credit that waits for its release; `amount` is its open amount.
+
+    It exceeded a daily `limit` (`because` says which one) on the date `day`, when `granted` had been granted
+    already. A credit that only waits for a `review` counts as beyond an account's limit of 0.
+    """
+
+    account: str
+    subscription: str
+    credit: str
+    amount: Amount
+    currency: str
+    because: HoldReason
+    limit: Amount
+    granted: Amount
+    day: date
+    held_at: Instant
+    entry: int
+    """The number of its ledger entry."""
+    review: ReviewReason | None = None
+
+
+def list_held_credits(
+    connection: Connection, after: int = 0, limit: int | None = None, subscription: str | None = None
+) -> list[HeldCredit]:
+    """The first `limit` credits after the entry `after` that wait for their release, the longest held first:
+    of all subscriptions, or of one."""
+    held, check = HELD_CREDITS.c, limit_checks.c
+    is_of_all = check.hold_reason == "day"
+    query = (
+        select(
+            *(check.account, held.subscription, held.credit, check.currency, check.day, check.entry),
+            cast(held.amount, ledger_entries.c.amount.type).label("amount"),
+            held.review,
+            case((is_of_all, "day"), else_="account-day").label("because"),
+            func.coalesce(check.credit_limit, 0).label("limit"),
+            case((is_of_all, check.granted_to_all), else_=check.granted_to_account).label("granted"),
+            ledger_entries.c.booked_at.label("held_at"),
+        )
+        .join_from(HELD_CREDITS, limit_checks, check.entry == held.entry)
+        .join(ledger_entries, CHECK_OF_ENTRY)
+        .where(held.entry > after)
+    )
+    if subscription is not None:
+        query = query.where(held.subscription == subscription)
+    return [HeldCredit(**row._mapping) for row in connection.execute(query.order_by(held.entry).limit(limit))]
+
+
+def release_credit(
+    engine: Engine,
+    subscription: str,
+    credit: str,
+    amount: Amount | None,
+    key: str,
+    author: str,
+    reason: str,
+    clock: Clock,
+) -> bool:
+    """Lets invoices deduct a held credit, with all revisions that are booked by now. `amount` is what the
+    `author` expects to release; None: whatever is held now.
+
+    It does not count towards the limits, and later revisions are checked again. Returns False where the same
+    key released the same credit before. Raises NotFound for an unknown credit, Conflict where the key was
+    used for something else, and InvalidRequest where nothing is held, or another amount than expected.
+    """
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription)
+        c = releases.c
+        earlier = connection.execute(
+            select(c.credit, c.amount).where(c.subscription == subscription, c.release_key == key)
+        ).one_or_none()
+        if earlier is not None:
+            if earlier.credit != credit or amount not in (None, earlier.amount):
+                raise Conflict(f"release {key!r} was already used for a different request; choose a new ID")
+            return False
+        entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
+        if not entries:
+            raise NotFound(f"no credit {credit} of {subscription}; see `garant credit held`")
+        (balance,) = compute_balances(entries)
+        if balance.claimable:
+            raise InvalidRequest(f"{credit} is not claimed; record the claim with `garant credit claim`")
+        if not balance.held:
+            raise InvalidRequest(_why_not_held(connection, subscription, credit))
+        if amount not in (None, balance.open):
+            raise InvalidRequest(
+                f"{format_amount(balance.open)} of {credit} is now on hold; review and release that"
+            )
+        connection.execute(
+            insert(releases).values(
+                subscription=subscription,
+                credit=credit,
+                through_entry=max(one.sequence for one in entries if one.held or one.review),
+                amount=balance.open,
+                release_key=key,
+                author=author,
+                reason=reason,
+                released_at=clock(),
+            )
+        )
+        publish_credit(connection, subscription, credit, clock)
+        return True
+
+
+def release_credits(
+    engine: Engine, amounts: Mapping[str, Amount], key: str, author: str, reason: str, clock: Clock
+) -> list[str]:
+    """Releases up to MAX_IN_QUERY credits in one transaction, each like `release_credit`; `amounts` is what
+    the `author` expects of each. Returns those that it released.
+
+    It passes over a credit that is unknown, of which nothing or another amount is held, or that the same
+    `key` released before.
+    """
+    subscriptions = list({credit_subscription(one) for one in amounts})
+    # A key counts once in a subscription, which may have several of the credits.
+    keys = {one: f"{key}/{sha256(one.encode()).hexdigest()[:16]}" for one in amounts}
+    with write_transaction(engine) as connection:
+        lock_names(connection, subscriptions)
+        c, now = releases.c, clock()
+        used = set(connection.scalars(select(c.release_key).where(c.subscription.in_(subscriptions))))
+        entries = [one for one in read_entries(connection, *subscriptions) if one.credit in amounts]
+        last_held = {one.credit: one.sequence for one in entries if one.held or one.review}
+        released = [
+            one
+            for one in compute_balances(entries)
+            if one.held and one.open == amounts[one.credit] and keys[one.credit] not in used
+        ]
+        rows = [
+            {
+                "subscription": one.subscription,
+                "credit": one.credit,
+                "through_entry": last_held[one.credit],
+                "amount": one.open,
+                "release_key": keys[one.credit],
+                "author": author,
+                "reason": reason,
+                "released_at": now,
+            }
+            for one in released
+        ]
+        insert_all(connection, releases, rows)
+        approved = [replace(one, held_amount=Amount(0), review=None) for one in released]
+        publish_all_approved(connection, approved, clock)
+    return [one.credit for one in released]
+
+
+def _why_not_held(connection: Connection, subscription: str, credit: str) -> str:
+    c = releases.c
+    last = connection.execute(
+        select(c.author, c.released_at)
+        .where(c.subscription == subscription, c.credit == credit)
+        .order_by(c.sequence.desc())
+        .limit(1)
+    ).one_or_none()
+    if last is None:
+        return f"{credit} is not held"
+    return f"{credit} is not held: {last.author} released it at {format_instant(last.released_at)}"

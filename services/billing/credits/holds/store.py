@@ -1,0 +1,79 @@
+"""Holds booked credits for review, or lifts the hold, when billing learns more about them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+import structlog
+from sqlalchemy import Connection, Engine, delete, select
+
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.events import publish_all_approved
+from services.billing.credits.holds.reasons import find_review_reasons
+from services.billing.credits.ledger import MAX_IN_QUERY, lock_bookings, read_entries
+from services.billing.credits.search import credit_subscription
+from services.billing.credits.write_offs.entries import book_write_offs
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import credit_reviews, ledger_entries
+from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
+from shared.events.codec import decode_credit
+from shared.terms.model import BUILT_IN_VERSION
+
+log = structlog.get_logger()
+
+
+def update_reviews(connection: Connection, credits: Collection[str], clock: Clock) -> None:
+    """Decides again which of the credits with these ids need a review, and approves those that no longer do.
+    Ids that the ledger lacks are passed over. It locks their subscriptions."""
+    if not credits:
+        return
+    c, subscriptions = ledger_entries.c, {credit_subscription(one) for one in credits}
+    lock_names(connection, subscriptions)
+    revisions = (
+        select(c.sequence, c.subscription, c.credit, c.record, credit_reviews.c.reason)
+        .outerjoin_from(ledger_entries, credit_reviews)
+        # With the plain column, SQLite may look every pair of a subscription and a credit up in an index.
+        .where(c.subscription.in_(subscriptions), c.credit.concat("").in_(credits), c.kind == "credit")
+    )
+    last = {row.credit: row for row in connection.execute(revisions.order_by(c.revision))}.values()
+    reasons = find_review_reasons(connection, [decode_credit(row.record.encode()) for row in last])
+    changed = {row: reason for row, reason in zip(last, reasons, strict=True) if reason != row.reason}
+    if not changed:
+        return
+    connection.execute(
+        delete(credit_reviews).where(credit_reviews.c.entry.in_([r.sequence for r in changed]))
+    )
+    held = [{"entry": row.sequence, "reason": reason} for row, reason in changed.items() if reason]
+    insert_all(connection, credit_reviews, held)
+    lifted = {row.credit: row.subscription for row, reason in changed.items() if reason is None}
+    balances = compute_balances(read_entries(connection, *set(lifted.values())))
+    publish_all_approved(connection, [one for one in balances if one.credit in lifted], clock)
+    log.info("billing.reviews.updated", held=len(held), lifted=len(lifted))
+
+
+def review_built_in_credits(engine: Engine, clock: Clock) -> None:
+    """Holds the credits that were booked before billing learned that the built-in terms never applied."""
+    with read_transaction(engine) as connection:
+        if accepted_terms(connection).is_promised(BUILT_IN_VERSION):
+            return
+    with write_transaction(engine) as connection:
+        lock_bookings(connection)  # waits for a booking that has read the terms before they changed
+    c = ledger_entries.c
+    with read_transaction(engine) as connection:
+        credits = connection.scalars(select(c.credit).where(c.record.contains(BUILT_IN_VERSION))).all()
+    for start in range(0, len(credits), MAX_IN_QUERY):
+        with write_transaction(engine) as connection:
+            update_reviews(connection, credits[start : start + MAX_IN_QUERY], clock)
+
+
+def decline_credits(engine: Engine, credits: Collection[str], author: str, clock: Clock) -> list[str]:
+    """Writes off those of the credits that are held as unpromised, and returns their ids."""
+    subscriptions = {credit_subscription(one) for one in credits}
+    with write_transaction(engine) as connection:
+        lock_names(connection, subscriptions)
+        balances = compute_balances(read_entries(connection, *subscriptions))
+        declined = [
+            one for one in balances if one.credit in credits and one.held and one.review == "unpromised"
+        ]
+        book_write_offs(connection, [(one, one.open) for one in declined], clock(), declined_by=author)
+    return [one.credit for one in declined]

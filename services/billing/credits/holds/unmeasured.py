@@ -1,0 +1,74 @@
+"""Finds the credits that would be smaller if the unmeasured time of their period had been up.
+
+A credit does not say how much time was unmeasured. Its closed month does, but is published just after it.
+Until then, all of the calendar period that the credit does not account for is taken as unmeasured.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from msgspec import json
+from sqlalchemy import Connection, select
+
+from services.billing.tables import closed_months
+from shared.calendar import day_start, quarter_name
+from shared.events import Credit, QuarterFigures
+from shared.figures.gaps import read_basis
+from shared.terms.credit_periods import period_dates
+from shared.terms.rules import excluded_is_up, measured_time
+from shared.terms.versions import TermsVersions
+
+
+class _Period(NamedTuple):
+    """The time of a closed month or quarter (ms). `measured_ms` is without `excluded_ms`."""
+
+    measured_ms: int
+    excluded_ms: int
+    unmeasured_ms: int
+    down_ms: int
+
+
+def rest_on_gaps(connection: Connection, credits: Sequence[Credit], versions: TermsVersions) -> list[bool]:
+    """Whether each of the revisions rests on unmeasured time."""
+    of_periods = [one for one in credits if period_dates(one.period)]
+    if not of_periods:
+        return [False] * len(credits)
+    periods = _read_periods(connection, of_periods)
+    return [_rests_on_gaps(one, periods.get((one.subscription, one.period)), versions) for one in credits]
+
+
+def _rests_on_gaps(credit: Credit, period: _Period | None, versions: TermsVersions) -> bool:
+    basis, dates = read_basis(credit), period_dates(credit.period)
+    if basis is None or dates is None:
+        return False
+    if period is not None:
+        measured_ms = period.measured_ms + (period.excluded_ms if _excluded_is_up(credit, versions) else 0)
+        # Figures that do not earn the credit belong to an earlier or a later revision.
+        if basis.is_earned_by(period.down_ms, measured_ms):
+            return not basis.is_earned_by(period.down_ms, measured_ms + period.unmeasured_ms)
+    start, end = (day_start(day, versions.zone) for day in dates)
+    return not basis.is_earned_by(basis.down_ms, end - start)
+
+
+def _excluded_is_up(credit: Credit, versions: TermsVersions) -> bool:
+    named = (one for one in versions.accepted if one.version == credit.terms)
+    return any(excluded_is_up(one.for_plan(credit.calculation.get("plan")).terms.uptime) for one in named)
+
+
+def _read_periods(connection: Connection, credits: Sequence[Credit]) -> dict[tuple[str, str], _Period]:
+    """The missed months and the quarters of the credits' subscriptions, by subscription and period."""
+    c, periods = closed_months.c, {}
+    query = select(closed_months).where(c.subscription.in_({one.subscription for one in credits}))
+    for row in connection.execute(query.where(c.met.is_(False) | c.quarter.is_not(None)).order_by(c.month)):
+        if row.quarter is not None:
+            one = json.decode(row.quarter, type=QuarterFigures)
+            periods[row.subscription, quarter_name(row.month)] = _Period(
+                measured_time(one, with_excluded=False), one.excluded_ms, one.unmeasured_ms, one.down_ms
+            )
+        elif row.unmeasured_ms is not None:
+            periods[row.subscription, f"{row.month:%Y-%m}"] = _Period(
+                row.measured_ms, row.excluded_ms, row.unmeasured_ms, row.down_ms
+            )
+    return periods

@@ -1,0 +1,65 @@
+"""Finds the credits that rest on the built-in terms, where the vendor never promised those."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from datetime import date
+
+from sqlalchemy import Connection, select
+
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import ledger_entries, releases, subscription_events
+from shared.events import Credit, SubscriptionStarted
+from shared.events.codec import decode_credit, decode_event
+from shared.terms.credit_periods import is_credit_promised
+from shared.terms.model import BUILT_IN_VERSION
+from shared.terms.versions import TermsVersions
+
+_entry = ledger_entries.c
+
+
+def rest_on_built_in_terms(
+    connection: Connection, credits: Sequence[Credit], terms: TermsVersions
+) -> list[bool]:
+    """Whether only such terms would pay each of the revisions.
+
+    That includes a credit which they granted, and which backdated terms grant only on a condition, such as a
+    claim: the ledger keeps the better conditions of its first revision.
+    """
+    if terms.is_promised(BUILT_IN_VERSION):
+        return [False] * len(credits)
+    subscriptions = {one.subscription for one in credits}
+    starts = _read_starts(connection, subscriptions)
+    first = select(_entry.record).where(_entry.subscription.in_(subscriptions), _entry.revision == 1)
+    booked = (decode_credit(record.encode()) for record in connection.scalars(first))
+    built_in = {one.credit for one in (*booked, *credits) if not terms.is_promised(one.terms)}
+    return [
+        one.credit in built_in and not one.calculation.keys().isdisjoint(("claim", "at_end"))
+        if terms.is_promised(one.terms)
+        else not is_credit_promised(terms, one.period, starts.get(one.subscription, date.min))
+        for one in credits
+    ]
+
+
+def find_hidden_credits(connection: Connection, account: str) -> set[str]:
+    """The account's credits that the customer is not shown: never promised, released or deducted."""
+    terms = accepted_terms(connection)
+    if terms.is_promised(BUILT_IN_VERSION):
+        return set()
+    columns = _entry["subscription", "credit", "period", "invoice", "document"]
+    entries = connection.execute(select(*columns).where(_entry.account == account)).all()
+    subscriptions = {one.subscription for one in entries}
+    starts = _read_starts(connection, subscriptions)
+    released = connection.scalars(select(releases.c.credit).where(releases.c.subscription.in_(subscriptions)))
+    return {
+        one.credit
+        for one in entries
+        if not is_credit_promised(terms, one.period, starts.get(one.subscription, date.min))
+    } - {*released, *(one.credit for one in entries if one.invoice or one.document)}
+
+
+def _read_starts(connection: Connection, subscriptions: Collection[str]) -> dict[str, date]:
+    c = subscription_events.c
+    texts = connection.scalars(select(c.event).where(c.subscription.in_(subscriptions)))
+    events = (decode_event(text.encode()) for text in texts)
+    return {one.subscription: one.starts_on for one in events if isinstance(one, SubscriptionStarted)}

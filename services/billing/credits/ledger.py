@@ -1,0 +1,421 @@
+"""The credit ledger in the database: books each credit that the SLA service grants once, and reads the
+entries.
+
+Two unique keys rule out a second booking: the credit's position in the SLA service's journal, and its
+subscription, cause, period and revision. Entries are never deleted, so a record that is repeated after years
+is still recognised.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from datetime import date
+from itertools import groupby
+from typing import Any, Literal
+
+from msgspec import Struct, ValidationError
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Engine,
+    Select,
+    and_,
+    bindparam,
+    case,
+    false,
+    func,
+    select,
+    text,
+)
+
+from services.billing.credits.balances import CreditBalance, LedgerEntry, ReviewReason, compute_balances
+from services.billing.credits.claims.coverage import apply_claims
+from services.billing.credits.conditions import read_conditions
+from services.billing.credits.events import publish_all_approved, publish_approved
+from services.billing.credits.holds.reasons import find_review_reasons
+from services.billing.credits.limits import CreditLimits, GrantedToday, LimitCheck, check_limits
+from services.billing.credits.quarantine import quarantine_credit
+from services.billing.credits.write_offs.amounts import plan_reversals
+from services.billing.credits.write_offs.entries import book_write_offs, find_written_off
+from services.billing.restore.events import book_restored_events
+from services.billing.restore.tables import unbooked_events
+from services.billing.tables import (
+    claims,
+    credit_conditions,
+    credit_reviews,
+    ledger_entries,
+    limit_checks,
+    positions,
+    releases,
+    write_offs,
+)
+from shared.calendar import local_date
+from shared.database import Clock, insert_all, lock_name, lock_names, write_transaction
+from shared.database.consumer_offsets import advance_offsets
+from shared.events import Credit
+from shared.money import Amount
+from shared.runtime.failpoints import failpoint
+from shared.time import Instant
+
+BookingResult = Literal["booked", "held", "repeat", "quarantined"]
+"""What became of a credit:
+
+- booked: the ledger has a new entry, also where nobody knows the subscription.
+- held: the same, but it exceeds a daily limit or needs a review, so no invoice deducts the credit yet.
+- repeat: it was booked before, and nothing changes.
+- quarantined: it contradicts the ledger or itself, so it is not booked, and somebody must decide.
+"""
+
+MAX_IN_QUERY = 500
+"""How many subscriptions one query may name."""
+_LOCK_IDLE_MS = 30_000
+"""How long a transaction that blocks all other bookings may do nothing."""
+_OTHER_CONTENT = "the same record or revision is booked with other content"
+
+_Key = tuple[int | str, ...]
+_POSITION = ("journal_partition", "journal_offset", "journal_index")
+_OF_CREDIT = (
+    "account",
+    "subscription",
+    "credit",
+    "amount",
+    "currency",
+    "cause",
+    "period",
+    "revision",
+    "total",
+)
+"""The fields of a credit that its ledger entry has, too."""
+
+_released_through = (
+    select(func.coalesce(func.max(releases.c.through_entry), 0))
+    .where(
+        releases.c.subscription == ledger_entries.c.subscription,
+        releases.c.credit == ledger_entries.c.credit,
+    )
+    .correlate(ledger_entries)
+    .scalar_subquery()
+)
+IS_HELD = and_(limit_checks.c.hold_reason.is_not(None), ledger_entries.c.sequence > _released_through)
+"""The condition for ledger entries that are held, where they are joined with their limit checks."""
+NEEDS_REVIEW = and_(credit_reviews.c.reason.is_not(None), ledger_entries.c.sequence > _released_through)
+"""The condition for ledger entries that wait for a review, where they are joined with `credit_reviews`."""
+CHECK_OF_ENTRY = limit_checks.c.entry == ledger_entries.c.sequence
+
+IS_CLAIMED = (
+    select(claims.c.sequence)
+    .where(claims.c.subscription == ledger_entries.c.subscription, claims.c.credit == ledger_entries.c.credit)
+    .where(claims.c.accepted)
+    .correlate(ledger_entries)
+    .exists()
+)
+"""The condition for the ledger entries of credits that were claimed."""
+
+_derived: dict[str, ColumnElement[Any]] = {
+    "kind": case((write_offs.c.entry.is_not(None), "write-off"), else_=ledger_entries.c.kind),
+    "held": IS_HELD,
+    "review": case((NEEDS_REVIEW, credit_reviews.c.reason)),
+    "needs_claim": func.coalesce(credit_conditions.c.needs_claim, false()),
+    "claim_until": credit_conditions.c.claim_until,
+    "forfeits": func.coalesce(credit_conditions.c.forfeits, false()),
+    "claimed": case((credit_conditions.c.needs_claim, IS_CLAIMED), else_=false()),
+}
+_entry_columns: list[ColumnElement[Any]] = [
+    _derived[name].label(name) if name in _derived else ledger_entries.c[name]
+    for name in LedgerEntry.__struct_fields__
+]
+# Every draft runs this, and building a statement takes longer than running it.
+_ENTRIES = (
+    select(*_entry_columns)
+    .outerjoin_from(ledger_entries, limit_checks, CHECK_OF_ENTRY)
+    .outerjoin(credit_conditions, credit_conditions.c.entry == ledger_entries.c.sequence)
+    .outerjoin(credit_reviews, credit_reviews.c.entry == ledger_entries.c.sequence)
+    .outerjoin(write_offs, write_offs.c.entry == ledger_entries.c.sequence)
+    .where(ledger_entries.c.subscription.in_(bindparam("ids", expanding=True)))
+    .order_by(ledger_entries.c.sequence)
+)
+# With the plain column, SQLite may look every pair of a subscription and a credit up in an index.
+_ENTRIES_OF_CREDITS = _ENTRIES.where(
+    ledger_entries.c.credit.concat("").in_(bindparam("credits", expanding=True))
+)
+_RESTORED = select(unbooked_events.c.credit).where(
+    unbooked_events.c.credit.in_(bindparam("credits", expanding=True))
+)
+
+_check = limit_checks.c
+_of_day = _check.day == bindparam("day"), _check.currency == bindparam("currency")
+_GRANTED_TO_ALL = select(_check.granted_to_all).where(*_of_day).order_by(_check.entry.desc()).limit(1)
+_GRANTED_TO_ACCOUNTS = select(_check.account, _check.granted_to_account).where(
+    _check.entry.in_(
+        select(func.max(_check.entry))
+        .where(*_of_day, _check.account.in_(bindparam("accounts", expanding=True)))
+        .group_by(_check.account)
+    )
+)
+
+
+def _select_by_key(value: str, key: Sequence[str]) -> Select[Any]:
+    """The query for `_read_by_key`. Each column of the key is compared by itself, because SQLite uses no
+    index for a list of whole keys."""
+    c = ledger_entries.c
+    conditions = [c[name].in_(bindparam(f"key_{n}", expanding=True)) for n, name in enumerate(key)]
+    return select(*(c[name] for name in (value, *key))).where(*conditions)
+
+
+_RECORDS_BY_POSITION = _select_by_key("record", _POSITION)
+_RECORDS_BY_REVISION = _select_by_key("record", ("subscription", "cause", "period", "revision"))
+_SEQUENCES_BY_POSITION = _select_by_key("sequence", _POSITION)
+
+
+def read_entries(connection: Connection, *subscriptions: str) -> list[LedgerEntry]:
+    """The ledger entries of `subscriptions`, in the order in which they were booked."""
+    entries: list[LedgerEntry] = []
+    for start in range(0, len(subscriptions), MAX_IN_QUERY):
+        rows = connection.execute(_ENTRIES, {"ids": subscriptions[start : start + MAX_IN_QUERY]})
+        entries += [LedgerEntry(**row._mapping) for row in rows]
+    return entries
+
+
+class ReceivedCredit(Struct, frozen=True):
+    """A credit to book. `record` are the bytes that it was decoded from, and `origin` is where they are on
+    Kafka."""
+
+    credit: Credit
+    record: bytes
+    origin: str
+
+    @property
+    def content(self) -> str:
+        return self.record.decode("utf-8", "replace")  # a field that we do not know may hold any bytes
+
+
+_Checked = tuple[ReceivedCredit, LimitCheck, ReviewReason | None]
+
+
+def book_credit(
+    engine: Engine,
+    credit: Credit,
+    record: bytes,
+    origin: str,
+    clock: Clock,
+    limits: CreditLimits,
+    offsets: Mapping[str, int] | None = None,
+) -> BookingResult:
+    """Books one credit, see `book_credits` and `ReceivedCredit`."""
+    return book_credits(engine, [ReceivedCredit(credit, record, origin)], clock, limits, offsets)[0]
+
+
+def book_credits(
+    engine: Engine,
+    received: Sequence[ReceivedCredit],
+    clock: Clock,
+    limits: CreditLimits,
+    offsets: Mapping[str, int] | None = None,
+) -> list[BookingResult]:
+    """Books up to MAX_IN_QUERY credits in one transaction, and returns what became of each: the same as if
+    they were booked one after another. The number of statements does not grow with theirs, except for those
+    that are quarantined, have restored events or reverse a write-off.
+
+    A consumer's `offsets` are stored with the entries: by them a restore knows that a database has credits
+    which Kafka lacks.
+    """
+    results: list[BookingResult] = []
+    with write_transaction(engine) as connection:
+        lock_bookings(connection, [one.credit.subscription for one in received])
+        now = clock()
+        restored = set(connection.scalars(_RESTORED, {"credits": [one.credit.credit for one in received]}))
+        for is_restored, group in groupby(received, lambda one: one.credit.credit in restored):
+            if is_restored:
+                results += [_book_restored(connection, one, now, limits) for one in group]
+            else:
+                outcomes, balances = _book(connection, list(group), now, limits)
+                publish_all_approved(connection, balances, lambda: now)
+                publish_all_approved(connection, apply_claims(connection, balances, now), lambda: now)
+                results += outcomes
+        if revised := {one.credit.subscription for one in received if one.credit.revision > 1}:
+            for subscription in find_written_off(connection, revised):
+                reverse_write_offs(connection, subscription, now)
+        advance_offsets(connection, positions, offsets or {})
+        failpoint("billing.credit.booking")
+    return results
+
+
+def _book_restored(
+    connection: Connection, received: ReceivedCredit, now: Instant, limits: CreditLimits
+) -> BookingResult:
+    """Books a credit with the restored events that wait for it, which may release or settle it."""
+    (result,), balances = _book(connection, [received], now, limits)
+    if not balances:
+        return result
+    apply_claims(connection, balances, now)
+    is_approved = book_restored_events(connection, received.credit.subscription, received.credit.credit)
+    publish_credit(connection, received.credit.subscription, received.credit.credit, lambda: now)
+    return "booked" if is_approved else result
+
+
+def _book(
+    connection: Connection, received: Sequence[ReceivedCredit], now: Instant, limits: CreditLimits
+) -> tuple[list[BookingResult], list[CreditBalance]]:
+    """Reads what bears on the credits, decides on each in turn, and stores the new entries. Returns what
+    became of each credit, and the balance after each new entry."""
+    credits, day = [one.credit for one in received], local_date(now, limits.zone)
+    records, entries = _read_records(connection, credits), _read_entries_by_credit(connection, credits)
+    to_accounts, to_all = _read_granted(connection, credits, day)
+    results: list[BookingResult] = []
+    balances: list[CreditBalance] = []
+    new: list[_Checked] = []
+    for one, review in zip(received, find_review_reasons(connection, credits), strict=True):
+        credit, content, keys = one.credit, one.content, _unique_keys(one.credit)
+        earlier = [records[key] for key in keys if key in records]
+        of_credit = entries[credit.subscription, credit.credit]
+        if content in earlier:
+            results.append("repeat")
+        elif reason := _OTHER_CONTENT if earlier else _find_contradiction(credit, of_credit):
+            quarantine_credit(connection, credit, content, reason, one.origin, now)
+            results.append("quarantined")
+        else:
+            currency, account = credit.currency, (credit.currency, credit.account)
+            granted = GrantedToday(to_accounts.get(account, Amount(0)), to_all[currency])
+            held_amount = Amount(sum(entry.amount for entry in of_credit if entry.held))
+            check = check_limits(credit.amount, held_amount, granted, limits.for_currency(currency))
+            is_held = check.hold_reason is not None
+            to_accounts[account], to_all[currency] = check.granted.account, check.granted.all_accounts
+            records.update(dict.fromkeys(keys, content))
+            values = _entry_values(credit, now) | read_conditions(credit)
+            of_credit.append(LedgerEntry(sequence=0, held=is_held, review=review, **values))
+            balances += compute_balances(of_credit)
+            new.append((one, check, review))
+            waits_for_release = (is_held or review) and credit.amount > 0 and not balances[-1].is_unclaimed
+            results.append("held" if waits_for_release else "booked")
+    _store_credits(connection, new, now, day)
+    return results, balances
+
+
+def publish_credit(connection: Connection, subscription: str, credit: str, clock: Clock) -> None:
+    """Tells other billing systems what may be deducted of a credit now, see `publish_approved`."""
+    entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
+    (balance,) = compute_balances(entries)
+    publish_approved(connection, balance, clock)
+
+
+def reverse_write_offs(connection: Connection, subscription: str, now: Instant) -> None:
+    """Reverses write-offs as far as their credits were lowered or used since. It belongs in the transaction
+    that does this, or the customer would seem to owe the difference."""
+    balances = compute_balances(read_entries(connection, subscription))
+    book_write_offs(connection, plan_reversals(balances), now)
+
+
+def _position(credit: Credit) -> _Key:
+    return credit.journal.partition, credit.journal.offset, credit.journal.index
+
+
+def _unique_keys(credit: Credit) -> tuple[_Key, _Key]:
+    return _position(credit), (credit.subscription, credit.cause, credit.period, credit.revision)
+
+
+def _read_by_key(connection: Connection, query: Select[Any], wanted: Sequence[_Key]) -> dict[_Key, Any]:
+    """A value of the ledger entries with the `wanted` keys, and perhaps of others."""
+    columns = {f"key_{n}": list(set(values)) for n, values in enumerate(zip(*wanted, strict=True))}
+    return {tuple(row[1:]): row[0] for row in connection.execute(query, columns).all()}
+
+
+def _read_records(connection: Connection, credits: Sequence[Credit]) -> dict[_Key, str]:
+    """The records that were booked under the `_unique_keys` of the credits, by those keys."""
+    at, revisions = zip(*map(_unique_keys, credits), strict=True)
+    by_position = _read_by_key(connection, _RECORDS_BY_POSITION, at)
+    return by_position | _read_by_key(connection, _RECORDS_BY_REVISION, revisions)
+
+
+def _read_entries_by_credit(
+    connection: Connection, credits: Sequence[Credit]
+) -> defaultdict[tuple[str, str], list[LedgerEntry]]:
+    """The ledger entries of the credits, by subscription and credit."""
+    wanted = {"ids": [one.subscription for one in credits], "credits": [one.credit for one in credits]}
+    entries = defaultdict[tuple[str, str], list[LedgerEntry]](list)
+    for row in connection.execute(_ENTRIES_OF_CREDITS, wanted).all():
+        entries[row.subscription, row.credit].append(LedgerEntry(**row._mapping))
+    return entries
+
+
+def _read_granted(
+    connection: Connection, credits: Sequence[Credit], day: date
+) -> tuple[dict[tuple[str, str], Amount], dict[str, Amount]]:
+    """What was granted on `day` (see `GrantedToday`): by currency and account, and by currency to all."""
+    to_accounts: dict[tuple[str, str], Amount] = {}
+    to_all: dict[str, Amount] = {}
+    for currency in {one.currency for one in credits}:
+        today = {"day": day, "currency": currency}
+        accounts = [one.account for one in credits if one.currency == currency]
+        for account, amount in connection.execute(_GRANTED_TO_ACCOUNTS, today | {"accounts": accounts}):
+            to_accounts[currency, account] = amount
+        to_all[currency] = connection.execute(_GRANTED_TO_ALL, today).scalar() or Amount(0)
+    return to_accounts, to_all
+
+
+def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str | None:
+    """Why a new revision cannot be booked after these `entries` of its credit; None where it can."""
+    if credit.credit != f"{credit.subscription}/{credit.cause}/{credit.period}":
+        return "its id does not name its subscription, cause and period"
+    if credit.revision < 1 or (credit.revision == 1 and credit.amount != credit.total):
+        return "its revision, amount and total contradict each other"
+    try:
+        read_conditions(credit)
+    except ValidationError as error:
+        return f"its calculation has conditions that billing cannot read: {error}"
+    booked = next((one for one in entries if one.kind == "credit"), None)
+    if booked is not None and (booked.account, booked.currency) != (credit.account, credit.currency):
+        return "an earlier revision names another account or currency"
+    return None
+
+
+def lock_bookings(connection: Connection, subscriptions: Sequence[str] = ()) -> None:
+    """Makes all other bookings wait until this transaction ends, so that what is granted in a day is counted
+    correctly. Locks the `subscriptions` first.
+
+    To rule out deadlocks, a transaction takes this lock after those of subscriptions, never before. A process
+    that stops in the middle of a booking loses its connection, and so all these locks.
+    """
+    if connection.dialect.name == "postgresql":
+        connection.execute(text(f"SET LOCAL idle_in_transaction_session_timeout = {_LOCK_IDLE_MS}"))
+    lock_names(connection, subscriptions)
+    lock_name(connection, "\0credits of the day")  # no subscription's id holds this character
+
+
+def _entry_values(credit: Credit, now: Instant) -> dict[str, Any]:
+    return {name: getattr(credit, name) for name in _OF_CREDIT} | {"kind": "credit", "booked_at": now}
+
+
+def _store_credits(connection: Connection, new: Sequence[_Checked], now: Instant, day: date) -> None:
+    """Stores entries in their order, on which the running totals in their limit checks depend."""
+    if not new:
+        return
+    at = [_position(one.credit) for one, *_ in new]
+    entries = [
+        _entry_values(one.credit, now) | dict(zip(_POSITION, position, strict=True), record=one.content)
+        for (one, *_), position in zip(new, at, strict=True)
+    ]
+    insert_all(connection, ledger_entries, entries)
+    sequences = _read_by_key(connection, _SEQUENCES_BY_POSITION, at)
+    checks = [
+        {
+            "entry": sequences[position],
+            "day": day,
+            "currency": one.credit.currency,
+            "account": one.credit.account,
+            "hold_reason": check.hold_reason,
+            "credit_limit": check.limit,
+            "granted_to_account": check.granted.account,
+            "granted_to_all": check.granted.all_accounts,
+        }
+        for (one, check, _), position in zip(new, at, strict=True)
+    ]
+    insert_all(connection, limit_checks, checks)
+    conditions = [
+        {"entry": sequences[position], **values}
+        for (one, *_), position in zip(new, at, strict=True)
+        if (values := read_conditions(one.credit))
+    ]
+    insert_all(connection, credit_conditions, conditions)
+    reviews = [{"entry": sequences[_position(one.credit)], "reason": why} for one, _, why in new if why]
+    insert_all(connection, credit_reviews, reviews)

@@ -1,0 +1,140 @@
+"""Says which credits the daily limits would hold if they were granted now, and what other conditions would
+make payable. Nothing is booked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import date
+
+from fastapi import APIRouter
+from msgspec.structs import replace
+from pydantic import BaseModel, ConfigDict, Field
+from sqlalchemy import Connection, Engine, func, select
+
+from services.billing.api_requests import SignedMoney
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
+from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
+from services.billing.credits.limits import CreditLimits, GrantedToday, check_limits
+from services.billing.credits.search import credit_subscription
+from services.billing.tables import EVENT_OUTBOX, ledger_entries, limit_checks
+from shared.calendar import local_date
+from shared.database import Clock, read_transaction
+from shared.money import Amount, format_amount, parse_amount
+from shared.web.api import AnyId
+
+Revision = tuple[AnyId, AnyId, AnyId, SignedMoney]
+NewConditions = tuple[SignedMoney, bool, date | None, bool]
+
+
+class ProposedRevisions(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    revisions: list[Revision] = Field(description="Each with account, credit, currency and amount, in order")
+    conditions: dict[AnyId, NewConditions] = Field(
+        default={},
+        description="By the id of a booked credit: its new total, whether that needs a claim, by which day, "
+        "and whether it is forfeited at the end",
+    )
+
+
+class LimitPreviewResponse(BaseModel):
+    held: list[str] = Field(description="The credits that would be held")
+    unpublished_events: int = Field(description="Changes of subscriptions that are not on Kafka yet")
+    payable: dict[str, str] = Field(
+        default={},
+        description="By credit, how much the `conditions` would make payable; below zero, no longer",
+    )
+    unclaimed: dict[str, str | None] = Field(
+        default={}, description="For each of them: claimable, expired, or null if it waits for no claim"
+    )
+
+
+def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRouter:
+    """The route."""
+    routes = APIRouter(tags=["credits"])
+
+    @routes.post("/credit-limits/preview")
+    def preview(body: ProposedRevisions) -> LimitPreviewResponse:
+        """Says which of these credits would be held if they were granted now. Nothing is booked."""
+        with read_transaction(engine) as connection:
+            today = local_date(clock(), limits.zone)
+            held = _find_held(connection, body.revisions, today, limits) if body.revisions else []
+            revised = list(_apply_conditions(connection, body.conditions))
+            return LimitPreviewResponse(
+                held=held,
+                unpublished_events=EVENT_OUTBOX.count_unsent(connection)[0],
+                payable={
+                    after.credit: format_amount(_made_payable(before, after)) for before, after in revised
+                },
+                unclaimed={
+                    after.credit: after.status_on(today) if after.claimable else None for _, after in revised
+                },
+            )
+
+    return routes
+
+
+def _apply_conditions(
+    connection: Connection, conditions: Mapping[str, NewConditions]
+) -> Iterator[tuple[CreditBalance, CreditBalance]]:
+    """The balance of each booked credit now, and after one more revision with its new conditions."""
+    entries = read_entries(connection, *{credit_subscription(one) for one in conditions})
+    entries = [one for one in entries if one.credit in conditions]
+    balances, added = compute_balances(entries), []
+    for one in balances:
+        text, needs_claim, until, forfeits = conditions[one.credit]
+        total, ids = parse_amount(text), (one.account, one.subscription, one.credit)
+        entry = LedgerEntry(
+            0, "credit", *ids, Amount(total - one.granted), one.currency, one.booked_at, one.cause, one.period
+        )
+        revision = max(one.revisions) + 1
+        added.append(
+            replace(
+                entry,
+                revision=revision,
+                total=total,
+                needs_claim=needs_claim,
+                claim_until=until,
+                forfeits=forfeits,
+            )
+        )
+    return zip(balances, compute_balances([*entries, *added]), strict=True)
+
+
+def _made_payable(before: CreditBalance, after: CreditBalance) -> int:
+    """By how much the payable amount rises where a claim is dropped or required, or a write-off reversed."""
+    reversed_write_off = (
+        0 if after.forfeits or before.is_declined or after.is_unclaimed else after.written_off
+    )
+    if before.is_unclaimed == after.is_unclaimed and not reversed_write_off:
+        return 0
+    return max(after.open + reversed_write_off, 0) - max(before.open, 0)
+
+
+def _find_held(
+    connection: Connection, revisions: Iterable[Revision], day: date, limits: CreditLimits
+) -> list[str]:
+    """Checks the revisions one after the other as the ledger does, from what it has booked on `day`."""
+    entry, check = ledger_entries.c, limit_checks.c
+    sums = select(entry.credit, func.sum(entry.amount)).join_from(
+        ledger_entries, limit_checks, CHECK_OF_ENTRY
+    )
+    on_hold = {row[0]: int(row[1]) for row in connection.execute(sums.where(IS_HELD).group_by(entry.credit))}
+    to_account: dict[tuple[str, str], Amount] = {}
+    to_all: dict[str, Amount] = {}
+    for row in connection.execute(select(limit_checks).where(check.day == day).order_by(check.entry)):
+        to_account[row.account, row.currency], to_all[row.currency] = (
+            row.granted_to_account,
+            row.granted_to_all,
+        )
+    held = set()
+    for account, credit, currency, text in revisions:
+        amount = parse_amount(text)
+        granted = GrantedToday(
+            to_account.get((account, currency), Amount(0)), to_all.get(currency, Amount(0))
+        )
+        result = check_limits(amount, Amount(on_hold.get(credit, 0)), granted, limits.for_currency(currency))
+        to_account[account, currency], to_all[currency] = result.granted.account, result.granted.all_accounts
+        if result.hold_reason is not None:
+            on_hold[credit] = on_hold.get(credit, 0) + amount
+            held.add(credit)
+    return sorted(credit for credit in held if on_hold[credit] > 0)

@@ -1,0 +1,129 @@
+"""Finds credits of all subscriptions by what became of them, and everything about one credit."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from datetime import date
+from typing import Any
+
+from msgspec import json
+from sqlalchemy import ColumnElement, Connection, Row, Select, Subquery, and_, func, or_, select
+
+from services.billing.credits.balances import (
+    CreditBalance,
+    CreditStatus,
+    LedgerEntry,
+    compute_balances,
+)
+from services.billing.credits.ledger import read_entries
+from services.billing.credits.sums import (
+    HELD_CREDITS,
+    UNCLAIMED_CREDITS,
+    WRITTEN_OFF_CREDITS,
+    is_expired,
+    sum_open,
+)
+from services.billing.customers.store import has_name
+from services.billing.tables import credit_conditions, ledger_entries, releases, write_offs
+from shared.errors import NotFound
+
+
+def find_credits(
+    connection: Connection,
+    status: CreditStatus | None = None,
+    account: str | None = None,
+    search: str | None = None,
+    before: int = 0,
+    limit: int = 100,
+    today: date = date.min,
+) -> list[CreditBalance]:
+    """The credits that meet all conditions, the newest first. `search` is a part of an account, of its
+    customer's name or of a credit's id; with `before` only those with lower numbers are found. What has
+    expired depends on the local date `today`."""
+    c, earlier = ledger_entries.c, ledger_entries.alias().c
+    has_earlier = select(earlier.sequence).where(
+        earlier.subscription == c.subscription, earlier.credit == c.credit, earlier.sequence < c.sequence
+    )
+    # A credit's first entry has its number, so the search ends as soon as the page is full.
+    query = select(c.sequence, c.subscription).where(c.revision.is_not(None), ~has_earlier.exists())
+    if account is not None:
+        query = query.where(c.account == account)
+    if search:
+        ids = (one.icontains(search, autoescape=True) for one in (c.credit, c.account))
+        query = query.where(or_(has_name(c.account, search), *ids))
+    if status is not None:
+        query = query.where(_has_status(status, today))
+    if before:
+        query = query.where(c.sequence < before)
+    found = dict(connection.execute(query.order_by(c.sequence.desc()).limit(limit)).all())
+    balances = compute_balances(read_entries(connection, *set(found.values())))
+    return sorted((one for one in balances if one.number in found), key=lambda one: -one.number)
+
+
+def _has_status(status: CreditStatus, today: date) -> ColumnElement[bool]:
+    """The condition that is `CreditBalance.status_on` in SQL, for the first ledger entry of a credit."""
+    c = ledger_entries.c
+    is_held, is_unclaimed, is_written_off = (
+        c.credit.in_(select(one.c.credit)) for one in (HELD_CREDITS, UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS)
+    )
+    open_amount = sum_open(c.subscription, c.credit)
+    conditions: dict[CreditStatus, ColumnElement[bool]] = {
+        # With a list of subscriptions and one of credits, the database would try every pair.
+        "claimable": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(~is_expired(today))),
+        "expired": c.sequence.in_(_first_entries(UNCLAIMED_CREDITS).where(is_expired(today))),
+        "held": c.sequence.in_(_first_entries(HELD_CREDITS)),
+        "open": and_(open_amount != 0, ~is_held, ~is_unclaimed),
+        "deducted": and_(open_amount == 0, ~is_written_off),
+        "written-off": and_(c.sequence.in_(_first_entries(WRITTEN_OFF_CREDITS)), open_amount == 0),
+    }
+    return conditions[status]
+
+
+def _first_entries(credits: Subquery) -> Select[Any]:
+    entry = ledger_entries.alias().c
+    same = entry.subscription == credits.c.subscription, entry.credit == credits.c.credit
+    first = select(func.min(entry.sequence)).where(*same).correlate(credits).scalar_subquery()
+    return select(first).select_from(credits)
+
+
+def list_statuses(connection: Connection) -> list[CreditStatus]:
+    """The statuses that credits can have here: without those of conditions that no credit ever had."""
+    needs_claim = select(credit_conditions).where(credit_conditions.c.needs_claim)
+    has_claims, has_write_offs = connection.execute(
+        select(needs_claim.exists(), select(write_offs).exists())
+    ).one()
+    of_claims: list[CreditStatus] = ["claimable", "expired"] if has_claims else []
+    of_write_offs: list[CreditStatus] = ["written-off"] if has_write_offs else []
+    return ["held", "open", "deducted", *of_claims, *of_write_offs]
+
+
+def read_credit(connection: Connection, credit: str) -> tuple[CreditBalance, list[LedgerEntry]]:
+    """The credit with this id, and its ledger entries. Raises NotFound."""
+    subscription = credit_subscription(credit)
+    entries = [one for one in read_entries(connection, subscription) if one.credit == credit]
+    balance = next(iter(compute_balances(entries)), None)
+    if balance is None:
+        raise NotFound(f"no credit {credit}; see `garant credit list {subscription or 'SUBSCRIPTION'}`")
+    return balance, entries
+
+
+def credit_subscription(credit: str) -> str:
+    """The subscription in a credit's id, which is `SUBSCRIPTION/CAUSE/PERIOD`."""
+    return credit.rsplit("/", 2)[0]
+
+
+def list_releases(connection: Connection, subscription: str, credit: str) -> Sequence[Row[Any]]:
+    """Who released how much of a credit, and why."""
+    c = releases.c
+    query = select(releases).where(c.subscription == subscription, c.credit == credit)
+    return connection.execute(query.order_by(c.sequence)).all()
+
+
+def read_last_revisions(connection: Connection, credits: Collection[str]) -> dict[str, dict[str, Any]]:
+    """The last revision of each of these credits in the ledger, by id, as it is on the topic sla.credits."""
+    if not credits:
+        return {}
+    c = ledger_entries.c
+    of_credits = c.subscription.in_({credit_subscription(one) for one in credits}), c.credit.in_(credits)
+    records = select(c.credit, c.record).where(*of_credits, c.kind == "credit").order_by(c.revision)
+    return {row.credit: json.decode(row.record) for row in connection.execute(records)}

@@ -1,0 +1,43 @@
+"""Write-offs in the ledger.
+
+Each is a settlement that `write_offs` marks, so that every sum over the ledger counts it. None is published:
+`CreditSettled` says that the customer got the money.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from uuid import uuid4
+
+from sqlalchemy import Connection, insert, select
+
+from services.billing.credits.write_offs.amounts import WriteOff
+from services.billing.tables import ledger_entries, write_offs
+from shared.time import Instant
+
+
+def book_write_offs(
+    connection: Connection, changes: Iterable[WriteOff], now: Instant, declined_by: str | None = None
+) -> None:
+    """Adds a ledger entry for each change. The caller holds the lock of the subscription."""
+    note = "declined: never promised" if declined_by else "forfeited at the end of the subscription"
+    for balance, amount in changes:
+        names = ("account", "subscription", "credit", "cause", "period", "currency")
+        entry = insert(ledger_entries).values(
+            kind="settlement",
+            amount=-amount,
+            booked_at=now,
+            settlement_key=f"write-off/{uuid4()}",
+            author=declined_by,
+            note=note if amount > 0 else "write-off reversed",
+            **{name: getattr(balance, name) for name in names},
+        )
+        sequence = connection.execute(entry.returning(ledger_entries.c.sequence)).scalar_one()
+        connection.execute(insert(write_offs).values(entry=sequence))
+
+
+def find_written_off(connection: Connection, subscriptions: Collection[str]) -> list[str]:
+    """Those of the subscriptions that ever had a write-off."""
+    c = ledger_entries.c
+    query = select(c.subscription).join_from(ledger_entries, write_offs)
+    return list(connection.scalars(query.where(c.subscription.in_(subscriptions)).distinct()))

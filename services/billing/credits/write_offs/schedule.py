@@ -1,0 +1,68 @@
+"""Writes off what is left of forfeited credits once no invoice can deduct it, and reverses that where one can
+after all."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from datetime import date, timedelta
+
+import structlog
+from sqlalchemy import Connection, Engine, select
+
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.settlements import find_fully_invoiced
+from services.billing.credits.sums import read_ledgers
+from services.billing.credits.write_offs.amounts import WriteOff, plan_write_offs
+from services.billing.credits.write_offs.entries import book_write_offs
+from services.billing.customers.parties import InvoicingRules
+from services.billing.subscriptions.store import read_subscription_pages, select_with_event
+from services.billing.tables import credit_conditions, ledger_entries
+from shared.calendar import local_date
+from shared.database import Clock, lock_name, write_transaction
+from shared.events import SubscriptionCancelled
+from shared.money import format_amount
+
+log = structlog.get_logger()
+
+
+def list_to_write_off(connection: Connection, rules: InvoicingRules, today: date) -> list[str]:
+    """The subscriptions of which too little or too much is written off."""
+    c = ledger_entries.c
+    forfeiting = select(credit_conditions.c.entry).where(credit_conditions.c.forfeits)
+    ids = set(connection.scalars(select(c.subscription).where(c.sequence.in_(forfeiting)).distinct()))
+    if ids:
+        ids.intersection_update(connection.scalars(select_with_event(SubscriptionCancelled)))
+    return sorted({balance.subscription for balance, _ in _plan(connection, sorted(ids), rules, today)})
+
+
+def write_off_credits(
+    engine: Engine,
+    subscriptions: Sequence[str],
+    rules: InvoicingRules,
+    clock: Clock,
+    beat: Callable[[], None] = lambda: None,
+) -> None:
+    """Brings the write-offs of the subscriptions up to date. Calls `beat` before each, for the liveness
+    check."""
+    for subscription in subscriptions:
+        beat()
+        with write_transaction(engine) as connection:
+            lock_name(connection, subscription)
+            now = clock()
+            changes = list(_plan(connection, [subscription], rules, local_date(now, rules.zone)))
+            book_write_offs(connection, changes, now)
+        for balance, amount in changes:
+            log.info("billing.credit.written-off", credit=balance.credit, amount=format_amount(amount))
+
+
+def _plan(
+    connection: Connection, ids: Sequence[str], rules: InvoicingRules, today: date
+) -> Iterator[WriteOff]:
+    # Nobody tells us when another system has issued its last invoice, so that gets as long as ours does.
+    ended_by = today - timedelta(days=rules.final_invoice_after_days) if rules.credits_only else today
+    for page in read_subscription_pages(connection, ids):
+        ended = {id: one for id, one in page.items() if one.ends_on is not None and one.ends_on <= ended_by}
+        over = set(ended) if rules.credits_only else find_fully_invoiced(connection, ended)
+        for id, entries in read_ledgers(connection, list(page)).items():
+            own = [one for one in compute_balances(entries) if (one.account, one.currency) == page[id].payer]
+            yield from plan_write_offs(own, is_over=id in over)

@@ -1,0 +1,1 @@
+"""Who is invoiced and who invoices: customers, the seller, and VAT."""

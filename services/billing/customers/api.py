@@ -1,0 +1,143 @@
+"""The part of billing's HTTP API that is about customers: their billing details, the PDFs that they get, and
+credit notes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import date
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Path, Query, Response
+from pydantic import BaseModel, Field, ValidationError, field_validator
+from sqlalchemy import Connection, Engine, Row
+
+from services.billing.api_requests import Id
+from services.billing.api_responses import Money
+from services.billing.customers.parties import Customer, check_real_country
+from services.billing.customers.store import delete_customer, list_names, put_customer, read_customer
+from services.billing.invoices.credit_notes import list_credit_notes
+from services.billing.invoices.documents.pdf import render_pdf
+from services.billing.invoices.documents.printable import find_transliterated
+from services.billing.invoices.emails import cancel_emails
+from services.billing.invoices.store import read_document
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import InvalidRequest, NotFound
+from shared.web.api import AnyId, Text
+from shared.web.paging import PAGED, CutPage, PageById
+
+
+class StoredCustomer(Customer):
+    """Billing details as they were stored."""
+
+    printed_as: dict[str, str] = Field(
+        default={},
+        exclude_if=lambda fields: not fields,
+        description="How PDFs print the fields whose script their font lacks; absent if there are none",
+    )
+
+
+class CustomerQuery(PageById):
+    """The customers to list."""
+
+    account: list[AnyId] = Field(default=[], max_length=1_000, description="May be repeated; all if left out")
+    search: Text = Field(default="", description="A part of the name")
+
+
+class PutCustomer(Customer):
+    """Billing details to store. Those that were stored earlier may have any two letters as their country."""
+
+    @field_validator("country")
+    @classmethod
+    def _check_is_country(cls, code: str) -> str:
+        return check_real_country(code)
+
+
+class CustomerNameResponse(BaseModel):
+    account: str
+    name: str = Field(description="The company or person who is invoiced")
+
+
+class CreditNoteQuery(PageById):
+    """The credit notes to list."""
+
+    account: AnyId | None = None
+    newest_first: bool = Field(default=False, description="Then `after` is the number before which to go on")
+
+
+class CreditNoteResponse(BaseModel):
+    number: str
+    subscription: str
+    account: str
+    invoice: str | None = Field(description="The voided invoice; null: for what was left at the end")
+    issued_on: date
+    currency: str
+    total: Money = Field(description="What the customer gets, with VAT")
+
+
+def _check_address_is_kept(connection: Connection, account: str, body: Customer) -> None:
+    """Raises InvalidRequest where somebody who only means to rename a customer would erase its address."""
+    with suppress(NotFound, ValidationError):
+        stored = read_customer(connection, account)
+        for name in ("town", "postal_code"):
+            if getattr(stored, name) and name not in body.model_fields_set:
+                raise InvalidRequest(
+                    f"this replaces all billing details of {account}; give its {name} too, or an empty one "
+                    "to remove it"
+                )
+
+
+def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(tags=["customers"])
+
+    @routes.get("/customers", responses=PAGED, response_model=list[CustomerNameResponse])
+    def names(page: Annotated[CustomerQuery, Query()], cut: CutPage) -> Sequence[Row[str, str]]:
+        """Lists the names of accounts that have billing details."""
+        with read_transaction(engine) as connection:
+            found = list_names(connection, page.account, page.search, page.after, page.limit + 1)
+        return cut(found, page, lambda one: one.account)
+
+    @routes.put("/customers/{account}")
+    def put(account: Annotated[Id, Path()], body: PutCustomer) -> StoredCustomer:
+        """Stores the billing details of an account: name, address and what else its invoices need."""
+        with write_transaction(engine) as connection:
+            _check_address_is_kept(connection, account, body)
+            put_customer(connection, account, body, clock)
+        details = body.model_dump()
+        return StoredCustomer.model_construct(**details, printed_as=find_transliterated(details))
+
+    @routes.get("/customers/{account}")
+    def show(account: AnyId) -> Customer:
+        """Shows the billing details of an account."""
+        with read_transaction(engine) as connection:
+            return read_customer(connection, account)
+
+    @routes.delete("/customers/{account}", status_code=204)
+    def forget(account: AnyId) -> Response:
+        """Forgets the billing details of an account. Invoices keep the address that is on them. Support has
+        the emails with the invoices: erase them there, too."""
+        with write_transaction(engine) as connection:
+            delete_customer(connection, account)
+            cancel_emails(connection, account)
+        return Response(status_code=204)
+
+    @routes.get("/credit-notes", responses=PAGED, response_model=list[CreditNoteResponse])
+    def credit_notes(page: Annotated[CreditNoteQuery, Query()], cut: CutPage) -> Sequence[Row[Any]]:
+        """Lists credit notes by number: for voided invoices, and for what was left of credits at the end of a
+        subscription."""
+        with read_transaction(engine) as connection:
+            found = list_credit_notes(
+                connection, page.account, page.after, page.limit + 1, newest_first=page.newest_first
+            )
+        return cut(found, page, lambda one: one.number)
+
+    @routes.get("/invoices/{number}/pdf", response_class=Response)
+    def pdf(number: AnyId) -> Response:
+        """Shows an invoice or credit note as the customer gets it: PDF/A-3 with Factur-X inside."""
+        with read_transaction(engine) as connection:
+            document = read_document(connection, number)
+        headers = {"Content-Disposition": f'inline; filename="{document.number}.pdf"'}
+        return Response(render_pdf(document), media_type="application/pdf", headers=headers)
+
+    return routes

@@ -1,0 +1,134 @@
+"""The part of billing's HTTP API that is about the seller."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Literal
+
+from fastapi import APIRouter
+from fastapi.exceptions import RequestValidationError
+from pydantic import BaseModel, Field
+from sqlalchemy import Connection, Engine
+from stdnum import iban
+
+from services.billing.customers.parties import (
+    SELLER_SETTING,
+    InvoiceBlocked,
+    InvoicingRules,
+    Seller,
+    check_real_country,
+    iso_country,
+)
+from services.billing.customers.seller.currencies import choose_currency, list_account_currencies
+from services.billing.customers.seller.preview import SellerPreview, preview_seller
+from services.billing.customers.seller.store import LATEST, current_seller, has_seller, store_seller
+from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
+from shared.calendar import local_date
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import Conflict
+from shared.time import Instant, format_instant
+
+
+class SellerResponse(BaseModel):
+    seller: Seller | None = Field(description="null: there is none, or it has a `problem`")
+    source: Literal["file", "database"] | None = Field(description="The file wins; null: there is no seller")
+    problem: str | None = Field(description="Why the seller cannot be used")
+    is_required: bool = Field(description="Whether invoices wait until there is a seller")
+    invoiced_here: bool = Field(description="false: another system issues the invoices")
+    changed_at: str | None = Field(description="When it was stored")
+    author: str | None = Field(description="Who stored it")
+
+
+class SellerPreviewResponse(BaseModel):
+    invoices: int = Field(description="Of billing periods that have begun; they are issued automatically")
+    credit_notes: int
+    emails: int = Field(description="How many of both are emailed")
+    blocked: int = Field(description="How many subscriptions still get no invoice")
+
+
+class CurrenciesResponse(BaseModel):
+    currency: str | None = Field(description="The installation's; null: there is none yet, or several")
+    in_use: list[str] = Field(description="Those of the subscriptions and of the seller's bank accounts")
+
+
+def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """The routes."""
+    routes = APIRouter(prefix="/seller", tags=["invoices"])
+
+    def check(seller: Seller) -> Seller:
+        with read_transaction(engine) as connection:
+            stored = _describe(connection, rules).seller
+        return _check(seller, rules, stored, local_date(clock(), rules.zone))
+
+    @routes.get("")
+    def show() -> SellerResponse:
+        """Shows who sends the invoices."""
+        with read_transaction(engine) as connection:
+            return _describe(connection, rules)
+
+    @routes.get("/currencies")
+    def currencies() -> CurrenciesResponse:
+        """Shows the currency to offer for a new subscription."""
+        with read_transaction(engine) as connection:
+            accounts = list_account_currencies(connection, rules)
+            pages = read_subscription_pages(connection, list_subscription_ids(connection))
+            sold = {one.started.currency for page in pages for one in page.values()}
+        return CurrenciesResponse(currency=choose_currency(sold, accounts), in_use=sorted({*sold, *accounts}))
+
+    @routes.post("/preview", response_model=SellerPreviewResponse)
+    def preview(body: Seller) -> SellerPreview:
+        """Checks a seller, and counts the invoices and emails that would follow. Changes nothing."""
+        seller = check(body)
+        with read_transaction(engine) as connection:
+            return preview_seller(connection, rules, seller, clock())
+
+    @routes.put("")
+    def put(body: Seller) -> SellerResponse:
+        """Stores who sends the invoices from now on. Those that were issued stay as they are."""
+        seller = check(body)
+        with write_transaction(engine) as connection:
+            store_seller(connection, seller, clock)
+            return _describe(connection, rules)
+
+    return routes
+
+
+def _check(seller: Seller, rules: InvoicingRules, stored: Seller | None, today: date) -> Seller:
+    """Raises Conflict where it would have no effect, and RequestValidationError for an impossible country or
+    IBAN. An IBAN that is `stored` may stay while invoices can have it."""
+    if rules.seller_file is not None:
+        raise Conflict(f"the seller is in {rules.seller_file}; edit that file, or unset {SELLER_SETTING}")
+    mistakes: list[dict[str, object]] = []
+    try:
+        check_real_country(iso_country(seller.country))
+    except ValueError as error:
+        mistakes.append({"type": "value_error", "loc": ("body", "country"), "msg": str(error)})
+    for currency in seller.accounts:
+        try:
+            before = stored.accounts.get(currency, "") if stored else ""
+            stays = iban.compact(before) == iban.compact(seller.accounts[currency])
+            seller.check_account(currency, today if stays else None)
+        except ValueError as error:
+            reason = str(error).removeprefix(f"accounts.{currency}: ")
+            mistakes.append({"type": "value_error", "loc": ("body", "accounts", currency), "msg": reason})
+    if mistakes:
+        raise RequestValidationError(mistakes)
+    return seller
+
+
+def _describe(connection: Connection, rules: InvoicingRules) -> SellerResponse:
+    stored = None if rules.seller_file else connection.execute(LATEST).one_or_none()
+    seller, problem = None, None
+    try:
+        seller = current_seller(connection, rules) if has_seller(connection, rules) else None
+    except InvoiceBlocked as error:
+        problem = str(error)
+    return SellerResponse(
+        seller=seller,
+        source="file" if rules.seller_file else "database" if stored else None,
+        problem=problem,
+        is_required=rules.requires_seller,
+        invoiced_here=not rules.credits_only,
+        changed_at=format_instant(Instant(stored.changed_at)) if stored else None,
+        author=stored.author if stored else None,
+    )

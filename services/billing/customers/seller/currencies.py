@@ -1,0 +1,40 @@
+"""Which currency an installation works in, going by its subscriptions and the seller's bank accounts."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from sqlalchemy import Connection
+
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.seller.store import current_seller
+from services.billing.subscriptions.store import read_subscriptions
+
+
+def list_account_currencies(connection: Connection, rules: InvoicingRules) -> list[str]:
+    """The currencies of the seller's bank accounts, in their order; none without a usable seller."""
+    try:
+        seller = current_seller(connection, rules)
+    except InvoiceBlocked:
+        return []
+    return list(seller.accounts) if seller else []
+
+
+def choose_currency(of_subscriptions: Collection[str], of_accounts: Sequence[str]) -> str | None:
+    """The installation's currency, or None where that is in doubt. Once there are subscriptions, a further
+    bank account that none of them uses raises no doubt."""
+    candidates = {*of_subscriptions, *(of_accounts[:1] if of_subscriptions else of_accounts)}
+    return candidates.pop() if len(candidates) == 1 else None
+
+
+def find_default_currencies(
+    connection: Connection, rules: InvoicingRules, ids: Sequence[str]
+) -> dict[str, str]:
+    """The currency of each subscription in a request that names none. One that exists keeps its own.
+
+    Programs rely on CHF whatever other subscriptions are in, so a new one gets another currency only if the
+    seller can be paid in nothing else.
+    """
+    accounts, known = list_account_currencies(connection, rules), read_subscriptions(connection, ids)
+    default = choose_currency((), accounts) or "CHF"
+    return {id: known[id].started.currency if id in known else default for id in ids}

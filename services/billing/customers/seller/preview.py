@@ -1,0 +1,57 @@
+"""What billing would issue if a seller were stored now. Nothing is stored."""
+
+from __future__ import annotations
+
+from msgspec import Struct, structs
+from sqlalchemy import Connection
+
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.credits.settlements import list_unsettled
+from services.billing.customers.parties import InvoicingRules, Seller
+from services.billing.customers.store import Parties, find_parties
+from services.billing.invoices.schedule import is_last_month_closed, scan_pending_invoices
+from services.billing.subscriptions.store import read_subscription
+from shared.calendar import local_date
+from shared.time import Instant
+
+
+class SellerPreview(Struct, frozen=True):
+    """How many `invoices` and `credit_notes` follow without anybody's doing, and how many `emails` with them.
+    Invoices that wait for a month to be closed are among them. `blocked` subscriptions still get none."""
+
+    invoices: int
+    credit_notes: int
+    emails: int
+    blocked: int
+
+
+def preview_seller(
+    connection: Connection, rules: InvoicingRules, seller: Seller, now: Instant
+) -> SellerPreview:
+    """Counts the documents of billing periods that have begun."""
+    if rules.credits_only:
+        return SellerPreview(0, 0, 0, 0)
+    rules = structs.replace(rules, proposed_seller=seller)
+    invoiced, blocked = list[tuple[str, str]](), 0
+    for invoice in scan_pending_invoices(connection, rules, now):
+        if invoice.blocked_by is not None:
+            blocked += 1
+        elif not invoice.needs_approval:
+            invoiced += [invoice.subscription.payer] * max(invoice.uninvoiced_terms, 1)
+    ended = (
+        read_subscription(connection, one.subscription)
+        for one in list_unsettled(connection)
+        if any(credit.reason == "subscription-ended" for credit in one.credits)
+    )
+    today = local_date(now, rules.zone)
+    refunded = [one.payer for one in ended if is_last_month_closed(connection, one, today)]
+    payers, emails = list({*invoiced, *refunded}), dict[tuple[str, str], str]()
+    for start in range(0, len(payers), MAX_IN_QUERY):
+        found = find_parties(connection, rules, payers[start : start + MAX_IN_QUERY])
+        emails |= {payer: one.customer.email for payer, one in found.items() if isinstance(one, Parties)}
+    return SellerPreview(
+        invoices=len(invoiced),
+        credit_notes=sum(payer in emails for payer in refunded),
+        emails=sum(bool(emails.get(payer)) for payer in (*invoiced, *refunded)),
+        blocked=blocked,
+    )

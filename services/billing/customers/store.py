@@ -1,0 +1,157 @@
+"""The customers' billing details: name, address and what else their invoices need. They are personal data, so
+they are kept here and never on the log."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping, Sequence
+from datetime import date
+from typing import NamedTuple
+
+from pydantic import ValidationError
+from sqlalchemy import ColumnElement, Connection, Row, delete, select
+
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.customers.parties import Customer, InvoiceBlocked, InvoicingRules, Seller, iso_country
+from services.billing.customers.seller.store import current_seller
+from services.billing.tables import customers
+from shared.database import Clock, insert_missing, upsert
+from shared.database.text_search import contains_text
+from shared.errors import NotFound
+from shared.user_input.countries import country_names, list_missing_parts
+from shared.web.author import current_author
+
+
+def put_customer(connection: Connection, account: str, details: Customer, clock: Clock) -> None:
+    """Stores the details, or replaces those that are known. Invoices that were issued stay as they are."""
+    upsert(connection, customers, _row(account, details, clock))
+
+
+def put_customers(connection: Connection, by_account: Mapping[str, Customer], clock: Clock) -> None:
+    """Like `put_customer`, with one statement for all that are new."""
+    rows = {account: _row(account, by_account[account], clock) for account in sorted(by_account)}
+    new = set(insert_missing(connection, customers, list(rows.values())))
+    for account, row in rows.items():
+        if account not in new:
+            upsert(connection, customers, row)
+
+
+def _row(account: str, details: Customer, clock: Clock) -> dict[str, object]:
+    return {
+        "account": account,
+        "name": details.name,
+        "details": details.model_dump_json(exclude_defaults=True),
+        "changed_at": clock(),
+        "author": current_author(),
+    }
+
+
+def read_customer(connection: Connection, account: str) -> Customer:
+    """The billing details of an account. Raises NotFound."""
+    details = connection.execute(select(customers.c.details).where(customers.c.account == account))
+    text = details.scalar_one_or_none()
+    if text is None:
+        raise NotFound(f"no billing details of {account}; add them with `garant customer put {account}`")
+    return Customer.model_validate_json(text)
+
+
+def delete_customer(connection: Connection, account: str) -> None:
+    """Forgets the details. Invoices keep the address that is on them, since they must be kept for ten
+    years."""
+    connection.execute(delete(customers).where(customers.c.account == account))
+
+
+def list_names(
+    connection: Connection, accounts: Collection[str], search: str = "", after: str = "", limit: int = 100
+) -> Sequence[Row[str, str]]:
+    """The accounts and names of the first `limit` customers after `after`, by account: all, or those of
+    `accounts`, and of these those with `search` in their name."""
+    c = customers.c
+    query = select(c.account, c.name).where(c.account > after).order_by(c.account).limit(limit)
+    if accounts:
+        query = query.where(c.account.in_(accounts))
+    if search:
+        query = query.where(has_name(c.account, search))
+    return connection.execute(query).all()
+
+
+def find_accounts_with_address(connection: Connection) -> set[str]:
+    """The accounts whose address is complete enough for an invoice."""
+    rows = connection.execute(select(customers.c.account, customers.c.details))
+    return {account for account, details in rows if not list_missing_parts(json.loads(details))}
+
+
+def has_name(account: ColumnElement[str], text: str) -> ColumnElement[bool]:
+    """The condition that the customer with this account has `text` in its name."""
+    return account.in_(select(customers.c.account).where(contains_text(text, customers.c.name)))
+
+
+class Parties(NamedTuple):
+    """Who sends an invoice, and who gets it."""
+
+    seller: Seller
+    customer: Customer
+
+
+def find_parties(
+    connection: Connection,
+    rules: InvoicingRules,
+    accounts: Collection[tuple[str, str]],
+    issued_on: date | None = None,
+) -> dict[tuple[str, str], Parties | InvoiceBlocked]:
+    """For each account and currency the parties of its invoices, or why there can be none. Empty where there
+    is no seller: then invoices need neither. With `issued_on`, an invoice of that date must be payable,
+    too."""
+    try:
+        seller = current_seller(connection, rules)
+    except InvoiceBlocked as problem:
+        return dict.fromkeys(accounts, problem)
+    if seller is None or not accounts:
+        return {}
+    query = select(customers.c.account, customers.c.details)
+    if len(accounts) <= MAX_IN_QUERY:
+        query = query.where(customers.c.account.in_([account for account, _ in accounts]))
+    details = dict(connection.execute(query).all())
+    return {key: _check_parties(rules, seller, *key, details.get(key[0]), issued_on) for key in accounts}
+
+
+def _check_parties(
+    rules: InvoicingRules,
+    seller: Seller,
+    account: str,
+    currency: str,
+    details: str | None,
+    issued_on: date | None,
+) -> Parties | InvoiceBlocked:
+    if details is None:
+        return InvoiceBlocked(
+            f"{account} has no billing address; add it with `garant customer put {account} --name ...`"
+        )
+    if missing := list_missing_parts(json.loads(details)):
+        options = " ".join(f"--{name.replace('_', '-')} ..." for name in ("name", *missing, "country"))
+        return InvoiceBlocked(
+            f"{account} has no billing address, or only a part; add it with "
+            f"`garant customer put {account} {options}`"
+        )
+    try:
+        seller.account_for(currency)
+        parties = Parties(seller, Customer.model_validate_json(details))
+        if issued_on is None:
+            return parties
+        seller.check_account(currency, issued_on)
+        # Banks and accounting programs know only the codes of ISO 3166.
+        if iso_country(seller.country) not in country_names("en"):
+            raise ValueError(f"country: {seller.country} is no country's code in ISO 3166")
+        if iso_country(parties.customer.country) not in country_names("en"):
+            return InvoiceBlocked(
+                f"{account}: {parties.customer.country} is no country's code in ISO 3166; correct that with "
+                f"`garant customer put {account}`"
+            )
+        return parties
+    except ValidationError as error:
+        fields = ", ".join(str(one["loc"][0]) for one in error.errors())
+        return InvoiceBlocked(
+            f"{account}: {fields} cannot be on an invoice; correct that with `garant customer put {account}`"
+        )
+    except ValueError as error:
+        return InvoiceBlocked(f"{rules.seller_file or 'the seller'}: {error}")

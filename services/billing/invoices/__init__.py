@@ -1,0 +1,1 @@
+"""Invoices and credit notes: drafts, their schedule, issuing, and emails."""

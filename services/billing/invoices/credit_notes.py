@@ -1,0 +1,238 @@
+"""Issues credit notes: for a voided invoice that nothing replaces, and for the credit that is left when a
+subscription has ended. Paying them out is the business of whoever does the bookkeeping.
+
+Without a seller's file there are none; what is left is then listed as unsettled.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import date
+from typing import Any
+
+import structlog
+from pydantic import ValidationError
+from sqlalchemy import Connection, Engine, Row, insert, select
+
+from services.billing.credits.balances import PRICE, UnsettledCredit
+from services.billing.credits.events import record_use
+from services.billing.credits.ledger import read_entries
+from services.billing.credits.search import read_last_revisions
+from services.billing.credits.settlements import Unsettled, list_unsettled, read_unsettled
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.seller.store import has_seller
+from services.billing.customers.store import Parties, find_parties, read_customer
+from services.billing.customers.vat import VatRate, total_with_vat
+from services.billing.invoices.documents.document import (
+    InvoiceDocument,
+    cancel_invoice,
+    choose_language,
+    credit_what_is_left,
+    decode_document,
+    encode_document,
+    take_off_refund,
+    write_invoice,
+)
+from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, PriceChange, credit_rate, round_payable
+from services.billing.invoices.emails import queue_email
+from services.billing.invoices.invoiced_terms import read_charged_rates, with_vat_number
+from services.billing.invoices.price_settlement import CREDIT_NOTE, read_price_changes
+from services.billing.invoices.schedule import is_last_month_closed, list_fully_closed
+from services.billing.invoices.store import lock_invoices, next_invoice_number
+from services.billing.subscriptions.state import Subscription
+from services.billing.subscriptions.store import read_subscription, read_subscription_pages
+from services.billing.tables import credit_notes, values_of
+from shared.calendar import local_date
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.errors import NotFound
+from shared.money import Amount
+from shared.time import Instant
+
+log = structlog.get_logger()
+
+
+def issue_credit_notes(
+    engine: Engine,
+    rules: InvoicingRules,
+    clock: Clock,
+    beat: Callable[[], None] = lambda: None,
+    among: Sequence[str] | None = None,
+) -> list[str]:
+    """Issues a credit note for each subscription that has ended and whose last month is closed, if credit is
+    left. Returns their numbers. Calls `beat` before each, for the liveness check. A caller that knows which
+    subscriptions are `is_to_refund` gives them as `among`, and saves the search."""
+    with read_transaction(engine) as connection:
+        if rules.credits_only or not has_seller(connection, rules):
+            return []
+        if among is None:
+            among = [one.subscription for one in list_unsettled(connection) if is_to_refund(one)]
+        ready = list(_list_ready(connection, rules, among, local_date(clock(), rules.zone)))
+    numbers = []
+    for subscription in ready:
+        beat()
+        if number := _issue_for_ended(engine, subscription, rules, clock):
+            log.info("billing.invoice.issued", invoice=number)
+            numbers.append(number)
+    return numbers
+
+
+def is_to_refund(unsettled: Unsettled) -> bool:
+    """Whether the subscription has ended with credit left."""
+    return bool(_left_at_end(unsettled.credits))
+
+
+def _list_ready(
+    connection: Connection, rules: InvoicingRules, ids: Sequence[str], today: date
+) -> Iterator[str]:
+    """Leaves out those that wait for an address or for their last month, which may take weeks, so that they
+    take no lock in each round."""
+    for page in read_subscription_pages(connection, ids):
+        parties = find_parties(connection, rules, {one.payer for one in page.values()})
+        for one in page.values():
+            if isinstance(problem := parties[one.payer], InvoiceBlocked):
+                log.warning("billing.credit-note.blocked", subscription=one.id, reason=str(problem))
+        complete = [one for one in page.values() if isinstance(parties[one.payer], Parties)]
+        yield from (one.id for one in list_fully_closed(connection, complete, today))
+
+
+def _left_at_end(credits: Iterable[UnsettledCredit]) -> list[UnsettledCredit]:
+    return [credit for credit in credits if credit.reason == "subscription-ended"]
+
+
+def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Clock) -> str | None:
+    with write_transaction(engine) as connection:
+        lock_name(connection, id)
+        lock_invoices(connection)
+        subscription = read_subscription(connection, id)
+        account, currency = subscription.payer
+        parties = find_parties(connection, rules, [subscription.payer])[subscription.payer]
+        if isinstance(parties, InvoiceBlocked):
+            log.warning("billing.credit-note.blocked", subscription=id, reason=str(parties))
+            return None
+        credits = _left_at_end(read_unsettled(connection, subscription))
+        now = clock()
+        today = local_date(now, rules.zone)
+        if not credits or not is_last_month_closed(connection, subscription, today):
+            return None
+        number = next_invoice_number(connection, today, parties.seller.invoice_prefix)
+        lines = tuple(_credit_lines(connection, subscription, credits, parties, rules.zone))
+        draft = InvoiceDraft(id, today, today, currency, lines, Amount(0), Amount(0))
+        invoice = write_invoice(
+            draft,
+            number,
+            today,
+            account,
+            with_vat_number(connection, parties.seller, draft),
+            parties.customer,
+            choose_language(parties.customer, subscription.started.language),
+            read_last_revisions(connection, [one.credit for one in credits]),
+            rules.zone,
+        )
+        _store(connection, credit_what_is_left(invoice), id, now, parties.customer.email)
+        for index, credit in enumerate(credits, 1):
+            settlement = {"settlement_key": f"{number}/{index}", "note": CREDIT_NOTE + number}
+            record_use(connection, now, number, credit, -credit.amount, kind="settlement", **settlement)
+        return number
+
+
+def preview_credit_note(
+    connection: Connection, subscription: Subscription, parties: Parties, zone: str
+) -> Amount | None:
+    """What the credit note after the subscription's end would give back now, with VAT; None if nothing."""
+    credits = _left_at_end(read_unsettled(connection, subscription))
+    lines = list(_credit_lines(connection, subscription, credits, parties, zone))
+    return round_payable(-total_with_vat(lines), subscription.started.currency) if lines else None
+
+
+def _credit_lines(
+    connection: Connection,
+    subscription: Subscription,
+    credits: Iterable[UnsettledCredit],
+    parties: Parties,
+    zone: str,
+) -> Iterator[InvoiceLine]:
+    """A line for each credit, as an invoice would deduct it."""
+    rates = read_charged_rates(connection, subscription, parties.seller.rates_for(parties.customer))
+    changes = _read_changes(connection, subscription)
+    for credit in credits:
+        amount, period = Amount(-credit.amount), credit.period
+        if credit.cause == PRICE:
+            yield from changes[period].lines(amount, rates)
+        else:
+            percent = credit_rate(rates, period, zone, date.max)
+            yield InvoiceLine("deduction", amount, credit.credit, credit.cause, period, percent)
+
+
+def _read_changes(connection: Connection, subscription: Subscription) -> dict[str, PriceChange]:
+    """The open price changes, by the period that they have as credits."""
+    changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
+    return {one.term_start.isoformat(): one for one in changes}
+
+
+def credit_voided_invoice(
+    connection: Connection, subscription: Subscription, document: str, today: date, now: Instant
+) -> None:
+    """Issues the credit note for a voided invoice, whose `document` is what the customer read.
+
+    Where the subscription has ended, an earlier credit note may have given back a part of the price. That is
+    taken off.
+    """
+    invoice = decode_document(document)
+    prefix = invoice.number[: -len("2026-000001")]
+    number = next_invoice_number(connection, today, prefix)
+    credit_note = cancel_invoice(invoice, number, today)
+    changes, rates = (
+        _read_changes(connection, subscription),
+        [VatRate(date.min, invoice.lines[0].vat_percent)],
+    )
+    for credit in read_unsettled(connection, subscription):
+        if credit.cause == PRICE and credit.amount < 0:
+            change, less = changes[credit.period], credit_note
+            for line in change.lines(-credit.amount, rates):
+                less = take_off_refund(less, change.term_start, line.amount, line)
+            if less.total >= 0:
+                credit_note = less
+                settlement = {"settlement_key": f"{number}/{credit.period}", "note": CREDIT_NOTE + number}
+                record_use(connection, now, number, credit, -credit.amount, kind="settlement", **settlement)
+    _store(connection, credit_note, subscription.id, now, _find_email(connection, invoice.account))
+
+
+def _find_email(connection: Connection, account: str) -> str:
+    """Where the account's invoices go now; "" where that is not known."""
+    try:
+        return read_customer(connection, account).email
+    except (NotFound, ValidationError):
+        return ""
+
+
+def _store(
+    connection: Connection, document: InvoiceDocument, subscription: str, now: Instant, email: str
+) -> None:
+    row = values_of(document, credit_notes) | {
+        "subscription": subscription,
+        "invoice": document.of_invoice,
+        "issued_at": now,
+        "document": encode_document(document),
+    }
+    connection.execute(insert(credit_notes).values(row))
+    queue_email(connection, document.number, email, now)
+
+
+def list_credit_notes(
+    connection: Connection,
+    account: str | None = None,
+    after: str = "",
+    limit: int | None = None,
+    *,
+    newest_first: bool = False,
+) -> Sequence[Row[Any]]:
+    """The first `limit` credit notes after the number `after`, of all accounts or one, by number. With
+    `newest_first` the order is the other way round."""
+    c = credit_notes.c
+    query = select(*(one for one in c if one.name != "document")).limit(limit)
+    query = query.order_by(c.number.desc() if newest_first else c.number)
+    if after:
+        query = query.where(c.number < after if newest_first else c.number > after)
+    if account is not None:
+        query = query.where(c.account == account)
+    return connection.execute(query).all()

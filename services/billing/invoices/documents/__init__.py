@@ -1,0 +1,1 @@
+"""Invoices and credit notes as customers get them: PDF, QR-bill and Factur-X."""

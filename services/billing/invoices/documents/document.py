@@ -1,0 +1,366 @@
+"""What a customer reads on an invoice or credit note, with all its texts and amounts. It is stored when the
+document is issued, so that the document never changes, whatever becomes of addresses or translations.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import date, timedelta
+from functools import cache
+from typing import Any, Literal
+
+from msgspec import Struct, json, structs
+
+from services.billing.credits.balances import CreditBalance
+from services.billing.customers.parties import Customer, Party, Seller, iso_country
+from services.billing.customers.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
+from services.billing.invoices.documents.qr_bill import Address, bare_postal_code, make_reference
+from services.billing.invoices.draft import (
+    InvoiceDraft,
+    InvoiceLine,
+    credit_day,
+    draft_invoice,
+    round_payable,
+)
+from shared.calendar import month_of, next_month
+from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.money import Amount, format_amount, has_minor_unit
+from shared.terms.credit_periods import is_quarter
+from shared.time import MINUTE
+
+_DAY = timedelta(days=1)
+_VERSION = 3
+
+
+class DocumentParty(Struct, frozen=True):
+    """The seller or the customer."""
+
+    address: Address
+    vat_number: str = ""
+    contact: tuple[str, ...] = ()
+    """Email address, phone number and website."""
+
+
+class DocumentLine(Struct, frozen=True):
+    """A line with its `detail` below it; `amount` is without VAT."""
+
+    text: str
+    detail: str
+    amount: int
+    vat_percent: str | None
+    is_credit: bool = False
+
+
+class InvoiceDocument(Struct, frozen=True):
+    """An invoice or credit note. Amounts are hundredths; those of a credit note are above zero where the
+    customer gets something.
+
+    `last_day` is the last date of the term. `payment_account` is the seller's IBAN, and `of_invoice` the
+    voided invoice that a credit note is for. A final invoice (`is_final`) has no term.
+
+    A document is printed by the rules of its `version`. In version 1 an English one has "VAT" after a Swiss
+    VAT number, and any amount has a QR-bill. Before version 3 the XML has VAT numbers as they were entered.
+    """
+
+    kind: Literal["invoice", "credit-note"]
+    number: str
+    issued_on: date
+    due_on: date
+    language: Language
+    currency: str
+    account: str
+    seller: DocumentParty
+    customer: DocumentParty
+    customer_reference: str
+    lines: tuple[DocumentLine, ...]
+    rounding: int
+    total: int
+    payment_account: str
+    payment_reference: str
+    first_day: date | None = None
+    last_day: date | None = None
+    of_invoice: str | None = None
+    notes: tuple[str, ...] = ()
+    is_final: bool = False
+    version: int = 1
+    has_minor_unit: bool = True
+    is_reverse_charge: bool = False
+    """Whether the customer owes the VAT on the lines that have none."""
+
+    @property
+    def vat(self) -> tuple[VatAmount, ...]:
+        """The tax for each rate."""
+        return sum_vat(self.lines)
+
+    @property
+    def net(self) -> int:
+        """The total without tax and rounding."""
+        return sum(line.amount for line in self.lines)
+
+
+def encode_document(document: InvoiceDocument) -> str:
+    """The document as JSON."""
+    return json.encode(document, enc_hook=int).decode()  # amounts are whole hundredths
+
+
+def decode_document(text: str) -> InvoiceDocument:
+    """The document in JSON."""
+    return json.decode(text, type=InvoiceDocument)
+
+
+@cache
+def invoice_locale(language: Language) -> Locale:
+    """The language of invoices, with their texts."""
+    return Locale(language, read_translations("services.billing.invoices.documents", "locales", language))
+
+
+def choose_language(customer: Customer, subscription_language: str) -> Language:
+    """The language of the customer's invoices; English where the subscription's is not translated."""
+    of_subscription: Language = next((one for one in LANGUAGES if one == subscription_language), "en")
+    return customer.language or of_subscription
+
+
+def write_invoice(
+    draft: InvoiceDraft,
+    number: str,
+    issued_on: date,
+    account: str,
+    seller: Seller,
+    customer: Customer,
+    language: Language,
+    credits: Mapping[str, Mapping[str, Any]],
+    zone: str,
+    replaces: str | None = None,
+) -> InvoiceDocument:
+    """The invoice for a draft. `credits` has the last revision of each credit on it, by id, as the SLA
+    service published it. Raises ValueError where the seller has no account for the currency."""
+    locale = invoice_locale(language)
+    payment_account = seller.account_for(draft.currency)
+    lines = describe_lines(draft, locale, credits, zone)
+    is_reverse_charge = is_reverse_charged(
+        iso_country(seller.country), iso_country(customer.country), customer.vat_number
+    )
+    left, held = ("note_left", "note_held_final") if draft.is_final else ("note_carried_over", "note_held")
+    notes = [
+        *([locale.text("note_final", day=locale.day(draft.term_end - _DAY))] if draft.is_final else ()),
+        *([locale.text("note_replaces", number=replaces)] if replaces else ()),
+        *_vat_notes(lines, locale, is_reverse_charge),
+        *(
+            locale.text(key, amount=money(locale, amount, draft.currency))
+            for key, amount in (
+                (left, draft.carried_over),
+                ("note_forfeited", draft.forfeited),
+                (held, draft.held),
+            )
+            if amount
+        ),
+    ]
+    return InvoiceDocument(
+        kind="invoice",
+        number=number,
+        issued_on=issued_on,
+        due_on=issued_on + timedelta(days=seller.payment_days),
+        language=language,
+        currency=draft.currency,
+        account=account,
+        seller=seller_party(seller),
+        customer=DocumentParty(address_of(customer), customer.vat_number),
+        customer_reference=customer.reference,
+        lines=lines,
+        rounding=sum(line.amount for line in draft.lines if line.kind == "rounding"),
+        total=draft.total,
+        payment_account=payment_account,
+        payment_reference=make_reference(payment_account, number, seller.reference_prefix),
+        first_day=None if draft.is_final else draft.term_start,
+        last_day=None if draft.is_final else draft.term_end - _DAY,
+        notes=tuple(notes),
+        is_final=draft.is_final,
+        version=_VERSION,
+        has_minor_unit=has_minor_unit(draft.currency),
+        is_reverse_charge=is_reverse_charge,
+    )
+
+
+def _vat_notes(lines: Sequence[DocumentLine], locale: Locale, is_reverse_charge: bool) -> Iterator[str]:
+    """The notes that say why lines have no VAT, and who owes it."""
+    percents = {line.vat_percent for line in lines}
+    if "0" in percents:
+        yield locale.text("note_abroad" if percents == {"0"} else "note_partly_abroad")
+    if is_reverse_charge and (untaxed := percents & {"0", None}):
+        yield locale.text("note_reverse_charge" if untaxed == percents else "note_partly_reverse_charge")
+
+
+def credit_what_is_left(invoice: InvoiceDocument) -> InvoiceDocument:
+    """The credit note for what is left when a subscription has ended; `invoice` would deduct it."""
+    lines = tuple(structs.replace(line, amount=-line.amount) for line in invoice.lines)
+    note = _credit_note(invoice, invoice.issued_on, "note_credit_left")
+    return structs.replace(_with_lines(note, lines), first_day=None, last_day=None)
+
+
+def cancel_invoice(invoice: InvoiceDocument, number: str, issued_on: date) -> InvoiceDocument:
+    """The credit note over all of a voided invoice."""
+    note = _credit_note(invoice, issued_on, "note_credit_voided")
+    return structs.replace(note, number=number, of_invoice=invoice.number)
+
+
+def take_off_refund(
+    note: InvoiceDocument, term_start: date, amount: int, taxed_like: TaxedLine | None = None
+) -> InvoiceDocument:
+    """The credit note for a voided invoice, less what the customer got before because the price had fallen
+    in a term. That has the VAT of the note's first line, unless it is `taxed_like` another one."""
+    locale = invoice_locale(note.language)
+    detail = locale.text("line_price_detail", day=locale.day(term_start))
+    refund = DocumentLine(
+        locale.text("line_refunded"), detail, -amount, (taxed_like or note.lines[0]).vat_percent
+    )
+    return _with_lines(note, (*note.lines, refund))
+
+
+def _with_lines(note: InvoiceDocument, lines: tuple[DocumentLine, ...]) -> InvoiceDocument:
+    exact = total_with_vat(lines)
+    total = round_payable(exact, note.currency)
+    return structs.replace(note, lines=lines, rounding=total - exact, total=total)
+
+
+def _credit_note(invoice: InvoiceDocument, issued_on: date, text: str) -> InvoiceDocument:
+    locale = invoice_locale(invoice.language)
+    return structs.replace(
+        invoice,
+        kind="credit-note",
+        issued_on=issued_on,
+        due_on=issued_on,
+        payment_account="",
+        payment_reference="",
+        notes=(locale.text(text), *_vat_notes(invoice.lines, locale, invoice.is_reverse_charge)),
+        is_final=False,
+        version=_VERSION,
+    )
+
+
+def seller_party(seller: Seller) -> DocumentParty:
+    contact = tuple(text for text in (seller.email, seller.phone, seller.website) if text)
+    return DocumentParty(address_of(seller), seller.vat_number, contact)
+
+
+def address_of(party: Party) -> Address:
+    postal_code = bare_postal_code(party.postal_code, party.country)
+    return Address(
+        party.name, party.street, party.building_number, postal_code, party.town, iso_country(party.country)
+    )
+
+
+def money(locale: Locale, amount: int, currency: str) -> str:
+    """ "CHF 1’234.50"."""
+    return locale.money(format_amount(amount), currency)
+
+
+def describe_lines(
+    draft: InvoiceDraft, locale: Locale, credits: Mapping[str, Mapping[str, Any]], zone: str
+) -> tuple[DocumentLine, ...]:
+    """The draft's lines in words."""
+    lines = []
+    fees = [line for line in draft.lines if line.kind == "fee"]
+    starts = [date.fromisoformat(line.period) if line.period else draft.term_start for line in fees]
+    for line, first, end in zip(fees, starts, [*starts[1:], draft.term_end], strict=False):
+        text = locale.text("line_fee", subscription=draft.subscription)
+        lines.append(_line(line, text, f"{locale.day(first)} – {locale.day(end - _DAY)}"))
+    for line in draft.lines:
+        if line.kind == "price-settlement" and line.period:
+            text = locale.text("line_price_rise" if line.amount > 0 else "line_price_fall")
+            day = locale.day(date.fromisoformat(line.period))
+            lines.append(_line(line, text, locale.text("line_price_detail", day=day)))
+        elif line.credit is not None:
+            text, detail = describe_credit(line, credits.get(line.credit, {}), locale, draft.currency, zone)
+            lines.append(_line(line, text, detail))
+    return tuple(lines)
+
+
+def _line(line: InvoiceLine, text: str, detail: str) -> DocumentLine:
+    return DocumentLine(text, detail, int(line.amount), line.vat_percent, line.kind == "deduction")
+
+
+def describe_credit(
+    line: InvoiceLine, credit: Mapping[str, Any], locale: Locale, currency: str, zone: str
+) -> tuple[str, str]:
+    """What a credit is for, and how it was calculated: "Outage of 10 November", "30 h: 2 days' price"."""
+    period = line.period or ""
+    day = credit_day(period, zone)
+    if day is None:
+        text = line.credit or ""
+    elif line.cause == "outage":
+        text = locale.text("line_outage", day=locale.day(day))
+    elif is_quarter(period):
+        text = locale.text("line_uptime_quarter", quarter=locale.quarter(day))
+    else:
+        text = locale.text("line_uptime", month=locale.month(day))
+    if line.kind == "taken-back":
+        return text, locale.text("taken_back")
+    calculation = credit.get("calculation", {})
+    details = list[str]()
+    if line.cause == "outage" and "down_ms" in calculation:
+        details.append(_hours(calculation["down_ms"]))
+    elif calculation.get("uptime_percent"):
+        uptime, target = calculation["uptime_percent"], calculation["target_percent"]
+        details.append(locale.text("uptime_missed", uptime=uptime, target=target))
+    if rate := _describe_rate(calculation, period, locale):
+        details.append(rate)
+    detail = locale.text("colon").join(details)
+    total = credit.get("total")
+    if total is not None and total != format_amount(-line.amount):
+        part = locale.text("part", amount=locale.money(total, currency))
+        detail = f"{detail}, {part}" if detail else part
+    return text, detail
+
+
+def _describe_rate(calculation: Mapping[str, Any], period: str, locale: Locale) -> str:
+    """How much of the fee a credit is; "" where the downtime says it all."""
+    rule = calculation.get("rule")
+    if rule == "started-day":
+        return locale.count("daily_prices", len(calculation["days"]))
+    if "hours_of_fee" in calculation:
+        days = len(calculation["days"])
+        key = "hours_per_day" if days > 1 else "hours_of_fee"
+        return locale.text(key, n=calculation["hours_of_fee"], days=days)
+    if rule == "tiers":
+        key = "percent_of_quarter" if is_quarter(period) else "percent_of_fee"
+        share = locale.text(key, n=calculation["percent_of_fee"])
+        return locale.text("by_twelfth", share=share) if calculation.get("fee_basis") == "twelfth" else share
+    return locale.text("times_downtime", n=calculation["times"]) if "times" in calculation else ""
+
+
+def _hours(ms: int) -> str:
+    """ "30 h", "24 h 1 min"; rounded up, since each started day counts."""
+    hours, minutes = divmod(-(-ms // MINUTE), 60)
+    return f"{hours}\u00a0h" + (f" {minutes}\u00a0min" if minutes else "")
+
+
+def sample_invoice(seller: Seller, language: Language, currency: str, today: date) -> InvoiceDocument:
+    """An invoice with everything that can be on one, to see what a seller's settings look like."""
+    first = month_of(today)
+    outage, month = f"{first - 20 * _DAY}T08:00:00.000Z", f"{first - _DAY:%Y-%m}"
+    balances = [
+        CreditBalance("A-1", "S-1", cause, cause, period, currency, Amount(granted), (1,), Amount(granted))
+        for cause, period, granted in (("outage", outage, 8_000), ("uptime", month, 4_000))
+    ]
+    draft = draft_invoice(
+        "S-1",
+        (first, next_month(first)),
+        Amount(124_000),
+        currency,
+        balances,
+        (),
+        round_to_5_cents=currency == "CHF",
+        vat_rates=seller.rates_for(None),
+    )
+    calculation = {"rule": "started-day", "down_ms": 30 * 60 * MINUTE, "days": [0, 0]}
+    missed = {"rule": "started-day", "uptime_percent": "99.213", "target_percent": "99.5", "days": [0]}
+    credits: dict[str, dict[str, Any]] = {
+        "outage": {"calculation": calculation},
+        "uptime": {"calculation": missed},
+    }
+    customer = Customer(
+        name="Muster & Söhne AG", street="Rue de l’Exemple", building_number="12a", postal_code="1204",
+        town="Genève", country="CH", vat_number="CHE-116.281.710", reference="PO-4711",
+    )  # fmt: skip
+    number = f"{seller.invoice_prefix}{today.year}-000001"
+    return write_invoice(draft, number, today, "A-1", seller, customer, language, credits, "UTC")

@@ -1,0 +1,239 @@
+"""Writes invoices and credit notes as PDF/A-3 with a Swiss QR-bill to pay them, and with the same invoice for
+programs inside (Factur-X)."""
+
+from __future__ import annotations
+
+from functools import cache, partial
+from typing import Any
+
+import segno
+from jinja2 import Environment, PackageLoader, StrictUndefined, Template
+from msgspec import json, structs
+from stdnum import iban, vatin
+
+from services.billing.customers.parties import SWISS
+from services.billing.customers.vat import VatAmount, sum_vat
+from services.billing.invoices.documents.document import DocumentParty, InvoiceDocument, invoice_locale
+from services.billing.invoices.documents.factur_x_metadata import declare_factur_x
+from services.billing.invoices.documents.printable import transliterate
+from services.billing.invoices.documents.qr_bill import (
+    CURRENCIES,
+    LARGEST_AMOUNT,
+    Address,
+    billing_information,
+    fit_address,
+    fit_debtor,
+    format_reference,
+    qr_code_text,
+)
+from services.billing.invoices.documents.typesetting import TypesettingFailed, typeset_invoice
+from shared.errors import InvalidRequest
+from shared.locales.locale import Locale
+from shared.money import Amount, format_amount
+
+_EXEMPTION_REASONS = {
+    "AE": "Reverse charge",
+    "E": "Not subject to VAT",
+    "G": "Supplied abroad",
+    "O": "Not subject to VAT",
+}
+_COUNTRY_CODES = {"XK": "1A"}
+"""Kosovo has no code in ISO 3166, and EN 16931 does not take the customary one."""
+_environment = Environment(
+    loader=PackageLoader("services.billing.invoices.documents"),
+    autoescape=True,
+    undefined=StrictUndefined,
+    trim_blocks=True,
+    lstrip_blocks=True,
+)
+
+
+def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
+    """The document as a PDF in its language. A sample says that it is one. Raises InvalidRequest where an id
+    has a character that the font lacks."""
+    locale = invoice_locale(document.language)
+    page = json.encode({**_page(document, locale), "sample": locale.text("sample") if is_sample else ""})
+    try:
+        pdf = typeset_invoice({"page": page.decode(), "factur-x": render_factur_x(document).decode()})
+    except TypesettingFailed as error:
+        raise InvalidRequest(f"{document.number} cannot be a PDF: {error}") from None
+    return declare_factur_x(pdf)
+
+
+def render_factur_x(document: InvoiceDocument) -> bytes:
+    """The document for programs: the XML of Factur-X and ZUGFeRD, as EN 16931 has it."""
+    taxes: list[Any] = list(document.vat)
+    if untaxed := [line.amount for line in document.lines if line.vat_percent is None]:
+        taxes.append({"percent": None, "net": sum(untaxed), "vat": 0})
+    xml = _template().render(
+        document=document,
+        taxes=taxes,
+        amount=format_amount,
+        category=partial(_vat_category, document),
+        exemptions=_EXEMPTION_REASONS,
+        country=lambda code: _COUNTRY_CODES.get(code, code) if document.version >= 3 else code,
+        vat_identifier=_vat_identifier if document.version >= 3 else lambda party: party.vat_number,
+    )
+    return xml.encode()
+
+
+@cache
+def _template() -> Template:
+    return _environment.get_template("factur-x.xml")
+
+
+def _vat_category(document: InvoiceDocument, percent: str | None) -> str:
+    """The category of a rate in EN 16931. "O" is allowed only on a document without any VAT, so beside other
+    lines a supply of a seller who was not registered is exempt. "AE" needs the seller's VAT number."""
+    if percent is None:
+        return "E" if document.vat else "O"
+    if percent == "0":
+        return "AE" if document.is_reverse_charge else "G"
+    return "S"
+
+
+def _vat_identifier(party: DocumentParty) -> str:
+    """A party's VAT number with the country prefix that EN 16931 demands (BR-CO-09). The number of a
+    registration in another country keeps that country's prefix."""
+    number, country = party.vat_number.strip().upper(), party.address.country
+    prefix = "EL" if country == "GR" else _COUNTRY_CODES.get(country, country)
+    is_of_a_country = number[:2].isalpha() and not number.startswith("EU") and vatin.is_valid(number)
+    return number if number.startswith((prefix, "CHE")) or is_of_a_country else prefix + number
+
+
+def _title(document: InvoiceDocument, locale: Locale) -> str:
+    return locale.text(
+        "final_invoice" if document.is_final else document.kind.replace("-", "_"), number=document.number
+    )
+
+
+def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
+    """Everything that `templates/invoice.typ` prints, in words."""
+    is_invoice = document.kind == "invoice"
+    pays = is_invoice and document.total > 0
+    fits = document.total <= LARGEST_AMOUNT or document.version == 1
+    has_qr_bill = pays and fits and document.currency in CURRENCIES
+    facts = [
+        ("date", locale.day(document.issued_on)),
+        ("due", locale.day(document.due_on) if pays else ""),
+        ("of_invoice", document.of_invoice or ""),
+        ("customer_number", document.account),
+        ("your_reference", transliterate(document.customer_reference)),
+        ("your_vat_number", transliterate(document.customer.vat_number)),
+    ]
+    total = f"{document.currency}\u00a0{_number(locale, document.total)}"
+    notes = list(document.notes)
+    if is_invoice and not pays:
+        notes.append(locale.text("note_nothing_to_pay"))
+    elif pays and not has_qr_bill:
+        account, reference = iban.format(document.payment_account), document.payment_reference
+        notes.append(locale.text("note_pay_to", account=account, reference=format_reference(reference)))
+    return {
+        "language": document.language,
+        "title": _title(document, locale),
+        "page_of": locale.translations["page"],
+        "seller": {
+            "address": address_lines(document.seller.address),
+            "contact": [
+                transliterate(one) for one in (*document.seller.contact, *_vat_number(document, locale))
+            ],
+        },
+        "customer": address_lines(document.customer.address),
+        "facts": [(locale.text(key), value) for key, value in facts if value],
+        "heads": [locale.text("description"), locale.text("vat_percent"), document.currency],
+        "has_vat": bool(document.vat),
+        "lines": [
+            {
+                "text": line.text,
+                "detail": line.detail,
+                "vat": "" if line.vat_percent is None else f"{line.vat_percent}\u00a0%",
+                "amount": _number(locale, line.amount),
+            }
+            for line in document.lines
+        ],
+        "sums": _sums(document, locale),
+        "total": (
+            locale.text("total" if is_invoice else "total_credited"),
+            total if document.has_minor_unit else total.removesuffix(".00"),
+        ),
+        "notes": notes,
+        "payment": _payment_part(document, locale) if has_qr_bill else None,
+    }
+
+
+def _sums(document: InvoiceDocument, locale: Locale) -> list[tuple[str, str]]:
+    """What stands between the lines and the total."""
+
+    def describe(one: VatAmount) -> str:
+        return locale.text("vat", percent=one.percent, net=_number(locale, one.net))
+
+    sums = [(describe(one), _number(locale, one.vat)) for one in document.vat]
+    if sums:
+        sums.insert(0, (locale.text("net"), _number(locale, document.net)))
+    if document.rounding:
+        sums.append((locale.text("rounding"), _number(locale, document.rounding)))
+    return sums
+
+
+def _payment_part(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
+    """The texts of the payment part and receipt, and the QR code as SVG."""
+    # Where the code names one rate, programs apply it to the whole amount.
+    lines = [structs.replace(line, vat_percent=line.vat_percent or "0") for line in document.lines]
+    information = billing_information(
+        document.number,
+        document.issued_on,
+        document.seller.vat_number,
+        sum_vat(lines) if document.vat else (),
+        (document.due_on - document.issued_on).days,
+    )
+    text = qr_code_text(
+        document.payment_account,
+        document.seller.address,
+        document.customer.address,
+        document.total,
+        document.currency,
+        document.payment_reference,
+        information,
+    )
+    creditor, debtor = fit_address(document.seller.address), fit_debtor(document.customer.address)
+    code = segno.make_qr(text, error="m", boost_error=False, encoding="utf-8", eci=False)
+    return {
+        "code": code.svg_inline(border=0, scale=4, dark="#000"),
+        "labels": {
+            key.removeprefix("qr_"): label
+            for key, label in locale.translations.items()
+            if key.startswith("qr_")
+        },
+        "account": [iban.format(document.payment_account), *address_lines(creditor)],
+        "reference": format_reference(document.payment_reference),
+        "information": information,
+        "customer": debtor and address_lines(debtor),
+        "currency": document.currency,
+        "amount": f"{document.total // 100:,}.{document.total % 100:02}".replace(",", " "),
+    }
+
+
+def address_lines(address: Address) -> list[str]:
+    """The lines of an address, in letters that the font has. One abroad names its country."""
+    town = f"{address.postal_code} {address.town}".strip()
+    if town and address.country not in SWISS:
+        town = f"{address.country}-{town}" if address.postal_code else f"{town} ({address.country})"
+    street = f"{address.street} {address.building_number}".strip()
+    return [transliterate(line) for line in (address.name, street, town) if line]
+
+
+def _vat_number(document: InvoiceDocument, locale: Locale) -> list[str]:
+    """The seller's VAT number; one of Switzerland or Liechtenstein ends in the word for VAT, which the law
+    asks for."""
+    number = document.seller.vat_number
+    suffix = "VAT" if (document.version, document.language) == (1, "en") else locale.text("vat_suffix")
+    if document.seller.address.country == "LI" and number.startswith("LI"):
+        return [f"{number.removeprefix('LI')} {suffix}"]
+    if number.startswith("CHE-"):
+        return [f"{number} {suffix}"]
+    return [number] if number else []
+
+
+def _number(locale: Locale, amount: int) -> str:
+    """An amount without its currency."""
+    return locale.money(format_amount(Amount(amount)), "").strip()

@@ -1,0 +1,140 @@
+"""The Swiss QR-bill: the payment reference, and what its QR code says.
+
+It follows the Implementation Guidelines QR-bill 2.4 of SIX, which allow structured addresses only.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import date
+
+from msgspec import Struct, structs
+from stdnum.ch import esr
+from stdnum.iso7064 import mod_97_10
+
+from services.billing.customers.vat import VatAmount
+from shared.money import format_amount
+
+CURRENCIES = ("CHF", "EUR")
+"""Others cannot be paid with a QR-bill."""
+LARGEST_AMOUNT = 999_999_999_99
+"""In hundredths."""
+EUR_QR_IBAN_ENDS = date(2027, 11, 1)
+"""Version 2.4 allows a QR-IBAN for CHF only. Version 2.3, which holds until that month, for EUR too."""
+_COUNTRY_BEFORE_POSTAL_CODE = {
+    "CH": "CH", "LI": "FL|LI|CH", "DE": "DE?", "AT": "AT?", "FR": "FR?", "IT": "IT?",
+    "BE": "BE?", "LU": "LU?", "NL": "NL", "ES": "ES?", "DK": "DK", "SE": "SE?", "FI": "FIN?", "PL": "PL",
+}  # fmt: skip
+"""Not every country: in some, such as Latvia, the letters are part of the postal code."""
+_FORBIDDEN = re.compile(r"[^ -~\u00a1-\u00ac\u00ae-\u017fȘ-ț€]+")
+_LONGEST_IN_ADDRESS = {"name": 70, "street": 70, "building_number": 16, "postal_code": 16, "town": 35}
+_LONGEST_REFERENCE = 26
+_LONGEST_INFORMATION = 140
+
+
+class Address(Struct, frozen=True):
+    """A structured address; the country is a code like "CH"."""
+
+    name: str
+    street: str
+    building_number: str
+    postal_code: str
+    town: str
+    country: str
+
+
+def fit_address(address: Address) -> Address:
+    """The address in the Latin letters that a QR-bill allows, cut off where they take more room."""
+    parts = {
+        name: _FORBIDDEN.sub(_in_ascii, getattr(address, name))[:most].strip()
+        for name, most in _LONGEST_IN_ADDRESS.items()
+    }
+    return structs.replace(address, **parts)
+
+
+def _in_ascii(found: re.Match[str]) -> str:
+    from anyascii import anyascii  # few addresses need it
+
+    return anyascii(found[0])
+
+
+def fit_debtor(customer: Address) -> Address | None:
+    """Like `fit_address`, or None: a QR-bill may leave out who pays, but not just their postal code."""
+    address = fit_address(customer)
+    return address if address.name and address.postal_code and address.town else None
+
+
+def is_qr_iban(account: str) -> bool:
+    """Whether the account takes payments with a QR reference only."""
+    return account[:2] in ("CH", "LI") and 30_000 <= int(account[4:9]) <= 31_999
+
+
+def bare_postal_code(postal_code: str, country: str) -> str:
+    """The postal code without the country that people write before it, as in D-10115: a QR-bill has none."""
+    letters = _COUNTRY_BEFORE_POSTAL_CODE.get(country)
+    return re.sub(f"(?i)^({letters})[- ]+(?=[0-9])", "", postal_code) if letters else postal_code
+
+
+def make_reference(account: str, number: str, prefix: str = "") -> str:
+    """The reference by which a payment is matched to the invoice `number`: a QR reference, which begins with
+    the bank's `prefix`, for a QR-IBAN, and a Creditor Reference (ISO 11649) for other accounts."""
+    if is_qr_iban(account):
+        # Year and serial number always fit; digits of the invoice prefix, the same on each invoice, may not.
+        room = _LONGEST_REFERENCE - len(prefix)
+        digits = prefix + re.sub("[^0-9]", "", number).zfill(room)[-room:]
+        return digits + str(esr.calc_check_digit(digits))
+    letters = re.sub("[^0-9A-Z]", "", number)
+    return f"RF{mod_97_10.calc_check_digits(letters + 'RF')}{letters}"
+
+
+def format_reference(reference: str) -> str:
+    """The reference in groups, as people read it."""
+    if reference.startswith("RF"):
+        return " ".join(re.findall(".{1,4}", reference))
+    return " ".join([reference[:2], *re.findall(".{5}", reference[2:])])
+
+
+def billing_information(
+    number: str, issued_on: date, vat_number: str, vat: tuple[VatAmount, ...], payment_days: int
+) -> str:
+    """What accounting programs read from the QR code, in the syntax "S1" of Swico: number and date of the
+    invoice, the seller's VAT number, the net amount for each rate of VAT, and the days to pay."""
+    parts = [("10", number), ("11", f"{issued_on:%y%m%d}")]
+    if vat_number.startswith("CHE"):
+        parts.append(("30", re.sub("[^0-9]", "", vat_number)))
+    if len(vat) == 1:
+        parts.append(("32", vat[0].percent))
+    elif vat:
+        parts.append(("32", ";".join(f"{one.percent}:{format_amount(one.net)}" for one in vat)))
+    parts.append(("40", f"0:{payment_days}"))
+    text = "//S1" + "".join(f"/{tag}/{value}" for tag, value in parts)
+    return text if len(text) <= _LONGEST_INFORMATION else ""
+
+
+def qr_code_text(
+    account: str,
+    seller: Address,
+    customer: Address,
+    amount: int,
+    currency: str,
+    reference: str,
+    information: str,
+) -> str:
+    """The content of the QR code, a line for each field; `amount` is in hundredths."""
+    debtor = fit_debtor(customer)
+    return "\n".join(
+        [
+            *("SPC", "0200", "1", account),
+            *_address(fit_address(seller)),
+            *[""] * 7,  # the ultimate creditor, for future use
+            *(format_amount(amount), currency),
+            *(_address(debtor) if debtor else [""] * 7),
+            *("SCOR" if reference.startswith("RF") else "QRR", reference),
+            *("", "EPD", *([information] if information else ())),  # no line break may follow the last
+        ]
+    )
+
+
+def _address(party: Address) -> tuple[str, ...]:
+    parts = (party.name, party.street, party.building_number, party.postal_code, party.town, party.country)
+    return ("S", *parts)

@@ -1,0 +1,148 @@
+"""Emails invoices and credit notes to customers.
+
+An email is queued in the transaction that issues the document. Then the support service, which sends all of
+our emails, is asked until it has it. It knows each by its number, so that nobody gets one twice.
+`undelivered_invoices.py` has those that did not arrive.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from base64 import b64encode
+from collections.abc import Awaitable, Callable
+
+import structlog
+from sqlalchemy import Connection, Engine, insert, select, union, update
+
+from services.billing.invoices.documents.document import InvoiceDocument, invoice_locale, money
+from services.billing.invoices.documents.pdf import render_pdf
+from services.billing.invoices.store import read_document
+from services.billing.invoices.undelivered import follow_deliveries
+from services.billing.tables import credit_notes, invoice_emails, invoices
+from shared.contracts.client import quote_path
+from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.invoice_email import InvoiceEmail
+from shared.database import SENDING, Clock, read_transaction, write_transaction
+from shared.database.leader_election import leadership
+from shared.errors import InvalidRequest
+from shared.time import Instant
+
+log = structlog.get_logger()
+
+_CHECK_EVERY_S = 2.0
+_RETRY_S = 15.0
+_FOLLOW_EVERY_S = 30.0
+
+
+async def send_invoice_emails(
+    engine: Engine,
+    support: SupportClient,
+    clock: Clock,
+    beat: Callable[[], None],
+    wait_for_emails: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(_CHECK_EVERY_S),
+) -> None:
+    """Hands over emails, and asks what became of them, until it is cancelled or the database fails. While
+    support is away, they wait. On PostgreSQL one instance at a time does it."""
+    problem, follow_at = "", 0.0
+    async with leadership(engine, SENDING, _CHECK_EVERY_S, beat):
+        while True:
+            beat()
+            try:
+                if await send_next(engine, support, clock):
+                    continue
+                if time.monotonic() >= follow_at:
+                    await follow_deliveries(engine, support, clock)
+                    follow_at = time.monotonic() + _FOLLOW_EVERY_S
+                problem = ""
+            except SupportAway as error:
+                if str(error) != problem:
+                    log.warning("billing.invoice-emails.waiting", reason=str(error))
+                problem = str(error)
+            await (asyncio.sleep(_RETRY_S) if problem else wait_for_emails())
+
+
+async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:
+    """Hands the oldest email that waits to support, or has it erased there if the customer was forgotten.
+    Returns False where there is none. Raises SupportAway."""
+    email = await asyncio.to_thread(_write_next, engine)
+    if email is None:
+        return False
+    if isinstance(email, InvoiceDocument):
+        await support.request("DELETE", f"/accounts/{quote_path(email.account)}/invoice-emails")
+        await asyncio.to_thread(_store_result, engine, email.number, {"problem": "forgotten"}, is_erased=True)
+        return True
+    body = email.model_dump(mode="json", exclude_none=True)  # an older support refuses fields that are new
+    status, answer = await support.request("POST", "/invoice-emails", body)
+    changes: dict[str, object] = {"sent_at": clock(), "recipient": None}
+    if status in REFUSED:
+        fields = ", ".join(str(one["loc"][-1]) for one in answer["detail"]) if status == 422 else "too large"
+        changes = {"problem": f"refused: {fields}"}
+        log.error("billing.invoice-email.refused", number=email.number, reason=changes["problem"])
+    await asyncio.to_thread(_store_result, engine, email.number, changes)
+    return True
+
+
+def _write_next(engine: Engine) -> InvoiceEmail | InvoiceDocument | None:
+    """The oldest email that waits; only its document if the customer was forgotten, maybe after support got
+    the email. Those whose document cannot be a PDF are passed over for good."""
+    c = invoice_emails.c
+    waiting = select(invoice_emails).where(c.sent_at.is_(None), c.problem.is_(None)).order_by(c.number)
+    while True:
+        with read_transaction(engine) as connection:
+            row = connection.execute(waiting.limit(1)).one_or_none()
+            if row is None:
+                return None
+            document = read_document(connection, row.number)
+        if row.recipient is None:
+            return document
+        try:
+            return write_email(document, row.recipient, row.resent_at)
+        except InvalidRequest as error:
+            log.error("billing.invoice-email.impossible", number=row.number, reason=str(error))
+            _store_result(engine, row.number, {"problem": "no-pdf"})
+
+
+def _store_result(engine: Engine, number: str, changes: dict[str, object], is_erased: bool = False) -> None:
+    """Changes nothing if the customer was forgotten meanwhile, until support has erased the email."""
+    c = invoice_emails.c
+    change = update(invoice_emails).where(c.number == number).values(changes)
+    with write_transaction(engine) as connection:
+        connection.execute(change if is_erased else change.where(c.recipient.is_not(None)))
+
+
+def write_email(document: InvoiceDocument, recipient: str, resent_at: Instant | None = None) -> InvoiceEmail:
+    """What support needs to write the email. Raises InvalidRequest where there can be no PDF."""
+    locale, currency = invoice_locale(document.language), document.currency
+    is_payable = document.kind == "invoice" and document.total > 0
+    credited = -sum(line.amount for line in document.lines if line.is_credit)
+    return InvoiceEmail(
+        kind=document.kind,
+        number=document.number,
+        account=document.account,
+        to=recipient,
+        language=document.language,
+        total=money(locale, document.total, currency),
+        due_on=locale.day(document.due_on) if is_payable else "",
+        credited=money(locale, credited, currency) if document.kind == "invoice" and credited > 0 else "",
+        pdf=b64encode(render_pdf(document)),
+        resent_at=resent_at,
+    )
+
+
+def cancel_emails(connection: Connection, account: str) -> None:
+    """Forgets the address of the emails to a customer that are not sent yet. Support may be getting one right
+    now, so `send_next` then has them erased there."""
+    c = invoice_emails.c
+    documents = union(
+        *(select(one.c.number).where(one.c.account == account) for one in (invoices, credit_notes))
+    )
+    unsent = c.sent_at.is_(None), c.number.in_(documents)
+    connection.execute(update(invoice_emails).where(*unsent).values(recipient=None))
+
+
+def queue_email(connection: Connection, number: str, recipient: str, now: Instant) -> None:
+    """Queues the email with the invoice or credit note `number`; without a `recipient` it notes why there is
+    none."""
+    to = {"recipient": recipient} if recipient else {"problem": "no-address"}
+    connection.execute(insert(invoice_emails).values(number=number, queued_at=now, **to))

@@ -1,0 +1,98 @@
+"""Decides whether a subscription that ends gets a final invoice, and from when.
+
+A final invoice charges price rises that no next invoice settles. It has no fee, and its term is empty: it
+begins and ends on the date on which the subscription ends. It stays a draft for some days, so that a person
+can waive it (see `price_waivers.py`).
+"""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+
+from msgspec import Struct
+from sqlalchemy import Connection, func, select
+
+from services.billing.credits.ledger import read_entries
+from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.price_settlement import read_price_changes
+from services.billing.subscriptions.state import Subscription, Term
+from services.billing.subscriptions.store import read_subscription_pages, select_with_event
+from services.billing.tables import invoice_lines, invoices, subscription_events, voids
+from shared.calendar import local_date
+from shared.events import SubscriptionCancelled, SubscriptionChanged
+
+IS_FINAL = invoices.c.term_start == invoices.c.term_end
+"""The condition for final invoices."""
+CHANGED_AND_CANCELLED = select_with_event(SubscriptionChanged).intersect(
+    select_with_event(SubscriptionCancelled)
+)
+"""The query for the only subscriptions that can get a final invoice."""
+
+
+class FinalInvoice(Struct, frozen=True):
+    """A final invoice that is to come. Unless somebody asks for it, it is not issued before the local date
+    `not_before`, and not at all where the one before it `was_voided`. `blocked_by` says what somebody must do
+    first."""
+
+    term: Term
+    not_before: date
+    was_voided: bool
+    blocked_by: str | None
+
+
+def read_candidates(connection: Connection, account: str | None) -> dict[str, Subscription]:
+    """The subscriptions (of `account`, if given) that were changed and cancelled. No others get a final
+    invoice, and reading all would slow down the console's first page."""
+    return {
+        id: subscription
+        for page in read_subscription_pages(connection, sorted(connection.scalars(CHANGED_AND_CANCELLED)))
+        for id, subscription in page.items()
+        if account in (None, subscription.started.account)
+    }
+
+
+def find_final_invoice(
+    connection: Connection, subscription: Subscription, rules: InvoicingRules
+) -> FinalInvoice | None:
+    """The final invoice of a subscription all of whose terms are invoiced; None where it needs none."""
+    end = subscription.ends_on
+    if end is None or rules.credits_only or not subscription.changes:
+        return None
+    changes = read_price_changes(connection, subscription, read_entries(connection, subscription.id))
+    if not any(one.is_rise for one in changes):
+        return None
+    c, events = invoices.c, subscription_events.c
+    issued = connection.execute(
+        select(c.term_start, c.term_end, c.issued_at, voids.c.voided_at)
+        .outerjoin_from(invoices, voids)
+        .where(c.subscription == subscription.id)
+        .order_by(c.edition)
+    ).all()
+    last_event = select(func.max(events.recorded_at)).where(events.subscription == subscription.id)
+    # Each of these can cause the final invoice or change it, so the time to waive it begins anew.
+    changed_at = max(
+        connection.execute(last_event).scalar_one(), *(one.voided_at or one.issued_at for one in issued)
+    )
+    earlier = [one for one in issued if one.term_start == one.term_end == end]
+    return FinalInvoice(
+        (end, end),
+        max(end, local_date(changed_at, rules.zone)) + timedelta(days=rules.final_invoice_after_days),
+        was_voided=bool(earlier) and earlier[-1].voided_at is not None,
+        blocked_by=_find_invoice_to_void(connection, subscription.id, end),
+    )
+
+
+def _find_invoice_to_void(connection: Connection, subscription: str, end: date) -> str | None:
+    """Asks for the invoice of a term that no longer begins to be voided, if it settles a price change: that
+    changes what the final invoice charges, and often leaves nothing."""
+    c = invoices.c
+    number = connection.execute(
+        select(func.min(c.number))
+        .join_from(invoices, invoice_lines)
+        .outerjoin(voids, voids.c.number == c.number)
+        .where(c.subscription == subscription, c.term_start >= end, ~IS_FINAL)
+        .where(voids.c.number.is_(None), invoice_lines.c.kind == "price-settlement")
+    ).scalar_one()
+    if number is None:
+        return None
+    return f"{subscription} ends before the term of {number} begins; first `garant invoice void {number}`"

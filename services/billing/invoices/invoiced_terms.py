@@ -1,0 +1,104 @@
+"""What was charged for each term of a subscription: its fee, and its rates of VAT.
+
+Credits and price changes are about days that were invoiced. They have the VAT that was charged for those
+days, wherever the customer lives by now and whatever the seller's file says today.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from datetime import date
+from itertools import groupby
+from typing import Any
+
+from msgspec import Struct
+from sqlalchemy import Connection, Row, bindparam, select
+
+from services.billing.customers.parties import Seller
+from services.billing.customers.vat import VatRate, rate_on
+from services.billing.invoices.documents.document import decode_document
+from services.billing.invoices.draft import InvoiceDraft
+from services.billing.subscriptions.state import Subscription, Term
+from services.billing.tables import invoice_lines, invoices, voids
+from shared.money import Amount
+
+# Every draft runs this, and building a statement takes longer than running it.
+_FEES = (
+    select(invoices.c.term_start, invoices.c.term_end, invoices.c.due_on, voids.c.voided_at, invoice_lines)
+    .join_from(invoices, invoice_lines)
+    .outerjoin(voids, voids.c.number == invoices.c.number)
+    .where(invoice_lines.c.kind == "fee")
+    .order_by(invoices.c.subscription, invoices.c.term_start, invoices.c.edition, invoice_lines.c.line)
+)
+_FEES_OF_ONE = _FEES.where(invoices.c.subscription == bindparam("id"))
+
+
+class InvoicedTerm(Struct, frozen=True):
+    """A term as its last invoice has it. `rates` is empty where the invoice does not tell: without a seller's
+    file it is another system that adds the VAT."""
+
+    term: Term
+    fee: Amount
+    rates: tuple[VatRate, ...]
+    is_void: bool
+
+
+def read_invoiced_terms(connection: Connection, subscription: str) -> dict[date, InvoicedTerm]:
+    """The terms that have an invoice, valid or void, by their first dates and in their order."""
+    return _to_terms(connection.execute(_FEES_OF_ONE, {"id": subscription}))
+
+
+def read_terms_of_all(connection: Connection, ids: Collection[str]) -> dict[str, dict[date, InvoicedTerm]]:
+    """`read_invoiced_terms` for a page of subscriptions; those without an invoice are left out."""
+    fees = _FEES.add_columns(invoices.c.subscription).where(invoices.c.subscription.in_(ids))
+    return {
+        id: _to_terms(rows) for id, rows in groupby(connection.execute(fees), lambda row: row.subscription)
+    }
+
+
+def _to_terms(fees: Iterable[Row[Any]]) -> dict[date, InvoicedTerm]:
+    terms = {}
+    for _, rows in groupby(fees, lambda row: row.number):
+        first, *later = rows
+        rates: tuple[VatRate, ...] = ()
+        # The parts of a free term over a change of the rate have no dates.
+        if first.due_on is not None and all(one.period for one in later):
+            rates = (
+                VatRate(first.term_start, first.vat_percent),
+                *(VatRate(date.fromisoformat(one.period), one.vat_percent) for one in later),
+            )
+        fee = Amount(first.amount + sum(one.amount for one in later))
+        term = (first.term_start, first.term_end)
+        terms[first.term_start] = InvoicedTerm(term, fee, rates, is_void=first.voided_at is not None)
+    return terms
+
+
+def read_charged_rates(
+    connection: Connection, subscription: Subscription, current: Sequence[VatRate], new: Term | None = None
+) -> tuple[VatRate, ...]:
+    """The rate of VAT that was charged for each date. The `current` rates hold for dates that were not
+    invoiced here, and for the term that gets a `new` invoice."""
+    percents = {date.min: rate_on(current, date.min)} | {one.since: one.percent for one in current}
+    for invoiced in read_invoiced_terms(connection, subscription.id).values():
+        if not invoiced.rates or invoiced.term == new:
+            continue
+        start, end = invoiced.term
+        percents = {day: percent for day, percent in percents.items() if not start <= day < end}
+        percents |= {one.since: one.percent for one in invoiced.rates} | {end: rate_on(current, end)}
+    # The credits for the first and the last month are only about the days in service.
+    starts_on, ends_on = subscription.started.starts_on, subscription.ends_on or date.max
+    rates = [VatRate(day, percent) for day, percent in sorted(percents.items())]
+    later = (one for one in rates if starts_on < one.since < ends_on)
+    return VatRate(starts_on, rate_on(rates, starts_on)), *later
+
+
+def with_vat_number(connection: Connection, seller: Seller, draft: InvoiceDraft) -> Seller:
+    """The seller for the document of `draft`. One who is no longer registered for VAT, but gives some back,
+    must name the number under which it was charged."""
+    if seller.vat_number or not draft.vat:
+        return seller
+    c = invoices.c
+    documents = select(c.document).where(c.subscription == draft.subscription, c.document.is_not(None))
+    texts = connection.execute(documents.order_by(c.issued_at.desc())).scalars().all()
+    numbers = (decode_document(text).seller.vat_number for text in texts)
+    return seller.model_copy(update={"vat_number": next(filter(None, numbers), "")})

@@ -1,0 +1,293 @@
+"""Issues and voids invoices.
+
+An invoice, its lines and the ledger entries for the credits that it deducts are written in one transaction,
+while the subscription is locked. So a credit that arrives meanwhile is on this invoice or the next one, never
+on both.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from datetime import date
+
+import structlog
+from msgspec import structs
+from sqlalchemy import Connection, Engine, func, insert, select
+
+from services.billing.credits.balances import compute_balances
+from services.billing.credits.events import record_use
+from services.billing.credits.ledger import read_entries, reverse_write_offs
+from services.billing.credits.search import read_last_revisions
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.store import Parties, find_parties
+from services.billing.invoices.credit_notes import credit_voided_invoice
+from services.billing.invoices.documents.document import choose_language, encode_document, write_invoice
+from services.billing.invoices.draft import InvoiceDraft
+from services.billing.invoices.emails import queue_email
+from services.billing.invoices.final_invoices import FinalInvoice, find_final_invoice
+from services.billing.invoices.invoiced_terms import with_vat_number
+from services.billing.invoices.preview import deductible_credits as deductible_credits
+from services.billing.invoices.preview import preview_for_parties
+from services.billing.invoices.preview import preview_invoice as preview_invoice
+from services.billing.invoices.schedule import (
+    HELD,
+    PendingInvoice,
+    list_pending_invoices,
+    list_uninvoiced_terms,
+    next_term,
+)
+from services.billing.invoices.store import Invoice, lock_invoices, next_invoice_number, read_invoice
+from services.billing.restore.invoices import reopen_restored_credits
+from services.billing.subscriptions.state import Subscription, Term
+from services.billing.subscriptions.store import find_held_subscriptions, read_subscription
+from services.billing.tables import invoice_lines, invoices, values_of, voids
+from shared.calendar import local_date
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.errors import InvalidRequest
+from shared.time import Instant
+
+log = structlog.get_logger()
+
+
+def issue_due_invoices(
+    engine: Engine,
+    pending: Sequence[PendingInvoice],
+    rules: InvoicingRules,
+    clock: Clock,
+    beat: Callable[[], None],
+) -> list[str]:
+    """Issues those of the `pending` invoices that are due. Returns their numbers. Calls `beat` before each,
+    for the liveness check."""
+    now, numbers = clock(), []
+    for one in pending:
+        if one.is_due(now):
+            beat()
+            if one.final is None:
+                number = _issue_next(engine, one.subscription.id, one.term[0], rules, clock)
+            else:
+                number = _issue_final_if_unchanged(engine, one, rules, clock)
+            if number:
+                log.info("billing.invoice.issued", invoice=number)
+                numbers.append(number)
+    return numbers
+
+
+def issue_through(
+    engine: Engine,
+    through: date,
+    rules: InvoicingRules,
+    clock: Clock,
+    is_chosen: Callable[[str], bool] = lambda _: True,
+) -> list[str]:
+    """Issues all invoices of terms that begin by the local date `through`, also ahead of time and without
+    waiting for a month to be closed. Returns their numbers. `is_chosen` gets the id of a subscription, and
+    may exclude it. An invoice that cannot be issued yet (see `PendingInvoice.blocked_by`) holds up only those
+    of its own subscription. Final invoices are issued if the time to waive them is over by `through`."""
+    with read_transaction(engine) as connection:
+        subscriptions = [one.id for one, _ in list_uninvoiced_terms(connection, through)]
+    numbers: list[str] = []
+    for subscription in filter(is_chosen, subscriptions):
+        while number := _issue_next(engine, subscription, through, rules, clock):
+            numbers.append(number)
+    with read_transaction(engine) as connection:
+        pending = list_pending_invoices(connection, rules, clock(), through, only_final=True)
+    finals = [
+        _issue_final_if_unchanged(engine, one, rules, clock)
+        for one in pending
+        if one.final and one.final.not_before <= through
+        if not one.needs_approval and is_chosen(one.subscription.id)
+    ]
+    return numbers + [number for number in finals if number]
+
+
+def issue_final_invoice(
+    engine: Engine, subscription: str, rules: InvoicingRules, clock: Clock, seen: FinalInvoice | None = None
+) -> str:
+    """Issues the final invoice of a subscription now, and returns its number. Raises NotFound, and
+    InvalidRequest where it gets none, another one than was `seen`, or something is missing."""
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription)
+        lock_invoices(connection)
+        current = read_subscription(connection, subscription)
+        final = None if next_term(connection, current) else find_final_invoice(connection, current, rules)
+        if final is None or seen not in (None, final):
+            raise InvalidRequest(
+                f"{subscription} has no final invoice to issue; see `garant invoice next {subscription}`"
+            )
+        if find_held_subscriptions(connection, subscription):
+            raise InvoiceBlocked(HELD)
+        if final.blocked_by:
+            raise InvoiceBlocked(final.blocked_by)
+        return issue_term(connection, current, final.term, rules, clock)
+
+
+def _issue_final_if_unchanged(
+    engine: Engine, pending: PendingInvoice, rules: InvoicingRules, clock: Clock
+) -> str | None:
+    """Somebody may have waived or changed it since it was listed."""
+    try:
+        return issue_final_invoice(engine, pending.subscription.id, rules, clock, pending.final)
+    except InvalidRequest as problem:
+        log.warning("billing.invoice.blocked", subscription=pending.subscription.id, reason=str(problem))
+        return None
+
+
+def _issue_next(
+    engine: Engine, subscription: str, through: date, rules: InvoicingRules, clock: Clock
+) -> str | None:
+    """Issues the invoice of the subscription's next term, if it begins by `through` and nothing is missing.
+    Returns its number."""
+    try:
+        with write_transaction(engine) as connection:
+            lock_name(connection, subscription)
+            lock_invoices(connection)
+            current = read_subscription(connection, subscription)
+            term = next_term(connection, current)
+            if term is None or term[0] > through:
+                return None
+            if find_held_subscriptions(connection, subscription):
+                raise InvoiceBlocked(HELD)
+            return issue_term(connection, current, term, rules, clock)
+    except InvoiceBlocked as problem:
+        log.warning("billing.invoice.blocked", subscription=subscription, reason=str(problem))
+        return None
+
+
+def issue_term(
+    connection: Connection,
+    subscription: Subscription,
+    term: Term,
+    rules: InvoicingRules,
+    clock: Clock,
+    replaced: Invoice | None = None,
+) -> str:
+    """Issues the invoice of `term` under the caller's locks. Returns its number. Raises InvoiceBlocked."""
+    today = local_date(clock(), rules.zone)
+    parties = find_parties(connection, rules, [subscription.payer], today).get(subscription.payer)
+    if isinstance(parties, InvoiceBlocked):
+        raise parties
+    return issue_for_parties(connection, subscription, term, parties, rules, clock, replaced)
+
+
+def issue_for_parties(
+    connection: Connection,
+    subscription: Subscription,
+    term: Term,
+    parties: Parties | None,
+    rules: InvoicingRules,
+    clock: Clock,
+    replaced: Invoice | None = None,
+) -> str:
+    """Like `issue_term`, for a caller that has found the `parties`."""
+    draft = preview_for_parties(connection, subscription, term, parties, rules, replaced)
+    if (
+        replaced
+        and draft.is_final
+        and not any(one.kind == "price-settlement" and one.amount > 0 for one in draft.lines)
+    ):
+        raise InvalidRequest(f"no price increase of {replaced.number} is left; void it without a replacement")
+    started, now = subscription.started, clock()
+    today = local_date(now, rules.zone)
+    number = next_invoice_number(connection, today, parties.seller.invoice_prefix if parties else "")
+    language, document, due_on = started.language, None, None
+    if parties is not None:
+        language = choose_language(parties.customer, started.language)
+        credits = read_last_revisions(connection, [one.credit for one in draft.lines if one.credit])
+        seller, replaces = (
+            with_vat_number(connection, parties.seller, draft),
+            replaced.number if replaced else None,
+        )
+        written = write_invoice(
+            draft,
+            number,
+            today,
+            started.account,
+            seller,
+            parties.customer,
+            language,
+            credits,
+            rules.zone,
+            replaces,
+        )
+        document, due_on = encode_document(written), written.due_on
+        queue_email(connection, number, parties.customer.email, now)
+    of_term = invoices.c.subscription == subscription.id, invoices.c.term_start == term[0]
+    last_edition = connection.execute(select(func.max(invoices.c.edition)).where(*of_term)).scalar_one()
+    connection.execute(
+        insert(invoices).values(
+            **values_of(draft, invoices),
+            number=number,
+            account=started.account,
+            edition=(last_edition or 0) + 1,
+            issued_on=today,
+            issued_at=now,
+            due_on=due_on,
+            language=language,
+            document=document,
+        )
+    )
+    _store_lines(connection, number, draft, now)
+    return number
+
+
+def _store_lines(connection: Connection, number: str, draft: InvoiceDraft, now: Instant) -> None:
+    """Stores the lines of an invoice, and what they use of each credit."""
+    balances = {one.credit: one for one in compute_balances(read_entries(connection, draft.subscription))}
+    for place, line in enumerate(draft.lines, start=1):
+        connection.execute(insert(invoice_lines), {"number": number, "line": place, **structs.asdict(line)})
+        if line.credit is not None:
+            credit, of_line = balances[line.credit], {"invoice": number, "invoice_line": place}
+            record_use(connection, now, number, credit, line.amount, kind="deduction", **of_line)
+    if any(one.written_off for one in balances.values()):
+        reverse_write_offs(connection, draft.subscription, now)
+
+
+def void_invoice(
+    engine: Engine, number: str, reason: str, rules: InvoicingRules, clock: Clock, *, replace: bool = False
+) -> str | None:
+    """Voids an invoice, so that the credits that it used are open again. Does nothing where it is void
+    already.
+
+    The customer gets a credit note, if the invoice could be paid as it was. With `replace` it invoices the
+    term again instead, unless that was done before, and returns the new invoice's number. That has the price
+    settlements of the voided one, and the credits that are open now. Raises NotFound, and InvalidRequest
+    where there is nothing to replace: the term no longer begins, or a final invoice is no longer called for.
+    """
+    with write_transaction(engine) as connection:
+        lock_name(connection, read_invoice(connection, number).subscription)
+        lock_invoices(connection)
+        invoice = read_invoice(connection, number)  # as it is now that nobody else can change it
+        subscription = read_subscription(connection, invoice.subscription)
+        is_after_end = not invoice.is_final and not subscription.runs_on(invoice.term_start)
+        if invoice.voided_at is None:
+            now = clock()
+            void = {"number": number, "voided_at": now, "reason": reason, "after_end": is_after_end}
+            connection.execute(insert(voids).values(void))
+            _reopen_credits(connection, invoice.subscription, number, now)
+            if invoice.has_pdf and not replace:
+                stored = select(invoices.c.document).where(invoices.c.number == number)
+                document = connection.execute(stored).scalar_one()
+                credit_voided_invoice(connection, subscription, document, local_date(now, rules.zone), now)
+        if not replace or invoice.replaced_by is not None:
+            return invoice.replaced_by if replace else None
+        if is_after_end:
+            raise InvalidRequest(
+                f"{subscription.id} ends before the term of {number} begins; void it without a replacement"
+            )
+        if invoice.is_final and subscription.ends_on != invoice.term_start:
+            raise InvalidRequest(
+                f"{subscription.id} no longer ends on {invoice.term_start}; void {number} without a "
+                "replacement, and the next invoice charges what is open"
+            )
+        return issue_term(
+            connection, subscription, (invoice.term_start, invoice.term_end), rules, clock, invoice
+        )
+
+
+def _reopen_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
+    """Undoes what the invoice `number` used of credits."""
+    for entry in read_entries(connection, subscription):
+        if entry.kind == "deduction" and entry.invoice == number:
+            undone = {"invoice": number, "invoice_line": entry.invoice_line, "reverses": entry.sequence}
+            record_use(connection, now, number, entry, -entry.amount, kind="reversal", **undone)
+    reopen_restored_credits(connection, subscription, number, now)

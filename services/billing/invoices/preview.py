@@ -1,0 +1,112 @@
+"""Reads what belongs on a subscription's next invoice, and drafts it. Nothing is stored."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import structs
+from sqlalchemy import Connection
+
+from services.billing.credits.balances import CreditBalance, compute_balances, is_deductible
+from services.billing.credits.ledger import read_entries
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.store import Parties, find_parties
+from services.billing.customers.vat import VatRate
+from services.billing.invoices.draft import InvoiceDraft, PriceChange, draft_invoice
+from services.billing.invoices.invoiced_terms import read_charged_rates
+from services.billing.invoices.price_settlement import read_fee, read_price_changes
+from services.billing.invoices.store import Invoice
+from services.billing.subscriptions.state import Subscription, Term
+from shared.money import Amount
+
+
+def preview_invoice(
+    connection: Connection,
+    subscription: Subscription,
+    term: Term,
+    rules: InvoicingRules,
+    replaced: Invoice | None = None,
+) -> InvoiceDraft:
+    """The invoice of `term` as it would be issued now, in the place of `replaced` if that is given.
+
+    The fee is the price on the term's first date; the next invoice settles price changes inside the term. A
+    term that has begun is invoiced whole.
+    """
+    parties = find_parties(connection, rules, [subscription.payer]).get(subscription.payer)
+    return preview_for_parties(connection, subscription, term, parties, rules, replaced)
+
+
+def preview_for_parties(
+    connection: Connection,
+    subscription: Subscription,
+    term: Term,
+    parties: Parties | InvoiceBlocked | None,
+    rules: InvoicingRules,
+    replaced: Invoice | None = None,
+) -> InvoiceDraft:
+    """Like `preview_invoice`, for a caller that has found the `parties`."""
+    entries = read_entries(connection, subscription.id)
+    balances = compute_balances(entries)
+    promised = (one for one in balances if one.review != "unpromised")  # the invoice names what is held
+    held = [one.open for one in promised if one.held and (one.account, one.currency) == subscription.payer]
+    changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
+    charged: Sequence[VatRate] = ()
+    if isinstance(parties, Parties):
+        rates = parties.seller.rates_for(parties.customer)
+        charged = read_charged_rates(connection, subscription, rates, term)
+    else:
+        changes = [structs.replace(one, by_rate=()) for one in changes]  # no line has VAT
+    fee, credits = (
+        read_fee(connection, subscription, term, entries),
+        deductible_credits(balances, subscription),
+    )
+    draft = draft_for_parties(subscription, term, fee, parties, rules, credits, changes, charged)
+    return structs.replace(draft, held=Amount(sum(held)))
+
+
+def draft_for_parties(
+    subscription: Subscription,
+    term: Term,
+    fee: Amount,
+    parties: Parties | InvoiceBlocked | None,
+    rules: InvoicingRules,
+    credits: Sequence[CreditBalance] = (),
+    changes: Sequence[PriceChange] = (),
+    charged: Sequence[VatRate] = (),
+) -> InvoiceDraft:
+    """The invoice of `term` with the VAT and rounding that these `parties` have. Reads nothing."""
+    currency = subscription.started.currency
+    return draft_invoice(
+        subscription.id,
+        term,
+        fee,
+        currency,
+        credits,
+        changes,
+        round_to_5_cents=rules.round_to_5_cents and currency == "CHF" and parties is not None,
+        vat_rates=parties.seller.rates_for(parties.customer) if isinstance(parties, Parties) else (),
+        zone=rules.zone,
+        charged_rates=charged,
+    )
+
+
+def _choose_price_changes(
+    changes: Sequence[PriceChange], term: Term, replaced: Invoice | None
+) -> list[PriceChange]:
+    """Those of the open `changes` that the invoice of `term` settles."""
+    if replaced is not None:
+        periods = {line.period for line in replaced.lines if line.kind == "price-settlement"}
+        changes = [one for one in changes if one.term_start.isoformat() in periods]
+    if term[0] == term[1]:
+        return [one for one in changes if one.is_rise or one.amount < 0]
+    # The term's own invoice is void only until this one is issued: what was settled for it stands.
+    return [one for one in changes if one.term_start != term[0]]
+
+
+def deductible_credits(balances: Sequence[CreditBalance], subscription: Subscription) -> list[CreditBalance]:
+    """Those of the subscription's open credits that its next invoice may deduct or take back. Those that
+    would be forfeited come first."""
+    # An invoice after a write-off shows that it came too early.
+    whole = (structs.replace(one, written_off=Amount(0)) for one in balances)
+    deductible = [one for one in whole if one.open and is_deductible(one, *subscription.payer)]
+    return sorted(deductible, key=lambda one: not one.forfeits)

@@ -1,0 +1,214 @@
+"""Settles price changes inside terms that are invoiced already.
+
+A term is invoiced at the price of its first day. Where the price changes later in the term, the next invoice
+has a line for the difference, counted by the day. Where none follows, a rise goes on a final invoice.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import date
+from fractions import Fraction
+from itertools import pairwise
+from typing import Any
+
+from sqlalchemy import Connection, Row, bindparam, select
+
+from services.billing.credits.balances import PRICE, LedgerEntry
+from services.billing.credits.sums import read_ledgers
+from services.billing.invoices.draft import PriceChange
+from services.billing.invoices.invoiced_terms import InvoicedTerm, read_invoiced_terms, read_terms_of_all
+from services.billing.subscriptions.state import Subscription, Term
+from services.billing.tables import invoice_lines, invoices, ledger_entries, voids
+from shared.money import Amount, round_half_up
+
+CREDIT_NOTE = "credit note "
+"""How the note of a ledger entry begins that a credit note made."""
+NOT_OWED = "refund not owed: "
+"""How it begins where a lower price is not refunded. Nothing was paid, so nothing is ever charged back."""
+
+# Every draft runs this, and building a statement takes longer than running it.
+_SETTLEMENTS = (
+    select(invoices.c.subscription, invoices.c.due_on, invoice_lines)
+    .join_from(invoices, invoice_lines)
+    .outerjoin(voids, voids.c.number == invoices.c.number)
+    .where(voids.c.number.is_(None), invoice_lines.c.kind == "price-settlement")
+)
+_SETTLEMENTS_OF_ONE = _SETTLEMENTS.where(invoices.c.subscription == bindparam("id"))
+
+
+class _Settled:
+    """What was settled of one term so far: `amount` was charged (above zero) or given back."""
+
+    def __init__(self) -> None:
+        self.amount, self.waived, self.by_rate = 0, 0, Counter[str | None]()
+        self.not_owed = 0
+
+
+def is_waiver(entry: LedgerEntry) -> bool:
+    """Whether the entry gives up something that a price settlement would charge. Only a credit note that
+    takes off a refund, and the document of another billing system, charge through the ledger."""
+    is_charged = entry.document is not None or (entry.note or "").startswith(CREDIT_NOTE)
+    return entry.cause == PRICE and entry.amount > 0 and not is_charged
+
+
+def read_price_changes(
+    connection: Connection, subscription: Subscription, entries: Iterable[LedgerEntry]
+) -> list[PriceChange]:
+    """What is still to be charged (above zero) or given back for price changes inside invoiced terms, by the
+    first date of each term. `entries` are the subscription's ledger entries.
+
+    What was charged or given back for a term whose invoice was voided is undone.
+    """
+    terms = read_invoiced_terms(connection, subscription.id)
+    return _open_changes(subscription, terms, _read_settled(connection, subscription.id, entries))
+
+
+def read_changes_of_all(
+    connection: Connection, page: Mapping[str, Subscription]
+) -> dict[str, list[PriceChange]]:
+    """`read_price_changes` for a page of subscriptions."""
+    if not page:
+        return {}
+    terms, lines = read_terms_of_all(connection, page), defaultdict[str, list[Row[Any]]](list)
+    for row in connection.execute(_SETTLEMENTS.where(invoices.c.subscription.in_(page))):
+        lines[row.subscription].append(row)
+    c = ledger_entries.c
+    with_entries = select(c.subscription).where(c.subscription.in_(page), c.cause == PRICE).distinct()
+    ledgers = read_ledgers(connection, connection.scalars(with_entries).all())
+    return {
+        id: _open_changes(one, terms.get(id, {}), _sum_settled(lines[id], ledgers[id]))
+        for id, one in page.items()
+    }
+
+
+def _open_changes(
+    subscription: Subscription, terms: Mapping[date, InvoicedTerm], settlements: defaultdict[date, _Settled]
+) -> list[PriceChange]:
+    changes = (
+        _open_change(subscription, start, terms.get(start), settlements[start])
+        for start in sorted({*terms, *settlements})
+        if start in settlements or not _has_one_price(subscription, terms[start])
+    )
+    return [change for change in changes if change.amount]
+
+
+def _has_one_price(subscription: Subscription, invoiced: InvoicedTerm) -> bool:
+    """Whether the term certainly costs its fee, as nearly all do. That saves the sums of fractions."""
+    start, end = invoiced.term
+    is_changed = any(start < one.effective_on < end for one in subscription.changes)
+    return not is_changed and subscription.price_on(start) == invoiced.fee
+
+
+def read_fee(
+    connection: Connection, subscription: Subscription, term: Term, entries: Iterable[LedgerEntry]
+) -> Amount:
+    """What the invoice of `term` charges: the price on its first date. A replacement keeps the voided
+    invoice's fee once a difference to that fee was settled or waived, or the difference would count twice."""
+    settled = _read_settled(connection, subscription.id, entries)[term[0]]
+    if (settled.amount or settled.waived or settled.not_owed) and (
+        voided := read_invoiced_terms(connection, subscription.id).get(term[0])
+    ):
+        return voided.fee
+    return subscription.price_on(term[0])
+
+
+def _read_settled(
+    connection: Connection, subscription: str, entries: Iterable[LedgerEntry]
+) -> defaultdict[date, _Settled]:
+    return _sum_settled(connection.execute(_SETTLEMENTS_OF_ONE, {"id": subscription}), entries)
+
+
+def _sum_settled(lines: Iterable[Row[Any]], entries: Iterable[LedgerEntry]) -> defaultdict[date, _Settled]:
+    terms = defaultdict[date, _Settled](_Settled)
+    for row in lines:
+        settled = terms[date.fromisoformat(row.period)]
+        settled.amount += row.amount
+        if row.due_on is not None:  # else another system added the VAT
+            settled.by_rate[row.vat_percent] += row.amount
+    for entry in entries:
+        if is_waiver(entry):
+            terms[date.fromisoformat(entry.period)].waived += entry.amount
+        elif entry.cause == PRICE and (entry.note or "").startswith(NOT_OWED):
+            terms[date.fromisoformat(entry.period)].not_owed -= entry.amount
+        elif entry.cause == PRICE:
+            terms[date.fromisoformat(entry.period)].amount += entry.amount
+    return terms
+
+
+def _open_change(
+    subscription: Subscription, start: date, invoiced: InvoicedTerm | None, settled: _Settled
+) -> PriceChange:
+    by_rate = Counter[str | None]() if invoiced is None else _difference_by_rate(subscription, invoiced)
+    if invoiced is None or invoiced.is_void:
+        amount, days, is_void = -settled.amount, (start, start), True
+        # A refund on a credit note has no lines here, but it had the rates of the difference.
+        by_rate = Counter({percent: -part for percent, part in (settled.by_rate or by_rate).items()})
+    else:
+        amount = price_difference(subscription, invoiced.term, invoiced.fee)
+        amount += min(settled.not_owed, max(0, -amount)) - settled.amount
+        days, is_void = _changed_days(subscription, invoiced.term, invoiced.fee), False
+        by_rate.subtract(settled.by_rate)
+    # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
+    if (
+        invoiced is not None
+        and not is_void
+        and settled.waived
+        and min(settled.amount, amount + settled.amount) <= 0
+    ):
+        # No rise stays charged, so days at a lower price are given back whatever was waived.
+        amount -= min(settled.waived, _rise(subscription, invoiced))
+    elif amount > 0:
+        amount = max(0, amount - settled.waived)
+    return PriceChange(start, Amount(amount), *days, is_void, tuple(by_rate.items()))
+
+
+def _difference_by_rate(subscription: Subscription, invoiced: InvoicedTerm) -> Counter[str | None]:
+    """The term's `price_difference`, divided among the rates of VAT at which its days were charged."""
+    parts, before = Counter[str | None](), 0
+    ends = [*(rate.since for rate in invoiced.rates[1:]), invoiced.term[1]]
+    for rate, end in zip(invoiced.rates, ends, strict=False):
+        until_end = price_difference(subscription, invoiced.term, invoiced.fee, end)
+        parts[rate.percent] += until_end - before
+        before = until_end
+    return parts
+
+
+def _changed_days(subscription: Subscription, term: Term, fee: int) -> tuple[date, date]:
+    """From when on the price in the term is not the invoiced `fee`, and the first date after that."""
+    start, end = term[0], _last_charged(subscription, term)
+    days = sorted(
+        {start, *(one.effective_on for one in subscription.changes if start <= one.effective_on < end)}
+    )
+    return next((day for day in days if subscription.price_on(day) != fee), start), end
+
+
+def _last_charged(subscription: Subscription, term: Term) -> date:
+    """The end of the term, or of the subscription where that comes first: a term that has begun is not
+    refunded."""
+    return term[1] if subscription.ends_on is None else min(term[1], subscription.ends_on)
+
+
+def price_difference(subscription: Subscription, term: Term, fee: Amount, until: date = date.max) -> Amount:
+    """How much more the `term` costs than its invoiced `fee` (below zero where the price fell).
+
+    That is the sum of (price on the day - fee) / days of the term, over the term's days before `until`. Days
+    after the end of the subscription do not count, since a term that has begun is not refunded.
+    """
+    return round_half_up(sum(_differences(subscription, term, fee, until), Fraction()))
+
+
+def _rise(subscription: Subscription, invoiced: InvoicedTerm) -> Amount:
+    """The term's `price_difference` without the days on which the price was lower."""
+    differences = _differences(subscription, invoiced.term, invoiced.fee, date.max)
+    return round_half_up(sum((one for one in differences if one > 0), Fraction()))
+
+
+def _differences(subscription: Subscription, term: Term, fee: Amount, until: date) -> Iterator[Fraction]:
+    """The exact difference to `fee` for each run of days at one price."""
+    start, term_end = term
+    end = min(until, _last_charged(subscription, term))
+    changes = sorted({start, *(change.effective_on for change in subscription.changes)} | {end})
+    for day, next_day in pairwise(day for day in changes if start <= day <= end):
+        yield Fraction((subscription.price_on(day) - fee) * (next_day - day).days, (term_end - start).days)

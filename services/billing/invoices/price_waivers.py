@@ -1,0 +1,69 @@
+"""Waives the price rises that a final invoice would charge. Each waiver is an entry of the ledger."""
+
+from __future__ import annotations
+
+from sqlalchemy import Connection, Engine
+
+from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
+from services.billing.credits.events import record_use
+from services.billing.credits.ledger import read_entries
+from services.billing.invoices.price_settlement import is_waiver, read_price_changes
+from services.billing.invoices.schedule import next_term
+from services.billing.subscriptions.store import read_subscription
+from shared.database import Clock, lock_name, write_transaction
+from shared.errors import Conflict, InvalidRequest
+from shared.money import Amount, format_amount
+
+
+def waive_price_rises(
+    engine: Engine,
+    subscription: str,
+    author: str,
+    reason: str,
+    clock: Clock,
+    seen: Amount | None = None,
+    *,
+    credits_only: bool = False,
+) -> Amount:
+    """Waives the rises that no next invoice settles, so that no final invoice is issued. Returns their sum in
+    hundredths without VAT; 0 where they were waived before. With `credits_only` another system issues the
+    invoices, so no next one comes from here.
+
+    Raises NotFound, Conflict where the sum is not the one that the caller has `seen`, and InvalidRequest
+    where a next invoice comes or there is nothing to waive.
+    """
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription)
+        current = read_subscription(connection, subscription)
+        if not credits_only and (term := next_term(connection, current)) is not None:
+            raise InvalidRequest(
+                f"{subscription} still gets an invoice for the term from {term[0]}; "
+                "only what a final invoice would charge can be waived"
+            )
+        entries = read_entries(connection, subscription)
+        rises = [one for one in read_price_changes(connection, current, entries) if one.is_rise]
+        total = Amount(sum(one.amount for one in rises))
+        if not rises:
+            if any(map(is_waiver, entries)):
+                return total
+            raise InvalidRequest(
+                f"{subscription} has no unbilled price increase; if it has a final invoice, void that first"
+            )
+        if seen not in (None, total):
+            raise Conflict(f"the price increase for {subscription} is {format_amount(total)}; review it")
+        account, currency = current.payer
+        for rise in rises:
+            period = rise.term_start.isoformat()
+            of = CreditBalance(
+                account, subscription, f"{subscription}/{PRICE}/{period}", PRICE, period, currency
+            )
+            key = f"waiver/{period}/{len(entries) + 1}"
+            signed = {"settlement_key": key, "note": f"waived: {reason}", "author": author}
+            record_use(connection, clock(), key, of, rise.amount, kind="settlement", **signed)
+        return total
+
+
+def list_waivers(connection: Connection, subscription: str) -> list[LedgerEntry]:
+    """What was waived of a subscription's price settlements, oldest first. Raises NotFound."""
+    read_subscription(connection, subscription)
+    return [entry for entry in read_entries(connection, subscription) if is_waiver(entry)]

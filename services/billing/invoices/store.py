@@ -1,0 +1,182 @@
+"""Reads the invoices that were issued, and gives numbers to new ones."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from datetime import date
+from typing import Any
+
+from sqlalchemy import Connection, Select, or_, select
+
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.customers.store import has_name
+from services.billing.invoices.documents.document import InvoiceDocument, decode_document
+from services.billing.invoices.draft import InvoiceDraft, InvoiceLine
+from services.billing.subscriptions.state import Subscription
+from services.billing.tables import credit_notes, invoice_emails, invoice_lines, invoices, voids
+from shared.database import lock_name, next_number
+from shared.errors import NotFound
+from shared.money import Amount
+from shared.time import Instant
+
+
+class Invoice(InvoiceDraft, frozen=True, kw_only=True):
+    """An invoice as it was issued; `voided_at` and `void_reason` are None where it is valid."""
+
+    number: str
+    account: str
+    issued_on: date
+    issued_at: Instant
+    due_on: date | None
+    """None where there was no seller's file, so that the invoice cannot be paid as it is."""
+    language: str
+    author: str | None
+    """The staff id of whoever had it issued; None where nobody had to."""
+    voided_at: Instant | None
+    void_reason: str | None
+    voided_by: str | None
+    replaced_by: str | None
+    """The number of the invoice that replaces this one."""
+    credit_note: str | None
+    """The number of the credit note that the customer got because it was voided."""
+    emailed_at: Instant | None
+    email_problem: str | None
+    """Why the customer got no email with it."""
+
+    @property
+    def has_pdf(self) -> bool:
+        return self.due_on is not None
+
+
+_later = invoices.alias("later")
+REPLACED_BY = (
+    select(_later.c.number)
+    .where(
+        _later.c.subscription == invoices.c.subscription,
+        _later.c.term_start == invoices.c.term_start,
+        _later.c.term_end == invoices.c.term_end,
+        _later.c.edition > invoices.c.edition,
+        voids.c.number.is_not(None),
+    )
+    .order_by(_later.c.edition)
+    .limit(1)
+    .correlate(invoices, voids)
+    .scalar_subquery()
+)
+"""The number of the invoice that replaces a voided one, where `invoices` are joined with `voids`. It need not
+be the next edition: a final invoice shares its editions with the term that would begin on its date."""
+_invoices = (
+    select(
+        *(invoices.c[name] for name in Invoice.__struct_fields__ if name in invoices.c),
+        voids.c.voided_at,
+        voids.c.reason.label("void_reason"),
+        voids.c.author.label("voided_by"),
+        REPLACED_BY.label("replaced_by"),
+        credit_notes.c.number.label("credit_note"),
+        invoice_emails.c.sent_at.label("emailed_at"),
+        invoice_emails.c.problem.label("email_problem"),
+    )
+    .select_from(invoices)
+    .outerjoin(voids)
+    .outerjoin(credit_notes, credit_notes.c.invoice == invoices.c.number)
+    .outerjoin(invoice_emails, invoice_emails.c.number == invoices.c.number)
+)
+
+
+def lock_invoices(connection: Connection) -> None:
+    """Makes whoever else issues or voids an invoice wait until this transaction ends.
+
+    Both take numbers for documents and for events, but not in the same order: without this lock, which comes
+    after that of the subscription, each could wait for the other for ever.
+    """
+    lock_name(connection, "\0invoices")  # no subscription's id holds this character
+
+
+def next_invoice_number(connection: Connection, today: date, prefix: str = "") -> str:
+    """The next number of the one series that invoices and credit notes have in a year."""
+    return f"{prefix}{today.year}-{next_number(connection, f'invoices/{today.year}'):06d}"
+
+
+def read_document(connection: Connection, number: str) -> InvoiceDocument:
+    """What the customer reads on an invoice or credit note. Raises NotFound."""
+    for table in (invoices, credit_notes):
+        row = connection.execute(select(table.c.document).where(table.c.number == number)).one_or_none()
+        if row is not None and row.document is not None:
+            return decode_document(row.document)
+        if row is not None:
+            raise NotFound(f"{number} was issued without seller details, so it has no PDF")
+    raise NotFound(f"no invoice {number}; see `garant invoice list`")
+
+
+def read_invoice(connection: Connection, number: str) -> Invoice:
+    """The invoice `number`. Raises NotFound."""
+    matching = _read(connection, _invoices.where(invoices.c.number == number))
+    if not matching:
+        raise NotFound(f"no invoice {number}; see `garant invoice list`")
+    return matching[0]
+
+
+def list_invoices(
+    connection: Connection,
+    subscription: str | None = None,
+    *,
+    account: str | None = None,
+    issued_from: date | None = None,
+    issued_through: date | None = None,
+    voided: bool | None = None,
+    total: Amount | None = None,
+    search: str | None = None,
+    newest_first: bool = False,
+    after: str = "",
+    limit: int | None = None,
+) -> list[Invoice]:
+    """The first `limit` invoices after the number `after` that meet all conditions, in the order of their
+    numbers. A new invoice comes after all others. With `newest_first` the order is the other way round.
+    `search` is a part of the number, account, subscription or customer's name."""
+    c = invoices.c
+    query = _invoices.order_by(c.number.desc() if newest_first else c.number).limit(limit)
+    if after:
+        query = query.where(c.number < after if newest_first else c.number > after)
+    if search:
+        ids = (one.icontains(search, autoescape=True) for one in (c.number, c.account, c.subscription))
+        query = query.where(or_(has_name(c.account, search), *ids))
+    wanted = {c.subscription: subscription, c.account: account, c.total: total}
+    query = query.where(*(column == value for column, value in wanted.items() if value is not None))
+    if issued_from is not None:
+        query = query.where(c.issued_on >= issued_from)
+    if issued_through is not None:
+        query = query.where(c.issued_on <= issued_through)
+    if voided is not None:
+        query = query.where(voids.c.number.is_not(None) if voided else voids.c.number.is_(None))
+    return _read(connection, query)
+
+
+def list_invoices_after_end(
+    connection: Connection, subscriptions: dict[str, Subscription]
+) -> dict[str, list[Invoice]]:
+    """For each subscription, the valid invoices of terms that no longer begin since it was cancelled."""
+    ends = {id: one.ends_on for id, one in subscriptions.items() if one.ends_on is not None}
+    late: dict[str, list[Invoice]] = defaultdict(list)
+    if ends:
+        c = invoices.c
+        terms = select(c.number, c.subscription, c.term_start).where(
+            c.subscription.in_(ends), c.term_start >= min(ends.values()), c.term_start != c.term_end
+        )
+        numbers = sorted(number for number, id, start in connection.execute(terms) if start >= ends[id])
+        for start in range(0, len(numbers), MAX_IN_QUERY):
+            valid = c.number.in_(numbers[start : start + MAX_IN_QUERY]), voids.c.number.is_(None)
+            for invoice in _read(connection, _invoices.where(*valid).order_by(c.number)):
+                late[invoice.subscription].append(invoice)
+    return late
+
+
+def _read(connection: Connection, query: Select[Any]) -> list[Invoice]:
+    """The invoices that `query` selects, with their lines."""
+    lines: dict[str, list[InvoiceLine]] = defaultdict(list)
+    rows, c = connection.execute(query).all(), invoice_lines.c
+    every_line = select(c.number, *(c[name] for name in InvoiceLine.__struct_fields__)).order_by(c.line)
+    for start in range(0, len(rows), MAX_IN_QUERY):
+        numbers = [row.number for row in rows[start : start + MAX_IN_QUERY]]
+        for number, *values in connection.execute(every_line.where(c.number.in_(numbers))):
+            lines[number].append(InvoiceLine(*values))
+    return [Invoice(lines=tuple(lines[row.number]), **row._mapping) for row in rows]

@@ -1,0 +1,139 @@
+"""Invoices and credit notes whose email did not arrive, and sending them again.
+
+Support learns of a bounce or a final refusal, maybe days after it got the email. Billing asks for all such
+emails each time, so that neither a pause nor a restore makes it miss one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any
+from urllib.parse import urlencode
+
+import structlog
+from sqlalchemy import Connection, Engine, Row, literal, literal_column, select, union_all, update
+
+from services.billing.customers.store import read_customer
+from services.billing.invoices.store import read_document
+from services.billing.tables import credit_notes, invoice_emails, invoices, voids
+from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.invoice_email import InvoiceEmailDelivery
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.time import Instant
+from shared.web.author import current_author
+
+log = structlog.get_logger()
+
+_PROBLEMS = {"bounced": "bounced", "refused": "undeliverable", "cancelled": "cancelled"}
+"""The problem of an email, by its state in support's outbox."""
+_PAGE = 1_000
+
+_email = invoice_emails.c
+_HAS_FAILED = _email.problem != literal_column("'no-address'")
+"""The condition of the index that leads past all other emails."""
+_is_reported = _HAS_FAILED & _email.problem.in_(_PROBLEMS.values())
+_is_with_support = _email.sent_at.is_not(None) | _is_reported
+
+
+async def follow_deliveries(engine: Engine, support: SupportClient, clock: Clock) -> None:
+    """Notes which emails did not arrive, and which of those support has sent again. Raises SupportAway."""
+    reported = await asyncio.to_thread(_list_reported, engine)
+    if reported is None:
+        return
+    deliveries = await _ask(support)
+    listed = {(one.number, one.resent_at) for one in deliveries}
+    for number, resent_at in reported:
+        # That an email is not listed proves nothing: support may have been restored.
+        if (number, resent_at) not in listed:
+            deliveries += await _ask(support, number=number)
+    changed = [
+        one for one in deliveries if reported.get((one.number, one.resent_at)) != _PROBLEMS.get(one.state)
+    ]
+    if changed:
+        await asyncio.to_thread(_store_deliveries, engine, changed, clock())
+
+
+def _list_reported(engine: Engine) -> dict[tuple[str, int | None], str] | None:
+    """The problems that support has reported, by number and `resent_at`; None where it never got an email, so
+    that an installation without it is left in peace."""
+    with read_transaction(engine) as connection:
+        if connection.execute(select(_email.number).where(_is_with_support).limit(1)).first() is None:
+            return None
+        rows = connection.execute(select(invoice_emails).where(_is_reported))
+        return {(row.number, row.resent_at): row.problem for row in rows}
+
+
+async def _ask(support: SupportClient, **query: str) -> list[InvoiceEmailDelivery]:
+    found: list[InvoiceEmailDelivery] = []
+    while True:
+        page = urlencode({**query, "after": found[-1].id if found else "", "limit": _PAGE})
+        status, answer = await support.request("GET", f"/invoice-emails?{page}")
+        if status in REFUSED:
+            raise SupportAway(f"support answered {status} when asked which emails bounced; see its log")
+        found += map(InvoiceEmailDelivery.model_validate, answer)
+        if len(answer) < _PAGE:
+            return found
+
+
+def _store_deliveries(engine: Engine, deliveries: Sequence[InvoiceEmailDelivery], now: Instant) -> None:
+    with write_transaction(engine) as connection:
+        for one in deliveries:
+            problem = _PROBLEMS.get(one.state)
+            # What became of an earlier email says nothing about the one that took its place.
+            is_latest = _email.number == one.number, _email.resent_at.is_not_distinct_from(one.resent_at)
+            change = update(invoice_emails).where(*is_latest, _is_with_support)
+            is_changed = connection.execute(change.values(problem=problem, sent_at=None if problem else now))
+            if problem and is_changed.rowcount:
+                log.warning("billing.invoice-email.undelivered", number=one.number, reason=problem)
+
+
+def list_undelivered(connection: Connection, after: str = "", limit: int | None = None) -> Sequence[Row[Any]]:
+    """The first `limit` valid invoices and credit notes after the number `after` whose email bounced or was
+    refused. Each stays until it is sent again, or staff give its email up."""
+    documents = union_all(
+        *(
+            select(
+                literal(kind).label("kind"), *table.c["number", "account", "issued_on", "total", "currency"]
+            )
+            for kind, table in (("invoice", invoices), ("credit-note", credit_notes))
+        )
+    ).subquery()
+    has_failed = _email.problem.in_(("bounced", "undeliverable")) | _email.problem.startswith("refused")
+    query = (
+        select(documents, _email.problem)
+        .join(invoice_emails, _email.number == documents.c.number)
+        .where(_HAS_FAILED, has_failed, _email.number > after, _email.number.not_in(select(voids.c.number)))
+    )
+    return connection.execute(query.order_by(_email.number).limit(limit)).all()
+
+
+def resend_document(engine: Engine, number: str, clock: Clock) -> str:
+    """Queues the email with an invoice or credit note again, to the address that the customer has now, and
+    returns that address. An email that still waits here is not doubled.
+
+    Raises NotFound, Conflict, and InvalidRequest for a void invoice or a customer without an address.
+    """
+    with write_transaction(engine) as connection:
+        account = read_document(connection, number).account
+        is_this = _email.number == number
+        email = connection.execute(select(invoice_emails).where(is_this).with_for_update()).one_or_none()
+        if email is None:
+            raise NotFound(f"{number} has no email; get it with `garant invoice show {number} --pdf FILE`")
+        if connection.execute(select(voids.c.number).where(voids.c.number == number)).first():
+            raise InvalidRequest(f"{number} is void; send the invoice or credit note that followed it")
+        recipient = read_customer(connection, account).email
+        if not recipient:
+            raise InvalidRequest(
+                f"{account} has no email address; add it with `garant customer put {account} --email ...`"
+            )
+        if email.sent_at is None and email.problem is None:
+            if email.recipient == recipient:
+                return recipient
+            raise Conflict(f"support does not have the last email with {number} yet; try again once it has")
+        resent_at = max(clock(), (email.resent_at or 0) + 1)  # support knows each email by it
+        again = {"resent_at": resent_at, "resent_by": current_author(), "sent_at": None, "problem": None}
+        connection.execute(update(invoice_emails).where(is_this).values(recipient=recipient, **again))
+    log.info("billing.invoice-email.resent", number=number)
+    return recipient

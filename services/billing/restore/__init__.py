@@ -1,0 +1,1 @@
+"""What billing does after its database was restored from a dump."""

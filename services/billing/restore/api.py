@@ -1,0 +1,81 @@
+"""The part of billing's HTTP API with which a person enters what a restored database has lost."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from fastapi import APIRouter, Response
+from pydantic import AwareDatetime, Field, StringConstraints
+from sqlalchemy import Engine
+
+from services.billing.api_requests import Day, Money, RequestBody, SignedMoney
+from services.billing.api_responses import InvoiceResponse
+from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.store import Invoice, read_invoice
+from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void
+from shared.database import Clock, read_transaction
+from shared.errors import InvalidRequest
+from shared.money import parse_amount
+from shared.time import Instant
+from shared.web.api import AnyId
+
+Number = Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}[0-9]{4}-[0-9]{6,7}$")]
+
+
+class EnterLostInvoice(RequestBody):
+    """An invoice as the customer has it. What it deducted of credits is left out: billing knows that."""
+
+    number: Number
+    subscription: AnyId
+    issued_on: Day
+    term_start: Day = Field(description="On a final invoice: the date on which the subscription ended")
+    fee: Money | None = Field(description="Without VAT; null on a final invoice")
+    price_settlements: dict[Day, SignedMoney] = Field(
+        default={},
+        max_length=1_000,
+        description="Without VAT, by the first date of the term in which the price changed",
+    )
+    total: Money
+
+
+class EnterLostVoid(RequestBody):
+    """An invoice that was voided after the dump."""
+
+    number: Number
+    voided_at: AwareDatetime
+
+
+def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    """Enters lost invoices and voids."""
+    routes = APIRouter(tags=["restore"])
+
+    def read(number: str) -> Invoice:
+        with read_transaction(engine) as connection:
+            return read_invoice(connection, number)
+
+    @routes.post("/lost-invoices", status_code=201, response_model=InvoiceResponse)
+    def enter_invoice(body: EnterLostInvoice, response: Response) -> Invoice:
+        """Enters an invoice that was issued after the dump, so that its term and its price settlements are
+        not charged again. The customer gets nothing. The same request again changes nothing (200)."""
+        lost = LostInvoice(
+            body.number,
+            body.subscription,
+            body.issued_on,
+            body.term_start,
+            None if body.fee is None else parse_amount(body.fee),
+            {start: parse_amount(amount) for start, amount in body.price_settlements.items()},
+            parse_amount(body.total),
+        )
+        response.status_code = 201 if record_lost_invoice(engine, lost, rules.zone) else 200
+        return read(body.number)
+
+    @routes.post("/lost-voids", response_model=InvoiceResponse)
+    def enter_void(body: EnterLostVoid) -> Invoice:
+        """Enters that an invoice was voided after the dump. The customer gets no second credit note."""
+        at = Instant(round(body.voided_at.timestamp() * 1_000))
+        if not read(body.number).issued_at <= at <= clock():
+            raise InvalidRequest(f"give a time between the issue of {body.number} and now")
+        record_lost_void(engine, body.number, at)
+        return read(body.number)
+
+    return routes

@@ -1,0 +1,232 @@
+"""Brings a database that was restored from a dump up to date with Kafka, before billing uses it.
+
+Billing gets its own events back with their numbers, in one transaction. Then it books the credits since the
+dump, and with each what the events say became of it. Whatever crashes in between, the next start goes on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+import structlog
+from sqlalchemy import Connection, Engine, insert, select
+from sqlalchemy.exc import IntegrityError
+
+from services.billing.credits.ledger import book_credit, reverse_write_offs
+from services.billing.credits.limits import CreditLimits
+from services.billing.customers.parties import InvoicingRules
+from services.billing.restore.events import book_restored_events
+from services.billing.restore.invoices import (
+    ask_for_confirmation,
+    confirm_restore,
+    find_settled_by,
+    finish_voids,
+    hold_subscription,
+    note_lost_document,
+)
+from services.billing.restore.tables import unbooked_events
+from services.billing.restore.transfers import restore_transfers
+from services.billing.settings import BillingSettings
+from services.billing.statements.emails.switches import skip_after_restore
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.published import merge_by_time, store_published
+from services.billing.subscriptions.store import find_held_subscriptions
+from services.billing.tables import (
+    BILLING_DATABASE,
+    CREDIT_OUTBOX,
+    EVENT_OUTBOX,
+    positions,
+    subscriptions,
+    terms_records,
+)
+from shared.clock import wall_clock
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+from shared.database.consumer_offsets import partition_name, read_offsets
+from shared.database.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
+from shared.database.outbox_restore import (
+    NotAligned,
+    check_consumed,
+    describe_restored,
+    open_stopped_database,
+    publish_again,
+    store_event,
+    take_lost_events,
+)
+from shared.events import BillingEvent, CreditSettled, SubscriptionEvent, SubscriptionStarted
+from shared.events.codec import Undecodable, decode_credit
+from shared.kafka.blocking_reader import Record, read_topic
+from shared.kafka.cloudevents import Origin
+from shared.settings import KafkaSettings
+from shared.terms.follower import catch_up_with_terms
+from shared.time import Instant
+from shared.topics import CREDITS, SUBSCRIPTION_EVENTS, Topic
+
+log = structlog.get_logger()
+
+_OUTBOXES = (EVENT_OUTBOX, CREDIT_OUTBOX)
+
+
+def restore_at_start(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, clock: Clock) -> None:
+    """Books what Kafka has and the database has lost, if anything. Other instances may run meanwhile.
+
+    Raises DatabaseOutOfSync where Kafka is the older one, or the database was used after it was restored, and
+    like `read_topic`.
+    """
+    try:
+        for outbox in _OUTBOXES:
+            compare_with_log(kafka, engine, outbox, clock)
+    except DatabaseBehind:
+        of_subscriptions, of_credits = _read_own_events(kafka, engine)
+        with write_transaction(engine) as connection:
+            skip_after_restore(connection, clock())
+            restore_subscription_events(connection, of_subscriptions, settings.rules)
+            lost = restore_credit_events(connection, of_credits, settings.rules)
+            ask_for_confirmation(connection, settings.rules, clock())
+        log.warning("billing.database.restored", credit_events=lost)
+        for outbox in _OUTBOXES:
+            compare_with_log(kafka, engine, outbox, clock)
+    _catch_up(kafka, engine, settings, clock)
+
+
+def align_stopped(kafka: KafkaSettings, home: Path, last_invoice: str | None) -> list[str]:
+    """`restore_database` for `garant archive align`, on the database that the settings name."""
+    settings = BillingSettings()
+    with open_stopped_database(settings.engine_url(home), BILLING_DATABASE) as engine:
+        return restore_database(kafka, engine, settings, last_invoice, wall_clock)
+
+
+def restore_database(
+    kafka: KafkaSettings, engine: Engine, settings: BillingSettings, last_invoice: str | None, clock: Clock
+) -> list[str]:
+    """Resynchronises the database of a stopped billing with Kafka, whichever of them was restored. Returns
+    what was done, in lines. The next document gets a number after `last_invoice`.
+
+    Raises NotAligned, InvalidRequest for a `last_invoice` that is none, and like `read_topic`.
+    """
+    of_subscriptions, of_credits = _read_own_events(kafka, engine)
+    catch_up_with_terms(kafka, engine, terms_records)
+    with write_transaction(engine) as connection:
+        settings = settings.in_zone(accepted_terms(connection).zone)
+        rules = settings.rules
+        skip_after_restore(connection, clock())
+        restored = [
+            f"{restore_subscription_events(connection, of_subscriptions, rules)} events restored from Kafka",
+            f"{restore_credit_events(connection, of_credits, rules)} events restored from Kafka",
+        ]
+        if rules.credits_only:
+            restored[0] = "billing reads what it lacks when it starts"
+        report = [
+            describe_restored(outbox, what, publish_again(connection, outbox, published))
+            for outbox, what, published in zip(
+                _OUTBOXES, restored, (of_subscriptions, of_credits), strict=True
+            )
+        ]
+        confirm_restore(connection, last_invoice)
+        held = find_held_subscriptions(connection)
+    _catch_up(kafka, engine, settings, clock)
+    if held and not rules.credits_only:
+        how = "`garant subscription invoice-from` says from when"
+        report.append(f"Not invoiced until {how}: {', '.join(sorted(held))}")
+    return report
+
+
+def _read_own_events(
+    kafka: KafkaSettings, engine: Engine
+) -> tuple[list[PublishedEvent], list[PublishedEvent]]:
+    of_credits = list(read_published(kafka, CREDIT_OUTBOX))  # first: their subscriptions came before them
+    of_subscriptions = list(read_published(kafka, EVENT_OUTBOX))
+    with read_transaction(engine) as connection:
+        check_consumed(kafka, connection, positions, "billing")
+    return of_subscriptions, of_credits
+
+
+def restore_subscription_events(
+    connection: Connection, published: Sequence[PublishedEvent], rules: InvoicingRules
+) -> int:
+    """Stores those of our events that only Kafka has; returns their number. Where another system issues the
+    invoices, they belong between its events, and are read with those. Raises NotAligned."""
+    lost = take_lost_events(connection, EVENT_OUTBOX, published)
+    for one in () if rules.credits_only else lost:
+        event = one.event
+        if not isinstance(event, SubscriptionEvent):
+            raise _never_published(one)
+        try:
+            if isinstance(event, SubscriptionStarted):
+                row = {"subscription": event.subscription, "account": event.account}
+                connection.execute(insert(subscriptions).values(row))
+                # No event says whether another system has invoiced the customer before.
+                hold_subscription(connection, event.subscription, Instant(one.recorded_at))
+            store_event(connection, EVENT_OUTBOX, one, subscription=event.subscription)
+        except IntegrityError as error:
+            raise NotAligned(
+                f"Event {one.sequence} does not fit this billing database: {error.orig}"
+            ) from error
+    return len(lost)
+
+
+def restore_credit_events(
+    connection: Connection, published: Sequence[PublishedEvent], rules: InvoicingRules
+) -> int:
+    """Stores the events that only Kafka has, for `book_lost_credits`; returns their number. Raises
+    NotAligned."""
+    lost = take_lost_events(connection, CREDIT_OUTBOX, published)
+    for one in lost:
+        event, by, at = one.event, None, Instant(one.recorded_at)
+        if not isinstance(event, BillingEvent):
+            raise _never_published(one)
+        if isinstance(event, CreditSettled):
+            by = find_settled_by(connection, event, at, rules)
+            note_lost_document(connection, event, by, at)
+        store_event(connection, CREDIT_OUTBOX, one, subscription=event.subscription)
+        of_credit = {"subscription": event.subscription, "credit": event.credit}
+        connection.execute(insert(unbooked_events).values(sequence=one.sequence, settled_by=by, **of_credit))
+    return len(lost)
+
+
+def _never_published(one: PublishedEvent) -> NotAligned:
+    name = type(one.event).__name__
+    return NotAligned(f"Event {one.sequence} in Kafka is a {name}, which billing never publishes.")
+
+
+def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, clock: Clock) -> None:
+    """Reads ahead of the consumer, which will find these records stored already."""
+    if settings.rules.credits_only:
+        store_published(engine, _read_unconsumed(kafka, engine, SUBSCRIPTION_EVENTS), clock)
+    with read_transaction(engine) as connection:
+        c = unbooked_events.c
+        first = connection.execute(select(c.sequence).order_by(c.sequence).limit(1)).scalar()
+    if first is not None:
+        book_lost_credits(engine, _read_unconsumed(kafka, engine, CREDITS), settings.limits, clock)
+        if settings.rules.credits_only:
+            restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock)
+
+
+def _read_unconsumed(kafka: KafkaSettings, engine: Engine, topic: Topic) -> Iterator[Record]:
+    with read_transaction(engine) as connection:
+        offsets = read_offsets(connection, positions)
+    partitions = range(kafka.partitions(topic))
+    return read_topic(
+        kafka, topic, {one: offsets.get(partition_name(topic.name, one), -1) + 1 for one in partitions}
+    )
+
+
+def book_lost_credits(engine: Engine, records: Iterable[Record], limits: CreditLimits, clock: Clock) -> None:
+    """Books the restored events, and the `records` of sla.credits since the dump. Each counts towards the
+    limits of the day on which it was granted, as it did the first time."""
+    with read_transaction(engine) as connection:
+        c = unbooked_events.c
+        credits = connection.execute(select(c.subscription, c.credit).distinct()).all()
+    for record in merge_by_time(records):
+        origin, value = str(Origin(CREDITS.name, record.partition, record.offset)), record.value or b""
+        granted_at = partial(Instant, min(record.timestamp_ms, clock()))
+        with suppress(Undecodable):  # the consumer sends it to dead.letters
+            book_credit(engine, decode_credit(value), value, origin, granted_at, limits)
+    for subscription, credit in credits:
+        with write_transaction(engine) as connection:
+            lock_name(connection, subscription)
+            book_restored_events(connection, subscription, credit)
+            finish_voids(connection, subscription, clock())
+            reverse_write_offs(connection, subscription, clock())

@@ -1,0 +1,212 @@
+"""Books the events of billing.credits that a restored database got back from Kafka.
+
+Their credit may be lost, too, and come again from sla.credits. Then they wait, and are booked in the
+transaction that books the credit: so a credit that was paid is never open, and one that was released never
+held. Nothing here publishes an event.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Row,
+    Select,
+    delete,
+    func,
+    insert,
+    select,
+)
+
+from services.billing.credits.balances import OFFSET_NOTE, PRICE, RESTORED
+from services.billing.restore.tables import unbooked_events
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import (
+    claims,
+    credit_conditions,
+    credit_events,
+    credit_reviews,
+    credit_transfers,
+    ledger_entries,
+    limit_checks,
+    releases,
+)
+from shared.calendar import local_date
+from shared.database import insert_missing
+from shared.events import CreditApproved, CreditSettled
+from shared.events.billing import SettledBy
+from shared.events.codec import decode_billing_event
+from shared.time import Instant
+
+_OFFSET = "offset/"
+_DOCUMENT_LENGTH = 200
+
+_reversals = ledger_entries.alias("reversals")
+STANDING_DEDUCTIONS: Select[Any] = (
+    select(ledger_entries)
+    .outerjoin(_reversals, _reversals.c.reverses == ledger_entries.c.sequence)
+    .where(ledger_entries.c.kind == "deduction", _reversals.c.sequence.is_(None))
+)
+"""The ledger entries of invoices that no other entry has undone."""
+
+
+def book_restored_events(connection: Connection, subscription: str, credit: str) -> bool:
+    """Books the restored events of a credit, as far as the ledger has the credit. Returns whether they
+    approve its last revision. The caller holds the lock of the subscription."""
+    c = unbooked_events.c
+    waiting = connection.execute(
+        select(c.sequence, c.settled_by, credit_events.c.recorded_at, credit_events.c.event)
+        .join_from(unbooked_events, credit_events)
+        .where(c.subscription == subscription, c.credit == credit)
+        .order_by(c.sequence)
+    ).all()
+    if not waiting:
+        return False
+    entry = ledger_entries.c
+    last_revision = select(func.max(entry.revision)).where(*_of_credit(subscription, credit))
+    revision = connection.execute(last_revision).scalar() or 0
+    if not revision and split_credit(credit)[0] != PRICE:
+        return False
+    is_approved = False
+    for row in waiting:
+        event = decode_billing_event(row.event.encode())
+        if isinstance(event, CreditApproved):
+            _release(connection, event, row.sequence, row.recorded_at)
+            is_approved = is_approved or event.revision >= revision
+            if event.revision > revision:
+                continue  # a limit may hold the revisions that are still to come
+            _claim(connection, event, row.recorded_at)
+        else:
+            _settle(connection, event, row.settled_by, row.sequence, row.recorded_at)
+        connection.execute(delete(unbooked_events).where(c.sequence == row.sequence))
+    return is_approved
+
+
+def split_credit(credit: str) -> tuple[str, str]:
+    """The cause and the period in a credit's id, which is `SUBSCRIPTION/CAUSE/PERIOD`."""
+    rest, _, period = credit.rpartition("/")
+    return rest.rpartition("/")[2], period
+
+
+def find_voided_deduction(connection: Connection, event: CreditSettled) -> Row[Any] | None:
+    """The deduction that `event` undoes, if the database has its invoice."""
+    c = ledger_entries.c
+    of_invoice = c.invoice == event.document, c.amount == event.amount
+    query = STANDING_DEDUCTIONS.where(*_of_credit(event.subscription, event.credit), *of_invoice)
+    return connection.execute(query).one_or_none()
+
+
+def _of_credit(subscription: str, credit: str) -> tuple[ColumnElement[bool], ...]:
+    return ledger_entries.c.subscription == subscription, ledger_entries.c.credit == credit
+
+
+def _release(connection: Connection, event: CreditApproved, sequence: int, at: Instant) -> None:
+    """Releases the revisions up to the approved one that a limit or a review holds."""
+    c, release = ledger_entries.c, releases.c
+    of_credit = release.subscription == event.subscription, release.credit == event.credit
+    released = connection.execute(select(func.max(release.through_entry)).where(*of_credit)).scalar() or 0
+    is_reviewed = credit_reviews.c.reason.is_not(None) & (c.revision == event.revision)
+    through, amount, reviews = connection.execute(
+        select(func.max(c.sequence), func.sum(c.amount), func.count().filter(is_reviewed))
+        .join_from(ledger_entries, limit_checks, limit_checks.c.entry == c.sequence)
+        .outerjoin(credit_reviews, credit_reviews.c.entry == c.sequence)
+        .where(*_of_credit(event.subscription, event.credit))
+        .where(limit_checks.c.hold_reason.is_not(None) | is_reviewed)
+        .where(c.sequence > released, c.revision <= event.revision)
+    ).one()
+    amount = event.total if reviews else amount
+    if through is not None and amount > 0:
+        connection.execute(
+            insert(releases).values(
+                subscription=event.subscription,
+                credit=event.credit,
+                through_entry=through,
+                amount=amount,
+                release_key=f"{RESTORED}{sequence}/{through}",
+                author="restore",
+                reason="approved before the database was restored",
+                released_at=at,
+            )
+        )
+
+
+def _claim(connection: Connection, event: CreditApproved, at: Instant) -> None:
+    """Notes the claim that the approval of a revision which needs one proves. Who asked when is lost."""
+    c, claim = ledger_entries.c, claims.c
+    of_revision = *_of_credit(event.subscription, event.credit), c.revision == event.revision
+    needing = select(c.sequence).join_from(ledger_entries, credit_conditions)
+    needing = needing.where(*of_revision, credit_conditions.c.needs_claim, c.total == event.total)
+    accepted = select(claim.sequence).where(
+        claim.subscription == event.subscription, claim.credit == event.credit, claim.accepted
+    )
+    if connection.execute(needing.where(~accepted.exists())).first() is not None:
+        connection.execute(
+            insert(claims).values(
+                subscription=event.subscription,
+                credit=event.credit,
+                asked_on=local_date(at, accepted_terms(connection).zone),
+                reason="approved before the database was restored",
+                accepted=True,
+                author="restore",
+                recorded_at=at,
+            )
+        )
+
+
+def _settle(
+    connection: Connection, event: CreditSettled, by: SettledBy | None, sequence: int, at: Instant
+) -> None:
+    entry: dict[str, Any]
+    if (deduction := find_voided_deduction(connection, event) if by == "void" else None) is not None:
+        of_line = {"invoice": deduction.invoice, "invoice_line": deduction.invoice_line}
+        entry = {"kind": "reversal", "reverses": deduction.sequence, **of_line}
+    else:
+        key, note, document = _describe(event, by)
+        c = ledger_entries.c
+        with_key = select(c.sequence).where(c.subscription == event.subscription, c.settlement_key == key)
+        if key is None or connection.execute(with_key).first() is not None:
+            key = f"{RESTORED}{sequence}"
+        entry = {"kind": "settlement", "settlement_key": key, "note": note, "document": document}
+    cause, period = split_credit(event.credit)
+    same = {name: getattr(event, name) for name in ("account", "subscription", "credit", "currency")}
+    connection.execute(
+        insert(ledger_entries).values(
+            booked_at=at, amount=-event.amount, cause=cause, period=period, **same, **entry
+        )
+    )
+    if by == "other-system" and (event.settlement or "").startswith(f"{event.credit}#"):
+        _close_transfer(connection, event, at)
+
+
+def _describe(event: CreditSettled, by: SettledBy | None) -> tuple[str | None, str, str | None]:
+    """The key, note and document of the settlement. No event has the reason that a person gave."""
+    document = event.document
+    match by:
+        case "invoice":
+            return None, f"on invoice {document}, which the database has lost", document
+        case "void":
+            return None, f"invoice {document}, which the database has lost, was voided", document
+        case "credit-note":
+            return event.settlement, f"credit note {document}", None
+        case "other-system":
+            return event.settlement or document, f"deducted by {document}", document
+        case _ if document.startswith(f"{_OFFSET}{event.credit}/"):
+            return None, OFFSET_NOTE, None  # its key has the number of an entry, which will be used again
+        case "hand":
+            return document, "settled by hand before the database was restored", None
+        case _:  # a key, or another system's document
+            is_short = len(document) <= _DOCUMENT_LENGTH
+            return document, "settled before the database was restored", document if is_short else None
+
+
+def _close_transfer(connection: Connection, event: CreditSettled, at: Instant) -> None:
+    """Notes that the other system has deducted the credit under this reference, which is not used again."""
+    done = {"document": event.document, "next_attempt_at": None, "problem": None, "changed_at": at}
+    same = {name: getattr(event, name) for name in ("account", "subscription", "credit", "currency")}
+    row = {"reference": event.settlement, "amount": max(event.amount, 0), **same, **done}
+    if not insert_missing(connection, credit_transfers, [row], unique=["reference"]):
+        c = credit_transfers.c
+        is_open = c.reference == event.settlement, c.next_attempt_at.is_not(None)
+        connection.execute(credit_transfers.update().where(*is_open).values(done))

@@ -1,0 +1,177 @@
+"""What a restore can tell about the invoices and credit notes that the database has lost.
+
+Kafka has only those that used a credit, and of these only the number. So billing continues after the highest
+number that it learns of, and invoices nothing that a lost invoice may have charged until a person has looked.
+"""
+
+from __future__ import annotations
+
+import re
+
+from sqlalchemy import Connection, delete, func, insert, select
+
+from services.billing.credits.balances import RESTORED
+from services.billing.credits.events import record_use
+from services.billing.credits.ledger import read_entries
+from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.store import current_seller, has_seller
+from services.billing.imports.waiting_terms import list_waiting_terms
+from services.billing.invoices.schedule import list_pending_invoices, next_term
+from services.billing.restore.events import STANDING_DEDUCTIONS, find_voided_deduction
+from services.billing.restore.tables import unbooked_events, unconfirmed_restores
+from services.billing.subscriptions.state import fold_events
+from services.billing.subscriptions.store import find_held_subscriptions, find_subscription, read_events
+from services.billing.tables import (
+    counters,
+    credit_events,
+    invoice_starts,
+    invoices,
+    ledger_entries,
+    subscription_events,
+    voids,
+)
+from shared.calendar import local_date
+from shared.database import insert_missing
+from shared.database.outbox_restore import advance_counter
+from shared.errors import InvalidRequest
+from shared.events import CreditSettled
+from shared.events.billing import SettledBy
+from shared.events.codec import decode_billing_event
+from shared.time import Instant
+
+UNCONFIRMED = (
+    "the database was restored, and customers may have invoices that it lacks: stop billing and run "
+    "`garant archive align billing --last-invoice NUMBER`; docs/operations/backup-and-restore.md says more"
+)
+"""Why no document is issued while `is_restore_unconfirmed`."""
+_NUMBER = re.compile(r"(?P<prefix>.*?)(?P<year>\d{4})-(?P<number>\d{6,18})")
+
+
+def find_settled_by(
+    connection: Connection, event: CreditSettled, at: Instant, rules: InvoicingRules
+) -> SettledBy | None:
+    """What settled a credit at `at`. Release 0.1.0 did not say, but its own documents have numbers of our
+    series. None where it was a person or another system."""
+    if event.by is not None:
+        return event.by
+    if find_voided_deduction(connection, event) is not None:
+        return "void"
+    number = _NUMBER.fullmatch(event.document)
+    if number is None or rules.credits_only or int(number["year"]) > local_date(at, rules.zone).year:
+        return None
+    seller = current_seller(connection, rules) if has_seller(connection, rules) else None
+    if number["prefix"] != (seller.invoice_prefix if seller else ""):
+        return None
+    subscription = find_subscription(connection, event.subscription)
+    is_invoiced = subscription is not None and next_term(connection, subscription) is None
+    return "credit-note" if is_invoiced and event.amount > 0 else "invoice"
+
+
+def note_lost_document(
+    connection: Connection, event: CreditSettled, by: SettledBy | None, at: Instant
+) -> None:
+    """Keeps the number of the document in `event` from being used again, and its term from being invoiced
+    again. An invoice that the database has, and that was voided since, becomes void."""
+    if by not in ("invoice", "void", "credit-note") or not _NUMBER.fullmatch(event.document):
+        return
+    skip_invoice_numbers(connection, event.document)
+    if connection.scalar(select(invoices.c.number).where(invoices.c.number == event.document)):
+        if by == "void":
+            note_void(connection, event.document, at)
+        return
+    subscription = find_subscription(connection, event.subscription)
+    if subscription is not None and (by != "credit-note" or next_term(connection, subscription) is not None):
+        hold_subscription(connection, subscription.id, at)
+
+
+def note_void(connection: Connection, number: str, at: Instant) -> None:
+    """Notes that an invoice was voided at `at`, unless it is void."""
+    invoice = connection.execute(select(invoices).where(invoices.c.number == number)).one()
+    c = subscription_events.c
+    known = select(func.count()).where(c.subscription == invoice.subscription, c.recorded_at <= at)
+    then = fold_events(read_events(connection, invoice.subscription)[: connection.scalar(known) or 1])
+    is_after_end = invoice.term_start < invoice.term_end and not then.runs_on(invoice.term_start)
+    void = {"voided_at": at, "reason": "voided before the database was restored", "after_end": is_after_end}
+    insert_missing(connection, voids, [{"number": number, **void}])
+
+
+def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
+    """Undoes what the invoice `number` used of credits, where a restore has booked that."""
+    c = ledger_entries.c
+    restored = c.subscription == subscription, c.document == number, c.settlement_key.startswith(RESTORED)
+    sequences = set(connection.scalars(select(c.sequence).where(*restored)))
+    entries = [one for one in read_entries(connection, subscription) if one.sequence in sequences]
+    for credit, entry in {one.credit: one for one in entries}.items():
+        if used := sum(one.amount for one in entries if one.credit == credit):
+            undone = {
+                "settlement_key": f"{RESTORED}{number}/{credit}",
+                "note": f"invoice {number} was voided",
+            }
+            record_use(connection, now, number, entry, -used, kind="settlement", document=number, **undone)
+
+
+def hold_subscription(connection: Connection, subscription: str, at: Instant) -> None:
+    """Keeps a subscription from being invoiced until somebody says from when."""
+    if not find_held_subscriptions(connection, subscription):
+        connection.execute(
+            insert(invoice_starts).values(subscription=subscription, invoice_from=None, set_at=at)
+        )
+
+
+def finish_voids(connection: Connection, subscription: str, now: Instant) -> None:
+    """Undoes what voided invoices still deduct: Kafka may have got only the first events of a void."""
+    c = ledger_entries.c
+    waiting = select(unbooked_events.c.credit).where(unbooked_events.c.subscription == subscription)
+    is_void = c.invoice.in_(select(voids.c.number))
+    left = STANDING_DEDUCTIONS.where(c.subscription == subscription, is_void, c.credit.not_in(waiting))
+    sequences = set(connection.scalars(left.with_only_columns(c.sequence)))
+    for entry in read_entries(connection, subscription):
+        if entry.sequence in sequences and entry.invoice is not None:
+            undone = {
+                "invoice": entry.invoice,
+                "invoice_line": entry.invoice_line,
+                "reverses": entry.sequence,
+            }
+            record_use(connection, now, entry.invoice, entry, -entry.amount, kind="reversal", **undone)
+
+
+def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
+    """Lets billing continue after an invoice or credit note that the database has lost. Raises InvalidRequest
+    for what is no number."""
+    number = _NUMBER.fullmatch(last_invoice)
+    if number is None:
+        raise InvalidRequest(f"{last_invoice} is no number of an invoice; write it like 2026-000123")
+    advance_counter(connection, counters, f"invoices/{number['year']}", [int(number["number"])])
+
+
+def ask_for_confirmation(connection: Connection, rules: InvoicingRules, now: Instant) -> None:
+    """Stops all documents where Kafka cannot have told of every one: an invoice is due or waits after an
+    import, which may have been issued without a credit, or a void may have had its credit note."""
+    if rules.credits_only:
+        return
+    is_waiting = any(list_waiting_terms(connection))
+    if is_waiting or _has_lost_void(connection) or list_pending_invoices(connection, rules, now, limit=1):
+        insert_missing(connection, unconfirmed_restores, [{"restored_at": now}])
+
+
+def _has_lost_void(connection: Connection) -> bool:
+    """A void that opened no credit again may still show: only its credit note takes a refund back."""
+    c = unbooked_events.c
+    same = credit_events.c.sequence == c.sequence
+    settled = select(c.settled_by, credit_events.c.event).join_from(unbooked_events, credit_events, same)
+    return any(
+        by == "void" or decode_billing_event(event.encode()).amount < 0
+        for by, event in connection.execute(settled.where(c.settled_by.in_(["void", "credit-note"]))).all()
+    )
+
+
+def is_restore_unconfirmed(connection: Connection) -> bool:
+    """Whether no document may be issued, because its number may be on one that the database has lost."""
+    return connection.execute(select(unconfirmed_restores).limit(1)).first() is not None
+
+
+def confirm_restore(connection: Connection, last_invoice: str | None) -> None:
+    """Lets documents be issued again, after `last_invoice` if customers have any that the database lacks."""
+    if last_invoice is not None:
+        skip_invoice_numbers(connection, last_invoice)
+    connection.execute(delete(unconfirmed_restores))

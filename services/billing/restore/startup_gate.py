@@ -1,0 +1,86 @@
+"""Keeps billing from changing anything until it has compared its database with Kafka: the database may have
+been restored, and lack what was paid since its dump."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Callable
+from contextlib import suppress
+
+from sqlalchemy import Engine
+from starlette.responses import JSONResponse
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
+from shared.database import read_transaction
+from shared.kafka.security import UNREACHABLE, BrokerRefused, check_connection
+from shared.runtime.checkout import link_docs
+from shared.settings import KafkaSettings
+
+_WAIT_S = 30.0
+"""How long a request waits for the comparison."""
+_MOVES_MONEY = re.compile(
+    r"/invoices(/.*)?|/lost-.*|/subscriptions/.*/(settlements|releases|waivers|final-invoice)"
+)
+_ISSUES_DOCUMENT = re.compile(r"/invoices(/.*/void)?|/subscriptions/.*/final-invoice")
+_NOT_COMPARED = (
+    "billing has not compared its database with Kafka since it started, so it cannot know what was paid "
+    "already; try again once Kafka answers"
+)
+
+
+class StartupGate:
+    """Opens once the database has all that Kafka has."""
+
+    def __init__(self, kafka: KafkaSettings, engine: Engine) -> None:
+        self._kafka, self._engine, self._open = kafka, engine, asyncio.Event()
+
+    async def open_after(self, restore: Callable[[], None]) -> None:
+        """Calls `restore` in a thread, and opens unless that raises."""
+        await asyncio.to_thread(restore)
+        self._open.set()
+
+    async def wait(self, beat: Callable[[], None]) -> None:
+        """Returns once it is open. Calls `beat` meanwhile, for the liveness check."""
+        while not await self._opens_within(1):
+            beat()
+
+    def guard(self, app: ASGIApp) -> ASGIApp:
+        """Wraps `app`, so that requests which change something wait, or are answered with 503."""
+
+        async def application(scope: Scope, receive: Receive, send: Send) -> None:
+            changes = scope["type"] == "http" and scope["method"] not in ("GET", "HEAD")
+            problem = await self._find_problem(scope["path"]) if changes else None
+            answer = app if problem is None else JSONResponse({"detail": problem}, 503, {"Retry-After": "5"})
+            await answer(scope, receive, send)
+
+        return application
+
+    async def _find_problem(self, path: str) -> str | None:
+        if not self._open.is_set():
+            if await self._is_kafka_away():
+                # Subscriptions wait in the outbox. If their numbers were used, the comparison will say so.
+                return _NOT_COMPARED if _MOVES_MONEY.fullmatch(path) else None
+            if not await self._opens_within(_WAIT_S):
+                return _NOT_COMPARED
+        if _ISSUES_DOCUMENT.fullmatch(path) is not None and await asyncio.to_thread(self._is_unconfirmed):
+            return link_docs(UNCONFIRMED)
+        return None
+
+    async def _is_kafka_away(self) -> bool:
+        try:
+            await check_connection(self._kafka)
+        except (*UNREACHABLE, BrokerRefused):
+            return True
+        return False
+
+    async def _opens_within(self, seconds: float) -> bool:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._open.wait()
+        return self._open.is_set()
+
+    def _is_unconfirmed(self) -> bool:
+        with read_transaction(self._engine) as connection:
+            return is_restore_unconfirmed(connection)

@@ -1,0 +1,118 @@
+"""Plans those transfers to another billing system again that a restored database has lost.
+
+The other system knows a credit by the reference that it had when it was planned. Planned anew after a
+correction, it would get a second line under another one. No event names the reference of an open transfer,
+so this module works out from the credit's events what `credit_transfers` must have done.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from math import inf
+from typing import Any, NamedTuple
+
+from sqlalchemy import Connection, Engine, Row, select, update
+
+from services.billing.credits.balances import PRICE, CreditBalance, compute_balances
+from services.billing.credits.ledger import read_entries
+from services.billing.tables import credit_events, credit_transfers
+from services.billing.transfers.jobs import CHECK_EVERY_MS, next_reference
+from shared.database import Clock, insert_missing, lock_name, read_transaction, write_transaction
+from shared.events import BillingEvent, CreditApproved, CreditSettled
+from shared.events.codec import decode_billing_event
+from shared.time import Instant
+
+
+class _Recorded(NamedTuple):
+    at: int
+    event: BillingEvent
+    is_lost: bool
+
+    @property
+    def is_lost_deduction(self) -> bool:
+        """Whether the other system has used a transfer since the dump. Booking the event has stored that."""
+        event = self.event
+        is_theirs = isinstance(event, CreditSettled) and event.by == "other-system"
+        return self.is_lost and is_theirs and event.amount > 0
+
+
+def restore_transfers(engine: Engine, first_event: int, planned_every_ms: int, clock: Clock) -> None:
+    """Brings the transfers up to date for the credits that have an event with the number `first_event` or a
+    later one. These events are booked already."""
+    c = credit_transfers.c
+    for (subscription, credit), events in _read_events(engine, first_event).items():
+        with write_transaction(engine) as connection:
+            lock_name(connection, subscription)
+            of_credit = select(credit_transfers).where(c.subscription == subscription, c.credit == credit)
+            stored = connection.execute(of_credit).all()
+            balances = compute_balances(
+                one for one in read_entries(connection, subscription) if one.credit == credit
+            )
+            lost_since = next(one.at for one in events if one.is_lost)
+            # Another instance has been here, or has gone on planning.
+            is_done = any(row.changed_at > lost_since and row.document is None for row in stored)
+            if balances and balances[0].cause != PRICE and not is_done:
+                references, current = _replay(events, stored, planned_every_ms)
+                _store(connection, balances[0], references, current, clock())
+
+
+def _replay(
+    events: Sequence[_Recorded], stored: Sequence[Row[Any]], planned_every_ms: int
+) -> tuple[list[str], str | None]:
+    """The references of a credit after all its `events`, and the one whose transfer is open."""
+    references = [row.reference for row in stored]
+    deductions = [index for index, one in enumerate(events) if one.is_lost_deduction]
+    last_known = deductions[-1] if deductions else sum(not one.is_lost for one in events) - 1
+    current = None if deductions else next((row.reference for row in stored if row.next_attempt_at), None)
+    amount, revision = 0, 0
+    for index, (at, event, _) in enumerate(events):
+        if isinstance(event, CreditApproved):
+            amount, revision = amount + event.amount, event.revision
+        else:
+            amount -= event.amount
+        lasted_ms = events[index + 1].at - at if index + 1 < len(events) else inf
+        # What was corrected at once was most likely never planned.
+        if index < last_known or lasted_ms < planned_every_ms:
+            continue
+        if amount > 0 and current is None:
+            current = next_reference(event.credit, revision, references)
+            references.append(current)
+        elif amount <= 0 and CHECK_EVERY_MS <= lasted_ms < inf:
+            current = None  # the other system, asked again, no longer had the line
+    return references, current
+
+
+def _store(
+    connection: Connection, balance: CreditBalance, references: list[str], current: str | None, now: Instant
+) -> None:
+    """Closed transfers are stored too, so that their references are not used again."""
+    c = credit_transfers.c
+    names = {name: getattr(balance, name) for name in ("account", "subscription", "credit", "currency")}
+    for reference in references:
+        state: dict[str, object] = {"amount": 0, "problem": None, "next_attempt_at": None, "changed_at": now}
+        if reference == current:
+            state |= {
+                "amount": 0 if balance.held else max(balance.open, 0),
+                "unanswered": "deduct",  # nobody knows what the other system was told
+                "next_attempt_at": now,
+            }
+        else:
+            was_open = c.reference == reference, c.next_attempt_at.is_not(None)
+            connection.execute(update(credit_transfers).where(*was_open).values(state))
+        transfer = {"reference": reference, **names, **state}
+        insert_missing(connection, credit_transfers, [transfer], unique=["reference"])
+
+
+def _read_events(engine: Engine, first_event: int) -> dict[tuple[str, str], list[_Recorded]]:
+    """All events of those credits that have one from `first_event` on, by subscription and credit."""
+    c = credit_events.c
+    events: dict[tuple[str, str], list[_Recorded]] = defaultdict(list)
+    changed = select(c.subscription).where(c.sequence >= first_event)
+    with read_transaction(engine) as connection:
+        query = select(credit_events).where(c.subscription.in_(changed)).order_by(c.sequence)
+        for row in connection.execute(query):
+            event = decode_billing_event(row.event.encode())
+            recorded = _Recorded(row.recorded_at, event, row.sequence >= first_event)
+            events[event.subscription, event.credit].append(recorded)
+    return {credit: recorded for credit, recorded in events.items() if recorded[-1].is_lost}

@@ -1,0 +1,1 @@
+"""What billing's periodic work stands on."""

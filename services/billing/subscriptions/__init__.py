@@ -1,0 +1,1 @@
+"""Subscriptions: their state, plans and closed months."""

@@ -1,0 +1,14 @@
+"""The terms of service as billing knows them."""
+
+from __future__ import annotations
+
+from sqlalchemy import Connection
+
+from services.billing.tables import terms_records
+from shared.terms.store import read_accepted_terms
+from shared.terms.versions import TermsVersions
+
+
+def accepted_terms(connection: Connection) -> TermsVersions:
+    """The accepted terms, which the caller must not change. It takes one small query."""
+    return read_accepted_terms(connection, terms_records)

@@ -1,0 +1,121 @@
+"""The months that the SLA service has closed: their uptime, and whether their credits are booked."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from datetime import date
+from typing import Any
+
+from msgspec import json, structs
+from sqlalchemy import Connection, Engine, Row, or_, select
+
+from services.billing.credits.holds.store import update_reviews
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.plans import uptime_promise
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.tables import closed_months, positions, values_of
+from shared.calendar import month_of, quarter_name
+from shared.database import Clock, upsert_all, wall_clock, write_transaction
+from shared.events import MonthClosed
+from shared.events.codec import Undecodable, decode_emitted_event
+from shared.events.sla import QuarterFigures
+from shared.terms.rules import excluded_is_up, left_out_ms, measured_time
+
+
+def decode_closed_month(data: bytes) -> MonthClosed:
+    """Decodes a record of sla.months. Raises Undecodable, also where the month is no date."""
+    event = decode_emitted_event(data)
+    if not isinstance(event, MonthClosed):
+        raise Undecodable(f"{type(event).__name__} is not a closed month")
+    try:
+        date.fromisoformat(f"{event.month}-01")
+    except ValueError:
+        raise Undecodable(f"{event.month!r} is not a month") from None
+    return event
+
+
+def store_closed_months(
+    engine: Engine,
+    closed: Iterable[MonthClosed],
+    credits_partition: str,
+    credits_offset: int,
+    clock: Clock = wall_clock,
+) -> None:
+    """Stores the latest figures of each month, which may hold its credit for review or lift that hold. Its
+    credits are booked once billing has read `credits_partition` up to `credits_offset`."""
+    closed = list(closed)
+    rows = [
+        values_of(event, closed_months)
+        | {
+            "month": date.fromisoformat(f"{event.month}-01"),
+            "measured_ms": measured_time(event, with_excluded=False),  # `describe_months` applies the terms
+            "quarter": event.quarter and json.encode(event.quarter).decode(),
+            "credits_partition": credits_partition,
+            "credits_offset": credits_offset,
+        }
+        for event in closed
+    ]
+    credits = {
+        f"{event.subscription}/uptime/{quarter_name(row['month']) if event.quarter else event.month}"
+        for event, row in zip(closed, rows, strict=True)
+        if (event.quarter or event).met is False
+    }
+    with write_transaction(engine) as connection:
+        upsert_all(connection, closed_months, rows, rising="revision")
+        update_reviews(connection, credits, clock)
+
+
+def find_booked_months(
+    connection: Connection,
+    months: Collection[date],
+    subscriptions: Collection[str] | None = None,
+    *,
+    with_quarter: bool = False,
+) -> set[tuple[str, date]]:
+    """Those of `months` that are closed and whose credits are booked, each with its subscription: of all, or
+    of these `subscriptions`; `with_quarter` only those that have the figures of their quarter."""
+    c = closed_months.c
+    booked = (
+        select(c.subscription, c.month)
+        .outerjoin(positions, positions.c.partition == c.credits_partition)
+        .where(c.month.in_(months), or_(c.credits_offset < 0, positions.c.offset >= c.credits_offset))
+    )
+    if with_quarter:
+        booked = booked.where(c.quarter.is_not(None))
+    rows = connection.execute(
+        booked if subscriptions is None else booked.where(c.subscription.in_(subscriptions))
+    )
+    return {(row.subscription, row.month) for row in rows}
+
+
+def list_months(connection: Connection, account: str, since: date) -> Sequence[Row[Any]]:
+    """The closed months of an account's subscriptions, from the month of `since` on, in order."""
+    c = closed_months.c
+    query = select(closed_months).where(c.account == account, c.month >= month_of(since))
+    return connection.execute(query.order_by(c.subscription, c.month)).all()
+
+
+def describe_months(connection: Connection, months: Sequence[Row[Any]]) -> list[dict[str, Any]]:
+    """The rows of `list_months` with the time that their uptime is a share of, and with their quarters.
+
+    An event does not say whether excluded time counts as up, and it may be stored before billing has read its
+    subscription or its terms. So that is looked up here. Months of terms that were never promised are left
+    out.
+    """
+    versions = accepted_terms(connection)
+    subscriptions = read_subscriptions(connection, list({one.subscription for one in months}))
+    described = []
+    for row in (one for one in months if versions.is_promised(one.terms)):
+        subscription = subscriptions.get(row.subscription)
+        promise = None if subscription is None else uptime_promise(subscription, row.month, versions)
+        month = {name: value for name, value in row._mapping.items() if name != "quarter"}
+        excluded_ms = row.excluded_ms or 0
+        month["measured_ms"] += excluded_ms - left_out_ms(excluded_ms, promise)
+        if row.quarter is not None:
+            figures = json.decode(row.quarter, type=QuarterFigures)
+            month["quarter"] = structs.asdict(figures) | {
+                "quarter": quarter_name(row.month),
+                "measured_ms": measured_time(figures, excluded_is_up(promise)),
+            }
+        described.append(month)
+    return described

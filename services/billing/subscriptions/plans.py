@@ -1,0 +1,116 @@
+"""The plans of the terms as billing needs them: which ones a subscription can be given, and which uptime
+promise its months have.
+
+This module reads no clock and no database.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from datetime import date
+from functools import partial
+
+from msgspec import UNSET
+
+from services.billing.subscriptions.state import Subscription
+from shared.calendar import month_of
+from shared.errors import InvalidRequest
+from shared.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from shared.terms.model import UptimeTerms
+from shared.terms.rules import terms_of_month, terms_of_quarter
+from shared.terms.versions import TermsVersion, TermsVersions
+from shared.user_input.words import spellings
+
+
+class PlanMissing(InvalidRequest):
+    """The `version` of the terms that is in force on `day` does not have `plan`."""
+
+    def __init__(self, plan: str, day: date, versions: TermsVersions) -> None:
+        self.plan, self.day, self.version = plan, day, versions.on(day)
+        names = ", ".join(map(repr, self.version.terms.plans))
+        message = f"the terms in force on {day} (version {self.version.version}) have no plan {plan!r}; "
+        message += f"they have {names}" if names else "they have no plans"
+        if first := first_day_of(plan, day, versions):
+            message += f". The plan exists from {first}: assign it with a change from that date"
+        super().__init__(message)
+
+
+def list_plans(versions: TermsVersions, day: date) -> list[str]:
+    """The plans that the terms have on `day` or later."""
+    return list(dict.fromkeys(plan for version in versions.since(day) for plan in version.terms.plans))
+
+
+def first_day_of(plan: str, day: date, versions: TermsVersions) -> date | None:
+    """The first date from `day` on on which the terms have `plan`; None where there is none."""
+    having = (version for version in versions.since(day) if plan in version.terms.plans)
+    return next((max(day, version.effective_on) for version in having), None)
+
+
+def match_plan(typed: str, plans: Collection[str]) -> str | None:
+    """The one plan that `typed` names, in any case, with or without accents and spaces. Punctuation counts,
+    because "Gold+" is not "Gold"."""
+
+    def keys(text: str) -> set[str]:
+        return {one.replace(" ", "") for one in spellings(text)}
+
+    matches = [typed] if typed in plans else [one for one in plans if keys(one) & keys(typed)]
+    return matches[0] if len(matches) == 1 else None
+
+
+def assigns_plan(before: Subscription | None, event: SubscriptionEvent) -> bool:
+    """Whether `check_plan` has anything to check, so that most events need no terms."""
+    if isinstance(event, SubscriptionStarted | SubscriptionChanged):
+        return isinstance(event.plan, str)
+    return before is not None and before.ends_on is not None and before.has_plans
+
+
+def check_plan(
+    before: Subscription | None, event: SubscriptionEvent, after: Subscription, versions: TermsVersions
+) -> None:
+    """Raises PlanMissing where `event` gives the subscription a plan on a date whose terms lack it, be they
+    in force or only published."""
+    if isinstance(event, SubscriptionStarted):
+        _check_from(event.starts_on, after, versions)
+    elif isinstance(event, SubscriptionChanged):
+        if event.plan is not UNSET:
+            _check_from(event.effective_on, after, versions)
+    elif before is not None and before.ends_on is not None and after.runs_on(end := before.ends_on):
+        # A plan may have been dropped because nobody had it after this end.
+        known = list_plans(versions, date.min)
+        for day in (end, *(one for one in after.plan_days if one > end and after.runs_on(one))):
+            if after.plan_on(day) in known:
+                _check_from(day, after, versions)
+
+
+def _check_from(first: date, subscription: Subscription, versions: TermsVersions) -> None:
+    """Checks the plan of the date `first` for as long as the subscription keeps it."""
+    plan = subscription.plan_on(first)
+    end = min((day for day in subscription.plan_days if day > first), default=date.max)
+    later = (one.effective_on for one in versions.since(first)[1:])
+    for day in (first, *(one for one in later if one < end and subscription.runs_on(one))):
+        if plan is not None and plan not in versions.on(day).terms.plans:
+            raise PlanMissing(plan, day, versions)
+
+
+def terms_on(subscription: Subscription, day: date, versions: TermsVersions) -> TermsVersion:
+    """The terms of the subscription's plan on `day`, or on its first day if that is later."""
+    day = max(day, subscription.started.starts_on)
+    return versions.on(day).for_plan(subscription.plan_on(day))
+
+
+def is_judged_by_quarter(subscription: Subscription, month: date, versions: TermsVersions) -> bool:
+    """Whether the quarter of `month` is judged as a whole, which its first day in service decides."""
+    its_terms = partial(terms_on, subscription, versions=versions)
+    return terms_of_quarter(its_terms, month, subscription.started.starts_on) is not None
+
+
+def uptime_promise(subscription: Subscription, month: date, versions: TermsVersions) -> UptimeTerms | None:
+    """The promise by which the SLA service judges `month`; without one it never closes the month."""
+    its_terms = partial(terms_on, subscription, versions=versions)
+    return terms_of_month(its_terms, month, subscription.started.starts_on).terms.uptime
+
+
+def needs_monitoring(subscription: Subscription, day: date, versions: TermsVersions) -> bool:
+    """Whether downtime on `day` counts: by the plan of that day, or by that of its month or quarter."""
+    of_month = uptime_promise(subscription, month_of(day), versions)
+    return of_month is not None or terms_on(subscription, day, versions).terms.uptime is not None

@@ -1,0 +1,172 @@
+"""Stores what another billing system has published on subscription.events, and what billing has published
+there itself where a restored database has lost it.
+
+Producers choose partitions in different ways, so the events of one subscription may be in several of them.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import groupby, islice
+
+import structlog
+from sqlalchemy import Engine, select
+
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.subscriptions.state import apply_event
+from services.billing.subscriptions.store import record_event
+from services.billing.tables import EVENT_OUTBOX, subscription_events, subscriptions
+from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
+from shared.errors import InvalidRequest, NotFound
+from shared.events import SubscriptionEvent, SubscriptionStarted
+from shared.events.codec import Undecodable, decode_event
+from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN, Origin, parse_origin
+from shared.kafka.earlier_events import read_earlier_events
+from shared.settings import KafkaSettings
+from shared.topics import SUBSCRIPTION_EVENTS
+
+log = structlog.get_logger()
+
+_KEY_LENGTH = 200
+_Published = tuple[Record, SubscriptionEvent]
+
+
+def store_published(
+    engine: Engine, records: Iterable[Record], clock: Clock, kafka: KafkaSettings | None = None
+) -> None:
+    """Stores each event once. The SLA service reports what it rejects, so here that is only logged.
+
+    Unless `records` are all that is unread, `kafka` is needed to look up a start that is not among them.
+    Raises like `read_topic`.
+    """
+    # Where two producers' clocks differ, a change may seem older than the start that it follows.
+    early: dict[str, list[tuple[Record, SubscriptionEvent]]] = defaultdict(list)
+    decoded = ((one, event) for one in merge_by_time(records) if (event := _decode(one)) is not None)
+    for are_starts, group in groupby(decoded, _is_foreign_start):
+        while some := list(islice(group, MAX_IN_QUERY)):
+            is_awaited = any(event.subscription in early for _, event in some)
+            if not are_starts or is_awaited or not _store_new_starts(engine, some, clock):
+                _store_each(engine, some, early, clock)
+    from_start = {} if kafka is None else _read_from_start(kafka, early)
+    for subscription, waiting in early.items():
+        if subscription in from_start:
+            store_published(engine, from_start[subscription], clock)
+            continue
+        for record, _ in waiting:
+            _log_rejected(record, f"{subscription} was never started")
+
+
+def _is_foreign_start(published: _Published) -> bool:
+    record, event = published
+    return isinstance(event, SubscriptionStarted) and _origin(record).stream != EVENT_OUTBOX.stream
+
+
+def _store_new_starts(engine: Engine, starts: list[_Published], clock: Clock) -> bool:
+    """Stores the starts of an import in one transaction, as `record_event` would store each. Returns False,
+    and stores none, where one of them is no valid start of a new subscription."""
+    accounts = {event.subscription: event.account for _, event in starts}
+    if len(accounts) < len(starts):
+        return False
+    try:
+        for _, event in starts:
+            apply_event(None, event)
+    except InvalidRequest:
+        return False
+    with write_transaction(engine) as connection:
+        lock_names(connection, accounts)
+        id = subscriptions.c.subscription
+        if connection.execute(select(id).where(id.in_(accounts)).limit(1)).first() is not None:
+            return False
+        rows = [{"subscription": one, "account": account} for one, account in accounts.items()]
+        insert_all(connection, subscriptions, rows)
+        events = [
+            (event, {"subscription": event.subscription, "idempotency_key": str(_origin(record))})
+            for record, event in starts
+        ]
+        EVENT_OUTBOX.add_all(connection, events, clock, is_published=True)
+    return True
+
+
+def _store_each(
+    engine: Engine, published: list[_Published], early: dict[str, list[_Published]], clock: Clock
+) -> None:
+    """Stores events one by one. Those of a subscription that has not started wait for it in `early`."""
+    for record, event in published:
+        if not _store(engine, record, event, clock):
+            early[event.subscription].append((record, event))
+            continue
+        for other, change in early.pop(event.subscription, ()):
+            if other.partition == record.partition or not _store(engine, other, change, clock):
+                _log_rejected(other, f"{event.subscription} had not started")
+
+
+def _read_from_start(
+    kafka: KafkaSettings, early: Mapping[str, list[tuple[Record, SubscriptionEvent]]]
+) -> dict[str, list[Record]]:
+    """For each subscription whose start is in another partition than its `early` events: these, the start,
+    and what was published in between, which must not be stored after them and undo them."""
+    until = {id: max(record.timestamp_ms for record, _ in waiting) for id, waiting in early.items()}
+    found, started_at = defaultdict[str, list[Record]](list), dict[str, int]()
+    for record, event in read_earlier_events(kafka, until):
+        id = event.subscription
+        found[id].append(record)
+        if isinstance(event, SubscriptionStarted) and any(
+            one.partition != record.partition for one, _ in early[id]
+        ):
+            started_at[id] = min(record.timestamp_ms, started_at.get(id, record.timestamp_ms))
+    since = {id: min(at, *(record.timestamp_ms for record, _ in early[id])) for id, at in started_at.items()}
+    return {id: [one for one in found[id] if one.timestamp_ms >= at] for id, at in since.items()}
+
+
+def merge_by_time(records: Iterable[Record]) -> Iterator[Record]:
+    """The records of one topic, the oldest first, as far as the order of each partition allows."""
+    partitions: dict[int, list[Record]] = defaultdict(list)
+    for record in records:
+        partitions[record.partition].append(record)
+    return iter(heapq.merge(*partitions.values(), key=lambda one: one.timestamp_ms))
+
+
+def _decode(record: Record) -> SubscriptionEvent | None:
+    try:
+        event = decode_event(record.value or b"")
+    except Undecodable as error:
+        _log_rejected(record, str(error))
+        return None
+    return event if isinstance(event, SubscriptionEvent) else None
+
+
+def _store(engine: Engine, record: Record, event: SubscriptionEvent, clock: Clock) -> bool:
+    """Returns False where the subscription has not started."""
+    origin = _origin(record)
+    if origin.stream == EVENT_OUTBOX.stream and _has_event(engine, origin.offset):
+        return True
+    try:
+        record_event(engine, event, clock, str(origin), is_published=True)
+    except NotFound:
+        return False
+    except InvalidRequest as error:
+        _log_rejected(record, str(error))
+    return True
+
+
+def _origin(record: Record) -> Origin:
+    """What the event is recognised by when it is published again; without that, where the record is."""
+    place = Origin(SUBSCRIPTION_EVENTS.name, record.partition, record.offset)
+    try:
+        origin = parse_origin(record.headers.get(ORIGIN, ""))
+    except ValueError:
+        return place
+    return origin if len(str(origin)) <= _KEY_LENGTH else place
+
+
+def _has_event(engine: Engine, number: int) -> bool:
+    c = subscription_events.c
+    with read_transaction(engine) as connection:
+        return connection.execute(select(c.sequence).where(c.sequence == number)).first() is not None
+
+
+def _log_rejected(record: Record, reason: str) -> None:
+    log.warning("billing.subscription.rejected", origin=str(_origin(record)), reason=reason)

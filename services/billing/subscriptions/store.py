@@ -1,0 +1,265 @@
+"""Subscriptions in the database: records their events, and reads their state.
+
+An event is checked, stored and added to the outbox in one transaction. The SLA service would reject the
+events that are refused here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import date
+from itertools import groupby, islice
+from typing import Any
+
+from sqlalchemy import Connection, Engine, Row, Select, func, insert, select
+
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.plans import assigns_plan, check_plan
+from services.billing.subscriptions.state import Subscription, apply_event, fold_events
+from services.billing.tables import (
+    EVENT_OUTBOX,
+    invoice_starts,
+    ledger_entries,
+    quota_warnings,
+    subscription_events,
+    subscriptions,
+)
+from shared.database import Clock, lock_name, write_transaction
+from shared.errors import Conflict, NotFound
+from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from shared.events.codec import decode_event
+
+
+def record_event(
+    engine: Engine,
+    event: SubscriptionEvent,
+    clock: Clock,
+    idempotency_key: str | None = None,
+    invoice_from: date | None = None,
+    last_event: int | None = None,
+    *,
+    is_published: bool = False,
+) -> tuple[Subscription, bool]:
+    """Records `event` and adds it to the outbox. Returns the subscription after it, and whether the event
+    changed it.
+
+    An event that is repeated changes nothing: one with the same idempotency key, an identical start or,
+    without a key, one that is identical to the subscription's last event. `invoice_from` is for a new
+    subscription, see `set_invoice_from`. `last_event` is the number of the last event that the caller knows
+    of, and `is_published` says that another system has published the event, so that we do not. Raises
+    Conflict where the key or the id was used for something else, or there is a newer event, NotFound where
+    the subscription was never started, and InvalidRequest like `apply_event` and `check_plan`. What is
+    published already may have any plan.
+    """
+    with write_transaction(engine) as connection:
+        lock_name(connection, event.subscription)
+        earlier = read_events(connection, event.subscription)
+        if _is_repeated(connection, event, earlier, idempotency_key):
+            if invoice_from not in (None, read_invoice_from(connection, event.subscription)):
+                raise Conflict(
+                    f"{event.subscription} has already started and is not invoiced from {invoice_from}; "
+                    "`garant subscription invoice-from` changes that"
+                )
+            return fold_events(earlier), False
+        if not earlier and not isinstance(event, SubscriptionStarted):
+            raise NotFound(f"no subscription {event.subscription}; start it first")
+        if last_event is not None:
+            _check_last_event(connection, event.subscription, last_event)
+        before = fold_events(earlier) if earlier else None
+        after = apply_event(before, event)
+        if after == before and idempotency_key is None:
+            return after, False  # the same end again, or a withdrawal where nothing is cancelled
+        if not is_published and assigns_plan(before, event):
+            check_plan(before, event, after, accepted_terms(connection))
+        if before is None:
+            connection.execute(
+                insert(subscriptions).values(subscription=event.subscription, account=event.account)
+            )
+        EVENT_OUTBOX.add(
+            connection, event, clock, idempotency_key, is_published, subscription=event.subscription
+        )
+        if invoice_from is not None:
+            _store_invoice_from(connection, event.subscription, invoice_from, clock)
+        return after, after != before
+
+
+def _check_last_event(connection: Connection, subscription: str, seen: int) -> None:
+    c = subscription_events.c
+    last = connection.execute(select(func.max(c.sequence)).where(c.subscription == subscription)).scalar_one()
+    if last != seen:
+        raise Conflict(f"{subscription} has changed since event {seen}; review it and try again")
+
+
+def _is_repeated(
+    connection: Connection, event: SubscriptionEvent, earlier: list[SubscriptionEvent], key: str | None
+) -> bool:
+    if key is not None:
+        c = subscription_events.c
+        of_key = select(c.event).where(c.subscription == event.subscription, c.idempotency_key == key)
+        stored = connection.execute(of_key).scalar_one_or_none()
+        if stored is not None:
+            if _decode(stored) != event:
+                raise Conflict(
+                    f"idempotency key {key!r} was already used for a different request; choose a new one"
+                )
+            return True
+    if isinstance(event, SubscriptionStarted) and earlier:
+        if earlier[0] != event:
+            raise Conflict(
+                f"{event.subscription} already exists with different values; change it, or use another ID"
+            )
+        return True
+    # An event with a key is stored even where it changes nothing, so that its repeat undoes no later one.
+    return key is None and bool(earlier) and earlier[-1] == event
+
+
+def list_events(
+    connection: Connection, account: str, subscription: str | None, after: int, limit: int
+) -> Sequence[Row[Any]]:
+    """The events after the number `after` of all subscriptions of an account, or of one, in order, each with
+    its author. Raises NotFound for an account that has none."""
+    check_account(connection, account)
+    c = subscription_events.c
+    query = (
+        select(subscription_events)
+        .join(subscriptions)
+        .where(subscriptions.c.account == account, c.sequence > after)
+        .order_by(c.sequence)
+        .limit(limit)
+    )
+    if subscription is not None:
+        query = query.where(c.subscription == subscription)
+    return connection.execute(query).all()
+
+
+def read_events(connection: Connection, subscription: str) -> list[SubscriptionEvent]:
+    """The events of `subscription`, in the order in which they were recorded."""
+    rows = connection.execute(
+        select(subscription_events.c.event)
+        .where(subscription_events.c.subscription == subscription)
+        .order_by(subscription_events.c.sequence)
+    )
+    return [_decode(text) for text in rows.scalars()]
+
+
+def _decode(text: str) -> SubscriptionEvent:
+    event = decode_event(text.encode())
+    if not isinstance(event, SubscriptionStarted | SubscriptionChanged | SubscriptionCancelled):
+        raise TypeError(f"{type(event).__name__} in subscription_events")
+    return event
+
+
+def find_subscription(connection: Connection, subscription: str) -> Subscription | None:
+    """The subscription; None where it was never started."""
+    events = read_events(connection, subscription)
+    return fold_events(events) if events else None
+
+
+def read_subscription(connection: Connection, subscription: str) -> Subscription:
+    """The subscription. Raises NotFound where it was never started."""
+    state = find_subscription(connection, subscription)
+    if state is None:
+        raise NotFound(f"no subscription {subscription}; see `garant subscription list`")
+    return state
+
+
+def read_subscriptions(connection: Connection, ids: Sequence[str] | None = None) -> dict[str, Subscription]:
+    """All subscriptions, or those among `ids`, by id."""
+    c = subscription_events.c
+    events = select(c.subscription, c.event).order_by(c.subscription, c.sequence)
+    rows = connection.execute(events if ids is None else events.where(c.subscription.in_(ids)))
+    return {
+        subscription: fold_events(_decode(row.event) for row in events_of_one)
+        for subscription, events_of_one in groupby(rows, lambda row: row.subscription)
+    }
+
+
+def read_subscription_pages(connection: Connection, ids: Sequence[str]) -> Iterator[dict[str, Subscription]]:
+    """The subscriptions among `ids`, some hundred at a time."""
+    for start in range(0, len(ids), MAX_IN_QUERY):
+        yield read_subscriptions(connection, ids[start : start + MAX_IN_QUERY])
+
+
+def select_with_event(kind: type[SubscriptionEvent]) -> Select[str]:
+    """The query for the subscriptions that have an event of this kind, and for any that merely mention it."""
+    c = subscription_events.c
+    return select(c.subscription).where(c.event.contains(kind.__name__))
+
+
+def list_subscription_ids(
+    connection: Connection, after: str = "", limit: int | None = None, account: str | None = None
+) -> list[str]:
+    """The first `limit` ids of subscriptions after `after`, in order; only those of `account`, if given.
+    Raises NotFound for an account that has none."""
+    c = subscriptions.c
+    ids = select(c.subscription).where(c.subscription > after).order_by(c.subscription).limit(limit)
+    if account is not None:
+        check_account(connection, account)
+        ids = ids.where(c.account == account)
+    return list(connection.execute(ids).scalars())
+
+
+def list_on_plan(
+    connection: Connection, plan: str | None, day: date, after: str, limit: int, account: str | None = None
+) -> list[str]:
+    """Like `list_subscription_ids`, but only those that have `plan` on `day`, or on their first day if that
+    is later."""
+    pages = read_subscription_pages(connection, list_subscription_ids(connection, after, None, account))
+    every = (one for page in pages for one in page.values())
+    return list(
+        islice((one.id for one in every if one.plan_on(max(day, one.started.starts_on)) == plan), limit)
+    )
+
+
+def check_account(connection: Connection, account: str) -> None:
+    """Raises NotFound where `account` has no subscription."""
+    c = subscriptions.c
+    if connection.execute(select(c.account).where(c.account == account).limit(1)).first() is None:
+        raise NotFound(f"account {account} has no subscription; see `garant subscription list`")
+
+
+def check_subscription(connection: Connection, subscription: str) -> None:
+    """Raises NotFound where `subscription` was never started, and no credit or warning names it either."""
+    for table in (subscriptions, ledger_entries, quota_warnings):
+        c = table.c.subscription
+        if connection.execute(select(c).where(c == subscription).limit(1)).first() is not None:
+            return
+    raise NotFound(f"no subscription {subscription}; see `garant subscription list`")
+
+
+def read_invoice_from(connection: Connection, subscription: str) -> date | None:
+    """The date from which its terms are invoiced here; None where all of them are."""
+    return connection.execute(
+        select(invoice_starts.c.invoice_from)
+        .where(invoice_starts.c.subscription == subscription)
+        .order_by(invoice_starts.c.sequence.desc())
+        .limit(1)
+    ).scalar_one_or_none()
+
+
+def find_held_subscriptions(connection: Connection, subscription: str | None = None) -> set[str]:
+    """The subscriptions, or only this one, that are not invoiced before somebody sets from when: they were
+    restored from Kafka, which does not know whether another system has invoiced them."""
+    c = invoice_starts.c
+    was_held = c.subscription.in_(select(c.subscription).where(c.invoice_from.is_(None)))
+    rows = select(c.subscription, c.invoice_from).order_by(c.sequence)
+    rows = rows.where(was_held if subscription is None else c.subscription == subscription)
+    last = {row.subscription: row.invoice_from for row in connection.execute(rows)}
+    return {id for id, invoice_from in last.items() if invoice_from is None}
+
+
+def set_invoice_from(engine: Engine, subscription: str, invoice_from: date, clock: Clock) -> None:
+    """Sets from when `subscription` is invoiced here, because another system has invoiced the terms that
+    start before `invoice_from`. Does not change invoices that exist. Raises NotFound."""
+    with write_transaction(engine) as connection:
+        lock_name(connection, subscription)
+        read_subscription(connection, subscription)
+        if read_invoice_from(connection, subscription) != invoice_from:
+            _store_invoice_from(connection, subscription, invoice_from, clock)
+
+
+def _store_invoice_from(connection: Connection, subscription: str, invoice_from: date, clock: Clock) -> None:
+    connection.execute(
+        insert(invoice_starts).values(subscription=subscription, invoice_from=invoice_from, set_at=clock())
+    )

@@ -1,0 +1,1 @@
+"""Credits on the invoices of another billing system."""

@@ -1,0 +1,176 @@
+"""A CSV file for people who write invoices by hand, or with a program that imports files.
+
+They fill in the column `document` with the number of the invoice on which they have deducted a credit, and
+save the file; the credit is then settled. Excel and LibreOffice open it as it is. What people add to it
+stays.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from pathlib import Path
+
+from pydantic_settings import SettingsConfigDict
+
+from services.billing.transfers.connectors.connector import (
+    CreditLine,
+    CreditWaits,
+    PlacedCredit,
+    SystemUnreachable,
+)
+from services.billing.transfers.connectors.spreadsheet import (
+    Sheet,
+    SheetRow,
+    SheetUnreadable,
+    parse_cell_amount,
+    parse_sheet,
+)
+from shared.money import Amount, format_amount
+from shared.security.private_files import write_atomically
+from shared.settings import Settings
+
+_COLUMNS = (
+    *("reference", "account", "subscription", "text", "service_date", "amount", "currency"),
+    *("kind", "document"),
+)
+
+_CREDIT_NOTE = "credit note"
+_WITHDRAWN = "withdrawn: do not deduct"
+"""The kind of a row that stays only because of what people have added to it."""
+_NO_NUMBER = re.compile(r"\W+|#[A-Z/]+0?[!?]?|n/?a|null|none|nan|false|0|\d([.,]\d+)?E\+\d+", re.IGNORECASE)
+"""What people and spreadsheets write for "nothing", and what is left of a long number that was rounded."""
+_LONGEST_DOCUMENT = 200
+
+
+class CsvSettings(Settings):
+    model_config = SettingsConfigDict(env_prefix="GARANT_BILLING_CSV_", extra="ignore")
+
+    file: Path = Path("credits.csv")
+
+
+class CsvConnector:
+    """See `Connector`."""
+
+    name = "csv"
+
+    def __init__(self, settings: CsvSettings) -> None:
+        self._file = settings.file
+        self._parsed: tuple[bytes, Sheet] | None = None
+
+    def find(self, credit: CreditLine) -> list[PlacedCredit]:
+        sheet = self._parse(self._read())
+        placed = []
+        for row in self._find_rows(sheet, credit):
+            try:
+                found = _read_row(sheet, row, credit)
+            except ValueError as error:
+                raise CreditWaits(f"{self._file}, line {row.line}: {error}") from None
+            if found.amount or found.document or sheet.cell(row, "kind") != _WITHDRAWN:
+                placed.append(found)
+        return placed
+
+    def put_on_next_invoice(self, credit: CreditLine, placed: PlacedCredit | None) -> None:  # noqa: ARG002
+        self._write(credit, "deduct from the next invoice")
+
+    def issue_credit_note(self, credit: CreditLine) -> None:
+        self._write(credit, _CREDIT_NOTE)
+
+    def count_rows(self) -> int:
+        """Raises SystemUnreachable."""
+        return len(self._parse(self._read()).rows)
+
+    def _find_rows(self, sheet: Sheet, credit: CreditLine) -> list[SheetRow]:
+        """The credit's rows. Raises CreditWaits where its row is garbled: a second one would be deducted,
+        too."""
+        if rows := sheet.by_first_column.get(credit.reference.strip()):
+            return rows
+        mention = re.compile(rf"(?<![\w.:-]){re.escape(credit.reference)}(?!\.?\d)", re.IGNORECASE)
+        for row in sheet.rows:
+            if mention.search(row.text):
+                raise CreditWaits(
+                    f"{self._file}, line {row.line}: the column reference must have {credit.reference} and "
+                    "nothing else; correct that row"
+                )
+        return []
+
+    def _write(self, credit: CreditLine, kind: str) -> None:
+        before = self._read()
+        sheet = self._parse(before)
+        rows = self._find_rows(sheet, credit)
+        if any(sheet.cell(row, "document") for row in rows):
+            raise CreditWaits(f"somebody has just filled in a document in {self._file}; it is booked next")
+        row = rows[0] if rows else None
+        values = {
+            "text": sheet.printable(credit.text),
+            "amount": format_amount(credit.amount),
+            "kind": kind if credit.amount else _WITHDRAWN,
+        }
+        if row is None:
+            values |= {
+                "reference": credit.reference,
+                "account": credit.account,
+                "subscription": credit.subscription,
+                "service_date": credit.service_date.isoformat(),
+                "currency": credit.currency,
+            }
+        is_kept = credit.amount or (row is not None and sheet.has_additions(row))
+        data = sheet.encode_with(row, values if is_kept else None)
+        if self._read() != before:
+            raise CreditWaits(f"somebody has just saved {self._file}; Garant writes to it again later")
+        self._replace(data)
+
+    def _replace(self, data: bytes) -> None:
+        """Writes the file so that the same people can open it as before."""
+        file = self._file.resolve()
+        try:
+            old = file.stat() if file.exists() else None
+            write_atomically(file, data)
+            if old is not None:
+                with suppress(PermissionError):  # billing's user is not in that group
+                    os.chown(file, -1, old.st_gid)
+            file.chmod(0o660 if old is None else old.st_mode)
+        except OSError as error:
+            raise SystemUnreachable(f"{self._file} cannot be written: {error.strerror}") from error
+
+    def _read(self) -> bytes:
+        try:
+            return self._file.read_bytes()
+        except FileNotFoundError:
+            return b""
+        except OSError as error:
+            raise SystemUnreachable(f"{self._file} cannot be read: {error.strerror}") from error
+
+    def _parse(self, data: bytes) -> Sheet:
+        """The file is read for each credit, but parsed only when it has changed."""
+        parsed = self._parsed
+        if parsed is None or parsed[0] != data:
+            try:
+                parsed = self._parsed = data, parse_sheet(data, _COLUMNS)
+            except SheetUnreadable as error:
+                raise SystemUnreachable(f"{self._file} {error}") from error
+        return parsed[1]
+
+
+def _read_row(sheet: Sheet, row: SheetRow, credit: CreditLine) -> PlacedCredit:
+    """Raises ValueError where it is not certain what the row says."""
+    currency, document = sheet.cell(row, "currency"), sheet.cell(row, "document")
+    if currency.upper() != credit.currency:  # also where cells have moved, as after 20,00 without quotes
+        raise ValueError(f"the column currency has {currency[:40]!r} instead of {credit.currency}")
+    if _NO_NUMBER.fullmatch(document) or len(document) > _LONGEST_DOCUMENT or not _is_one_line(document):
+        raise ValueError(
+            f"{document[:40]!r} is not the number of an invoice; write that as text into the column "
+            "document, or leave it empty"
+        )
+    amount = parse_cell_amount(sheet.cell(row, "amount"), credit.currency)
+    # A deduction has a minus on the invoice, so people give it one. Another amount might be a charge.
+    if amount < 0 and document and -amount not in (credit.amount, credit.written):
+        raise ValueError(f"write what {document} has deducted without a minus, not {format_amount(amount)}")
+    is_note = sheet.cell(row, "kind").casefold() == _CREDIT_NOTE
+    return PlacedCredit(credit.reference, Amount(abs(amount)), document or None, has_invoice=is_note)
+
+
+def _is_one_line(text: str) -> bool:
+    """Whether it is one line that every database can store."""
+    return re.search("[\0-\x1f\ud800-\udfff]", text) is None

@@ -1,0 +1,128 @@
+"""What an invoice item or a credit note at Stripe is worth, and whether the customer has got the money."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+
+import stripe
+
+from services.billing.transfers.connectors.connector import (
+    CreditLine,
+    CreditWaits,
+    PayoutNeeded,
+    PlacedCredit,
+)
+from services.billing.transfers.connectors.stripe.amounts import from_stripe
+from services.billing.transfers.connectors.stripe.api import NET, Json, metadata_of
+from services.billing.transfers.connectors.stripe.credit_notes import PAY_OUT
+from services.billing.transfers.connectors.stripe.invoices import ISSUED
+from services.billing.transfers.connectors.stripe.taxes import gross_up
+from shared.money import Amount, format_amount, parse_amount
+from shared.time import SECOND, Instant
+
+WRITTEN = "garant_written"
+"""The key of the metadata with the amount that we gave an item, which shows whether somebody changed it."""
+
+
+class Payout(PlacedCredit, frozen=True):
+    """A document that added `to_balance` (in Stripe's unit, with tax) to the customer's balance, or made
+    `refunds`."""
+
+    to_balance: int = 0
+    refunds: tuple[str, ...] = ()
+
+
+def read_item(item: Json, currency: str) -> PlacedCredit | None:
+    """An invoice item with its invoice expanded; None where that was voided."""
+    metadata, invoice = metadata_of(item), item["invoice"]
+    if metadata.get(WRITTEN) == str(item["amount"]):
+        amount = parse_amount(metadata[NET])
+    elif NET in metadata:
+        amount = from_stripe(-Fraction(item["amount"]) / gross_up(item.get("tax_rates") or ()), currency)
+    else:
+        amount = from_stripe(-item["amount"], currency)
+    if invoice is None or invoice["status"] == "draft":
+        # Without NET it is from a release that sent hundredths in every currency, and nothing about tax.
+        return PlacedCredit(item["id"], amount, has_invoice=invoice is not None, is_certain=NET in metadata)
+    if invoice["status"] not in ISSUED:
+        return None
+    number = invoice["number"] or invoice["id"]
+    if (total := invoice.get("total", 0)) < 0:
+        at = _instant((invoice.get("status_transitions") or {}).get("finalized_at"))
+        return Payout(item["id"], amount, number, needs_payout=True, issued_at=at, to_balance=-total)
+    return PlacedCredit(item["id"], amount, number)
+
+
+def read_credit_note(note: Json, currency: str) -> PlacedCredit | None:
+    """A credit note; None where it was voided."""
+    if note["status"] != "issued":
+        return None
+    metadata = metadata_of(note)
+    amount = parse_amount(metadata[NET]) if NET in metadata else from_stripe(note["subtotal"], currency)
+    refunds = note.get("refunds") or ()
+    paid = sum(one["amount_refunded"] for one in refunds) + (note.get("out_of_band_amount") or 0)
+    to_balance = note["post_payment_amount"] - paid if note.get("customer_balance_transaction") else 0
+    if not to_balance and not refunds:
+        return PlacedCredit(note["id"], amount, note["number"])
+    ids = tuple(one["refund"] for one in refunds)
+    at = _instant(note.get("created"))
+    return Payout(
+        note["id"],
+        amount,
+        note["number"],
+        needs_payout=True,
+        issued_at=at,
+        to_balance=to_balance,
+        refunds=ids,
+    )
+
+
+def _instant(unix_time: int | None) -> Instant | None:
+    return None if unix_time is None else Instant(unix_time * SECOND)
+
+
+def has_refund_arrived(client: stripe.StripeClient, payout: Payout, refund: str) -> bool:
+    """False while a refund is on its way. Raises PayoutNeeded where it failed."""
+    try:
+        status = client.v1.refunds.retrieve(refund).status
+    except stripe.PermissionError as error:
+        raise CreditWaits(
+            f"to see whether {payout.document} was refunded, let GARANT_BILLING_STRIPE_KEY read Refunds"
+        ) from error
+    if status in ("failed", "canceled"):
+        raise PayoutNeeded(
+            f"the refund of {payout.document} has not reached the customer ({status}); {PAY_OUT}"
+        )
+    return status == "succeeded"
+
+
+def read_customer(client: stripe.StripeClient, account: str) -> Json:
+    """The customer with the balance in each currency. Raises CreditWaits and Stripe's errors."""
+    try:
+        return client.v1.customers.retrieve(account, {"expand": ["invoice_credit_balance"]}).to_dict()
+    except stripe.PermissionError as error:
+        raise CreditWaits(
+            f"the credit became a balance of {account}; to see whether that is used up, let "
+            "GARANT_BILLING_STRIPE_KEY read Customers"
+        ) from error
+
+
+def is_balance_used(customer: Json, credit: CreditLine, payout: Payout, *, is_ended: bool) -> bool:
+    """Whether later invoices have used the balance up, or a person has cleared it. Raises PayoutNeeded where
+    no invoice will. A balance does not say whose money it is, so any that is left counts as the credit's."""
+    if customer.get("deleted"):
+        raise PayoutNeeded(
+            f"{credit.account} was deleted at Stripe with the balance of {payout.document}; {PAY_OUT}"
+        )
+    currency = credit.currency.lower()
+    balance = (customer.get("invoice_credit_balance") or {}).get(currency)
+    if balance is None:
+        balance = -(customer.get("balance") or 0) if customer.get("currency") in (currency, None) else 0
+    left = from_stripe(min(balance, payout.to_balance), currency)
+    if left > 0 and is_ended:
+        raise PayoutNeeded(
+            f"{payout.document} left the customer a balance at Stripe, and no invoice follows; pay out "
+            f"{credit.currency} {format_amount(Amount(left))} (with tax) as far as you can take it off the "
+            f"balance of {credit.account} there: other credits may name the same money"
+        )
+    return left <= 0

@@ -1,0 +1,251 @@
+"""Tryton: a credit becomes a negative line on the customer's next draft invoice.
+
+Accounts have the codes of Tryton's parties. The line gets the revenue account and the taxes with which the
+subscription was charged, and the date of the service, so that Tryton applies the rate of VAT of that time.
+Tryton's invoicing picks up no line that waits for it. So billing looks for new drafts in each round, and an
+invoice that was posted before it saw the draft gets a credit note.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any
+
+from pydantic import Field, SecretStr
+from pydantic_settings import SettingsConfigDict
+
+from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
+from services.billing.transfers.connectors.tryton_charge import LINE, Charge, find_charge, line_amount
+from services.billing.transfers.connectors.tryton_client import (
+    Record,
+    TrytonClient,
+    decode_amount,
+    encode_amount,
+    encode_date,
+    encode_instant,
+)
+from shared.money import Amount
+from shared.settings import Settings
+
+INVOICE = "account.invoice"
+_ISSUED = ("posted", "paid")
+_UNISSUED = ("draft", "validated")
+_INVOICE_FIELDS = ["state", "company", "invoice_date", "accounting_date", "reference", "_timestamp"]
+_OF_CREDIT_NOTE = ["company", "party", "invoice_address", "journal", "account", "currency", "payment_term"]
+
+
+class TrytonSettings(Settings):
+    model_config = SettingsConfigDict(env_prefix="GARANT_BILLING_TRYTON_", extra="ignore")
+
+    url: str = Field(default="", min_length=1, validate_default=True)
+    """The server and its database, like https://tryton.example.com/accounting."""
+    user: str = "garant"
+    password: SecretStr = Field(default=SecretStr(""), min_length=1, validate_default=True)
+    products: str = ""
+    """The codes of the products with which subscriptions are charged, with commas between them."""
+
+    def product_codes(self) -> list[str]:
+        """`products` as a list."""
+        return [code.strip() for code in self.products.split(",") if code.strip()]
+
+
+class TrytonConnector:
+    """See `Connector`."""
+
+    name = "tryton"
+
+    def __init__(self, settings: TrytonSettings) -> None:
+        self._client = TrytonClient(settings.url, settings.user, settings.password.get_secret_value())
+        self._products = settings.product_codes()
+        # These only say when to ask again: a restart that forgets them loses nothing.
+        self._unissued: set[tuple[str, int, str, str]] = set()
+        self._newest_invoice = 0
+        self._party_codes: dict[str, str] = {}
+
+    def list_changed(self, accounts: Collection[str]) -> set[str]:
+        """The accounts that have a new invoice since the last call, or whose draft was changed, posted or
+        deleted. One request."""
+        codes = {account: self._party_codes.get(account, account) for account in accounts}
+        is_news = ["OR", ["state", "in", _UNISSUED], ["id", ">", self._newest_invoice]]
+        domain = [["type", "=", "out"], ["party.code", "in", list(codes.values())], is_news]
+        invoices = self._client.search(INVOICE, domain, ["state", "party.code", "_timestamp"])
+        seen = {(one["party."]["code"], one["id"], one["_timestamp"], one["state"]) for one in invoices}
+        changed = {code for code, *_ in self._unissued ^ seen}
+        self._unissued = {one for one in seen if one[-1] in _UNISSUED}
+        self._newest_invoice = max([self._newest_invoice, *(one["id"] for one in invoices)])
+        return {account for account, code in codes.items() if code in changed}
+
+    def find(self, credit: CreditLine) -> list[PlacedCredit]:
+        fields = ["quantity", "unit_price", "amount", "origin", "invoice.state", "invoice.number"]
+        of_credit = [["note", "=", credit.reference], ["invoice.state", "!=", "cancelled"]]
+        return [self._to_placed(line) for line in self._client.search(LINE, of_credit, fields)]
+
+    def _to_placed(self, line: Record) -> PlacedCredit:
+        # Tryton rounds to what the currency has. The price keeps the hundredths, or a fraction of a yen would
+        # stay open for ever.
+        exact = line_amount(line)
+        amount = Amount(-int(exact if exact % 1 == 0 else decode_amount(line["amount"])))
+        if line["invoice."]["state"] in _ISSUED:
+            return PlacedCredit(str(line["id"]), amount, line["invoice."]["number"])
+        if (missed := self._read_missed(line)) is None:
+            return PlacedCredit(str(line["id"]), amount)
+        problem = (
+            f"invoice {missed['number']} was posted without this credit; post the draft credit note for it "
+            "in Tryton"
+        )
+        return PlacedCredit(str(line["id"]), amount, problem=problem)
+
+    def put_on_next_invoice(self, credit: CreditLine, placed: PlacedCredit | None) -> None:
+        if placed is not None:
+            self._change_line(credit, placed)
+            return
+        party = self._find_party(credit.account)
+        invoices = self._list_invoices(party, credit)
+        charge = find_charge(self._client, credit, invoices, self._products)
+        invoices = [one for one in invoices if one["company"] == charge.company]
+        for draft in (one for one in invoices if one["state"] == "draft"):
+            if (amount := min(credit.amount, _sum_amounts(self._list_lines(draft["id"])))) > 0:
+                self._write_lines(draft, ["create", [_new_line(credit, charge, amount)]])
+                return
+        for missed in self._list_posted_since(credit, invoices):
+            lines = self._list_lines(missed["id"])
+            if (amount := min(credit.amount, self._left_to_credit(lines))) > 0:
+                origin = {"origin": f"{LINE},{lines[0]['id']}"}
+                self._create_credit_note(missed["id"], _new_line(credit, charge, amount) | origin)
+                return
+        if not party["active"]:
+            raise CreditWaits(
+                f"the party {party['code']} is inactive in Tryton, so no invoice follows; activate it, or "
+                f"cancel {credit.subscription} here, and the credit becomes a credit note"
+            )
+
+    def issue_credit_note(self, credit: CreditLine) -> None:
+        """Creates the credit note as a draft: posting it is the business of whoever does the bookkeeping."""
+        invoices = self._list_invoices(self._find_party(credit.account), credit)
+        charge = find_charge(self._client, credit, invoices, self._products)
+        self._create_credit_note(charge.invoice, _new_line(credit, charge, credit.amount))
+
+    def _change_line(self, credit: CreditLine, placed: PlacedCredit) -> None:
+        """Deducts the new amount, or as much as the invoice has room for, and removes the line for 0. A
+        credit note at a subscription's end charges nothing, and needs no room."""
+        line_id = int(placed.id)
+        lines = self._client.search(LINE, [["id", "=", line_id]], ["invoice", "origin", "description"])
+        if not lines:
+            return  # somebody deleted it a moment ago
+        (line,) = lines
+        (invoice,) = self._client.search(INVOICE, [["id", "=", line["invoice"]]], _INVOICE_FIELDS)
+        others = [one for one in self._list_lines(invoice["id"]) if one["id"] != line_id]
+        amount: int = credit.amount
+        if any(line_amount(one) > 0 for one in others):
+            amount = min(amount, _sum_amounts(others))
+        elif (missed := self._read_missed(line)) is not None:
+            amount = min(amount, self._left_to_credit(self._list_lines(missed["id"])) + placed.amount)
+        if invoice["state"] in _ISSUED:
+            return
+        if (amount, credit.text) == (placed.amount, line["description"]):
+            if placed.problem:  # billing reports it only where the line has the whole credit
+                raise CreditWaits(placed.problem)
+            return
+        if invoice["state"] != "draft":  # Tryton would change the line, and leave the taxes as they are
+            raise CreditWaits(
+                f"the credit has changed, but its invoice of {credit.account} is {invoice['state']} in "
+                "Tryton; set it back to draft, or post it, and a later invoice has the difference"
+            )
+        if amount > 0:
+            values = {"quantity": -1, "unit_price": encode_amount(amount), "description": credit.text}
+            self._write_lines(invoice, ["write", [line_id], values])
+        else:
+            self._write_lines(invoice, ["delete", [line_id]])
+
+    def _find_party(self, account: str) -> Record:
+        """The party with that code, or the one that has replaced it, and has its invoices now."""
+        fields = ["code", "active", "replaced_by"]
+        found = self._client.search("party.party", [["code", "=", account]], fields)
+        if not found:
+            raise CreditWaits(
+                f"Tryton has no party with the code {account}; give the customer's party this code there, "
+                "or settle the credit by hand and start the subscription anew under the party's code"
+            )
+        party, passed = found[0], set()
+        while party["replaced_by"] is not None and party["id"] not in passed:
+            passed.add(party["id"])
+            (party,) = self._client.search("party.party", [["id", "=", party["replaced_by"]]], fields)
+        self._party_codes[account] = party["code"]
+        return party
+
+    def _list_invoices(self, party: Record, credit: CreditLine) -> list[Record]:
+        """The customer's invoices and credit notes in the credit's currency, the earliest first."""
+        domain = [
+            ["type", "=", "out"],
+            ["party", "=", party["id"]],
+            ["currency.code", "=", credit.currency],
+            ["state", "!=", "cancelled"],
+        ]
+        return self._client.search(INVOICE, domain, _INVOICE_FIELDS, [["invoice_date", "ASC"], ["id", "ASC"]])
+
+    def _list_posted_since(self, credit: CreditLine, invoices: list[Record]) -> list[Record]:
+        """Those of the invoices that were posted while the credit waited. Posting creates the move."""
+        if credit.waiting_since is None:
+            return []
+        issued = [one["id"] for one in invoices if one["state"] in _ISSUED]
+        domain = [["id", "in", issued], ["move.create_date", ">=", encode_instant(credit.waiting_since)]]
+        return self._client.search(INVOICE, domain, ["id"], [["id", "ASC"]])
+
+    def _read_missed(self, line: Record) -> Record | None:
+        """The invoice that should have had this line of a credit note."""
+        model, _, origin = (line["origin"] or "").partition(",")
+        if model != LINE:
+            return None
+        return next(iter(self._client.search(INVOICE, [["lines", "in", [int(origin)]]], ["number"])), None)
+
+    def _list_lines(self, invoice: int) -> list[Record]:
+        domain = [["invoice", "=", invoice], ["type", "=", "line"]]
+        return self._client.search(LINE, domain, ["quantity", "unit_price", "amount"])
+
+    def _left_to_credit(self, lines: list[Record]) -> int:
+        """What an invoice with these lines charges (hundredths), less its credit notes."""
+        origins = [f"{LINE},{one['id']}" for one in lines]
+        domain = [["origin", "in", origins], ["type", "=", "line"], ["invoice.state", "!=", "cancelled"]]
+        return _sum_amounts([*lines, *self._client.search(LINE, domain, ["amount"])])
+
+    def _write_lines(self, invoice: Record, change: list[Any]) -> None:
+        """Changes the lines of a draft through it, so that Tryton computes its taxes anew. By the timestamp
+        Tryton refuses if somebody has changed, validated or posted the draft since it was read."""
+        self._client.call(
+            f"model.{INVOICE}.write",
+            [invoice["id"]],
+            {"lines": [change]},
+            company=invoice["company"],
+            _timestamp={f"{INVOICE},{invoice['id']}": invoice["_timestamp"]},
+        )
+
+    def _create_credit_note(self, invoice: int, line: Record) -> None:
+        (like,) = self._client.search(INVOICE, [["id", "=", invoice]], _OF_CREDIT_NOTE)
+        values = {name: like[name] for name in _OF_CREDIT_NOTE} | {
+            "type": "out",
+            "lines": [["create", [line]]],
+        }
+        created = self._client.call(f"model.{INVOICE}.create", [values], company=like["company"])
+        # Tryton 6.0 computes the taxes only when an invoice is changed.
+        self._client.call(
+            f"model.{INVOICE}.write", created, {"party": like["party"]}, company=like["company"]
+        )
+
+
+def _new_line(credit: CreditLine, charge: Charge, amount: int) -> Record:
+    return {
+        "type": "line",
+        "company": charge.company,
+        "currency": charge.currency,
+        "account": charge.account,
+        "taxes": [["add", charge.taxes]],
+        "taxes_date": encode_date(charge.taxes_date),
+        "quantity": -1,
+        "unit_price": encode_amount(amount),
+        "description": credit.text,
+        "note": credit.reference,
+    }
+
+
+def _sum_amounts(lines: list[Record]) -> int:
+    return int(sum(decode_amount(line["amount"]) for line in lines))

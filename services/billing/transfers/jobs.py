@@ -1,0 +1,515 @@
+"""Transfers credits to another billing system, and books what it deducted.
+
+First `plan_transfers` decides from the ledger how much of each credit the other system should deduct. Then
+`transfer_credits` asks it what it has, and changes only what differs. So whatever crashes between the two,
+the other system has each credit once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any, Literal
+
+import structlog
+from msgspec.structs import replace
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Engine,
+    Row,
+    String,
+    and_,
+    cast,
+    func,
+    insert,
+    or_,
+    select,
+    union_all,
+    update,
+)
+
+from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
+from services.billing.credits.events import record_use
+from services.billing.credits.ledger import MAX_IN_QUERY, read_entries
+from services.billing.credits.search import read_credit, read_last_revisions
+from services.billing.credits.settlements import settle_credit
+from services.billing.credits.sums import read_ledgers
+from services.billing.invoices.documents.document import describe_credit, invoice_locale
+from services.billing.invoices.draft import InvoiceLine, credit_day
+from services.billing.runtime.change_cache import ChangeCache
+from services.billing.subscriptions.store import find_subscription
+from services.billing.tables import credit_transfers, ledger_entries
+from services.billing.transfers.connectors.connector import (
+    Call,
+    Connector,
+    CreditLine,
+    CreditWaits,
+    PaysOut,
+    PlacedCredit,
+    RationsReads,
+    SystemFailed,
+    SystemUnreachable,
+)
+from services.billing.transfers.payouts import amount_to_book, check_payout, sum_paid_by_hand
+from services.billing.transfers.schedule import CHECK_EVERY_MS as CHECK_EVERY_MS
+from services.billing.transfers.schedule import (
+    retry_transfers,
+    wait_after_problem,
+    wait_for_invoice,
+    wake_transfers,
+)
+from shared.calendar import day_start, local_date
+from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
+from shared.errors import InvalidRequest
+from shared.locales.locale import LANGUAGES
+from shared.money import Amount, format_amount
+from shared.time import Instant
+
+log = structlog.get_logger()
+
+NO_CONNECTOR = "api"
+"""The `system` of a transfer that no connector has: only a call of the API settles it."""
+
+_open = (
+    select(credit_transfers.c.credit + "=" + cast(credit_transfers.c.amount, String))
+    .where(credit_transfers.c.next_attempt_at >= 0)  # a range, so that only the open ones are read
+    .order_by(credit_transfers.c.credit)
+    .subquery()
+)
+_PLANNED = select(func.aggregate_strings(_open.c[0], " "))
+"""All that is planned, as one text. It stays the same when the other system is only asked again."""
+
+
+def list_transfers(
+    connection: Connection,
+    after: int,
+    limit: int,
+    *,
+    waiting: bool | None = None,
+    only_problems: bool = False,
+) -> Sequence[Row[Any]]:
+    """Transfers by their number; only those that are still to be deducted (`waiting`), or only the others."""
+    c = credit_transfers.c
+    query = select(credit_transfers).where(c.number > after).order_by(c.number).limit(limit)
+    if waiting is not None:
+        is_waiting = and_(c.next_attempt_at.is_not(None), or_(c.amount > 0, c.problem.is_not(None)))
+        query = query.where(is_waiting if waiting else ~is_waiting)
+    if only_problems:
+        query = query.where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
+    return connection.execute(query).all()
+
+
+def list_deducted(connection: Connection) -> list[Row[Any]]:
+    """The transfers that an issued document has deducted, each with what the ledger has as `deducted`, and
+    what was paid out of its credit `by_hand`."""
+    c, entry = credit_transfers.c, ledger_entries.c
+    same = and_(entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document)
+    deducted = select(-func.sum(entry.amount)).where(same).correlate(credit_transfers).scalar_subquery()
+    by_hand = sum_paid_by_hand(c.subscription, c.credit).correlate(credit_transfers).scalar_subquery()
+    query = select(credit_transfers, deducted.label("deducted"), by_hand.label("by_hand"))
+    query = query.where(c.document.is_not(None))
+    rows = connection.execute(query.order_by(c.number))
+    return [row for row in rows if row.deducted]  # 0 where the document was voided: the credit is open again
+
+
+def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
+    """The transfers that another system may have, and that no issued document is known to deduct."""
+    c = credit_transfers.c
+    is_told = or_(c.written > 0, c.unanswered.is_not(None))
+    query = select(credit_transfers).where(c.next_attempt_at.is_not(None), is_told)
+    return connection.execute(query.order_by(c.number)).all()
+
+
+def count_untraced(connection: Connection) -> int:
+    """How many deductions by documents of other systems belong to no transfer: they were settled under
+    another id than the reference, or booked again after a restore."""
+    c, entry = credit_transfers.c, ledger_entries.c
+    same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
+    untraced = (
+        select(entry.credit)
+        .where(entry.document.is_not(None), ~select(c.number).where(*same).exists())
+        .group_by(entry.subscription, entry.credit, entry.document)
+        .having(func.sum(entry.amount) != 0)
+    )
+    return connection.execute(select(func.count()).select_from(untraced.subquery())).scalar_one()
+
+
+def count_problems(connection: Connection) -> int:
+    """How many credits the other system does not have as it should, because of a problem."""
+    c = credit_transfers.c
+    query = select(func.count()).where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
+    return connection.execute(query).scalar_one()
+
+
+def read_problem(connection: Connection, credit: str) -> str | None:
+    """Why the other system does not have a credit as it should, if there is a reason."""
+    c = credit_transfers.c
+    return connection.scalar(select(c.problem).where(c.credit == credit, c.next_attempt_at.is_not(None)))
+
+
+def read_references(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
+    """The reference of each credit of these subscriptions that is still to be deducted, by the credit's
+    id."""
+    c = credit_transfers.c
+    query = select(c.credit, c.reference).where(c.next_attempt_at.is_not(None), c.amount > 0)
+    return dict(connection.execute(query.where(c.subscription.in_(subscriptions))).all())
+
+
+def plan_transfers(
+    engine: Engine,
+    clock: Clock,
+    cache: ChangeCache[list[str]] | None = None,
+    beat: Callable[[], None] = lambda: None,
+) -> None:
+    """Decides how much of each credit the other system should deduct.
+
+    Where a credit was lowered after it had been deducted, the difference is taken back from other open
+    credits of the subscription, so no customer ever pays more than without credits. `cache` is that of
+    earlier rounds. Calls `beat` before each subscription, for the liveness check.
+    """
+    with read_transaction(engine) as connection:
+        planned = connection.scalar(_PLANNED)
+        unplanned = (cache or ChangeCache()).read(
+            connection, clock(), planned, partial(_list_unplanned, connection)
+        )
+    for subscription in unplanned:
+        beat()
+        with write_transaction(engine) as connection:
+            lock_name(connection, subscription)
+            balances = _offset_credits(connection, subscription, clock())
+            _plan_subscription(connection, subscription, balances, clock())
+
+
+def _list_unplanned(connection: Connection) -> list[str]:
+    """The subscriptions that have something to plan or to offset."""
+    c, transfer = ledger_entries.c, credit_transfers.c
+    amounts = union_all(
+        select(c.subscription, c.credit, func.sum(c.amount).label("amount"))
+        .where(c.cause != PRICE)
+        .group_by(c.subscription, c.credit)
+        .having(func.sum(c.amount) != 0),
+        select(transfer.subscription, transfer.credit, -transfer.amount).where(
+            transfer.next_attempt_at.is_not(None)
+        ),
+    ).subquery()
+    each = amounts.c
+    differing = (
+        select(each.subscription).group_by(each.subscription, each.credit).having(func.sum(each.amount) != 0)
+    )
+    ids = connection.scalars(differing.distinct().order_by(each.subscription)).all()
+    # Credits that are unclaimed, held, incomplete or below zero may differ for good, with nothing to do.
+    unplanned = []
+    for start in range(0, len(ids), MAX_IN_QUERY):
+        some = ids[start : start + MAX_IN_QUERY]
+        ledgers, planned = read_ledgers(connection, some), _read_planned(connection, some)
+        for id in some:
+            balances = compute_balances(ledgers[id])
+            if _list_offsets(balances) or _list_differences(balances, planned[id]):
+                unplanned.append(id)
+    return unplanned
+
+
+def _offset_credits(connection: Connection, subscription: str, now: Instant) -> list[CreditBalance]:
+    """Settles credits below zero with those above zero, and returns the balances after that."""
+    entries = read_entries(connection, subscription)
+    for balance, amount in _list_offsets(compute_balances(entries)):
+        key = f"offset/{balance.credit}/{entries[-1].sequence}"
+        record_use(
+            connection, now, key, balance, -amount, kind="settlement", settlement_key=key, note=OFFSET_NOTE
+        )
+    return compute_balances(read_entries(connection, subscription))
+
+
+def _list_offsets(balances: Iterable[CreditBalance]) -> list[tuple[CreditBalance, int]]:
+    usable = [one for one in balances if not one.held and not one.incomplete]
+    usable.sort(key=lambda one: not one.forfeits)  # what may be lost anyway is used first
+    return [
+        part
+        for of in dict.fromkeys((one.account, one.currency) for one in usable)
+        for part in _share([one for one in usable if (one.account, one.currency) == of])
+    ]
+
+
+def _share(balances: Sequence[CreditBalance]) -> list[tuple[CreditBalance, int]]:
+    """What to settle of each credit so that those below zero are covered by the others."""
+    above = sum(max(one.open, 0) for one in balances)
+    below = -sum(min(one.open, 0) for one in balances)
+    left = {1: min(above, below), -1: min(above, below)}
+    parts = []
+    for balance in balances:
+        sign = 1 if balance.open > 0 else -1
+        if part := min(abs(balance.open), left[sign]):
+            left[sign] -= part
+            parts.append((balance, sign * part))
+    return parts
+
+
+def _read_planned(connection: Connection, subscriptions: Sequence[str]) -> dict[str, dict[str, int]]:
+    """The amounts of the open transfers of each subscription, by credit."""
+    c = credit_transfers.c
+    planned: dict[str, dict[str, int]] = {id: {} for id in subscriptions}
+    rows = select(c.subscription, c.credit, c.amount).where(c.next_attempt_at.is_not(None))
+    for subscription, credit, amount in connection.execute(rows.where(c.subscription.in_(subscriptions))):
+        planned[subscription][credit] = amount
+    return planned
+
+
+def _list_differences(
+    balances: Iterable[CreditBalance], planned: Mapping[str, int]
+) -> list[tuple[CreditBalance, int]]:
+    """The credits of which the other system should deduct another amount than is `planned`, with that."""
+    amounts = ((one, 0 if one.held else max(one.open, 0)) for one in balances if not one.incomplete)
+    return [(one, amount) for one, amount in amounts if amount != planned.get(one.credit, 0)]
+
+
+def _plan_subscription(
+    connection: Connection, subscription: str, balances: Iterable[CreditBalance], now: Instant
+) -> None:
+    c = credit_transfers.c
+    of_subscription = c.subscription == subscription
+    planned = _read_planned(connection, [subscription])[subscription]
+    for balance, amount in _list_differences(balances, planned):
+        if balance.credit in planned:
+            connection.execute(
+                update(credit_transfers)
+                .where(of_subscription, c.credit == balance.credit, c.next_attempt_at.is_not(None))
+                .values(amount=amount, next_attempt_at=now, changed_at=now)
+            )
+        else:
+            connection.execute(
+                insert(credit_transfers).values(
+                    reference=_new_reference(connection, balance),
+                    account=balance.account,
+                    subscription=subscription,
+                    credit=balance.credit,
+                    currency=balance.currency,
+                    amount=amount,
+                    next_attempt_at=now,
+                    changed_at=now,
+                    system=NO_CONNECTOR,
+                )
+            )
+
+
+def _new_reference(connection: Connection, balance: CreditBalance) -> str:
+    c = credit_transfers.c
+    used = select(c.reference).where(c.subscription == balance.subscription, c.credit == balance.credit)
+    return next_reference(balance.credit, max(balance.revisions), connection.scalars(used))
+
+
+def next_reference(credit: str, revision: int, used: Iterable[str]) -> str:
+    """The credit's id and revision. What an invoice had no room for gets a number of its own."""
+    reference = f"{credit}#{revision}"
+    earlier = sum(one == reference or one.startswith(f"{reference}.") for one in used)
+    return f"{reference}.{earlier + 1}" if earlier else reference
+
+
+def transfer_credits(
+    engine: Engine, connector: Connector, zone: str, clock: Clock, beat: Callable[[], None] = lambda: None
+) -> None:
+    """Makes the other system agree with the plan, as far as it answers, and books what it has deducted. Calls
+    `beat` before each credit, for the liveness check."""
+    c = credit_transfers.c
+    wake_transfers(engine, connector, clock())
+    with read_transaction(engine) as connection:
+        due = select(credit_transfers).where(c.next_attempt_at <= clock())
+        transfers = connection.execute(due.order_by(c.next_attempt_at, c.number)).all()
+    for transfer in _each_locked(engine, transfers, clock):
+        beat()
+        if transfer.system not in (None, NO_CONNECTOR, getattr(connector, "name", None)):
+            log.warning("billing.transfer.left-behind", reference=transfer.reference, system=transfer.system)
+        now = clock()
+        line, ends_at = _credit_line(engine, transfer, zone, now)
+        is_ended, wait_ms = ends_at is not None and ends_at <= now, None
+        # A transfer that was planned anew meanwhile stays due.
+        is_unchanged = c.number == transfer.number, c.amount == transfer.amount
+        told: dict[str, object] = {}
+        try:
+            problem, awaited = _transfer_credit(engine, connector, line, transfer.system, is_ended, clock)
+            if awaited and isinstance(connector, RationsReads):
+                due_at = connector.next_invoice_at(line, now) if awaited == "invoice" else None
+                wait_ms = wait_for_invoice(due_at, now)
+            if awaited != "write-off":
+                told = {"written": transfer.amount, "unanswered": None}
+        except SystemUnreachable as error:
+            _update(engine, c.number.in_([one.number for one in transfers]), problem=str(error))
+            # It may fail at this credit only, so the next round begins with another.
+            _update(engine, *is_unchanged, next_attempt_at=clock() + CHECK_EVERY_MS)
+            log.warning("billing.transfers.waiting", reason=str(error))
+            return
+        except SystemFailed as error:
+            problem = str(error)
+        except (CreditWaits, InvalidRequest) as error:
+            problem, told = str(error), {"unanswered": transfer.unanswered}
+        except (AttributeError, LookupError, TypeError, ValueError) as error:
+            # Whatever another system answers must not keep credits from being booked.
+            log.exception("billing.transfer.failed", reference=transfer.reference)
+            problem = f"there was an answer that nobody expected ({type(error).__name__}); see the log"
+        if problem is not None and isinstance(connector, RationsReads):
+            wait_ms = wait_after_problem(transfer, now)
+        next_at = clock() + (wait_ms or CHECK_EVERY_MS)
+        if ends_at is not None and not is_ended:
+            next_at = min(next_at, ends_at)
+        _update(engine, *is_unchanged, problem=problem, next_attempt_at=next_at, checked_at=now, **told)
+
+
+def ask_before_payout(
+    engine: Engine, connector: Connector, credit: str, key: str, zone: str, clock: Clock
+) -> None:
+    """Asks a system that is asked seldom whether a credit is still open, before a person's payout is recorded
+    under `key`: the ledger may be days behind. Raises what `check_payout` raises."""
+    if not isinstance(connector, RationsReads):
+        return
+    c, entry = credit_transfers.c, ledger_entries.c
+    repeated = select(entry.sequence).where(entry.subscription == c.subscription, entry.settlement_key == key)
+    query = select(credit_transfers).where(c.credit == credit, c.next_attempt_at.is_not(None), c.amount > 0)
+    with read_transaction(engine) as connection:
+        transfer = connection.execute(query.where(~repeated.exists())).one_or_none()
+    if transfer is None:
+        return
+    now = clock()
+    line, ends_at = _credit_line(engine, transfer, zone, now)
+    try:
+        check_payout(engine, connector, line, is_ended=ends_at is not None and ends_at <= now)
+    except InvalidRequest:
+        retry_transfers(engine, now, credit)
+        raise
+
+
+def _each_locked(engine: Engine, transfers: Iterable[Row[Any]], clock: Clock) -> Iterator[Row[Any]]:
+    """Each transfer that is still due, as it is now, and locked until the next one is asked for. A leader
+    that lost its lock in the middle of a round must not look for a credit while the next one writes it."""
+    c = credit_transfers.c
+    for listed in transfers:
+        with engine.connect() as lock:
+            allow_long_transaction(lock)
+            lock_name(lock, f"\0transfer/{listed.reference}")
+            with read_transaction(engine) as connection:
+                due = select(credit_transfers).where(c.number == listed.number, c.next_attempt_at <= clock())
+                transfer = connection.execute(due).one_or_none()
+            if transfer is not None:
+                yield transfer
+
+
+def _transfer_credit(
+    engine: Engine, connector: Connector, line: CreditLine, system: str | None, is_ended: bool, clock: Clock
+) -> tuple[str | None, Literal["invoice", "payout", "write-off"] | None]:
+    """Takes the next step. Returns what a person must do, and what the credit waits for where the other
+    system had it as it should already. `system` is the one that is noted as having it."""
+    placed = _find_one(connector, line)
+    # No invoice follows, and a credit note would pay it out. A line that is there may still be deducted.
+    is_forfeited = is_ended and _forfeits(engine, line)
+    if is_forfeited and placed is None and line.amount:
+        return None, "write-off"
+    if (placed is not None or line.amount) and system != getattr(connector, "name", None):
+        _note_system(engine, connector, line)
+    if placed is not None and placed.document is not None:
+        amount = amount_to_book(engine, line, placed)
+        is_owed = placed.needs_payout and line.amount and amount
+        if (
+            is_owed
+            and isinstance(connector, PaysOut)
+            and not connector.is_paid_out(line, placed, is_ended=is_ended)
+        ):
+            return None, "payout" if is_ended else "invoice"
+        _book_document(engine, line, placed.document, amount, clock)
+    elif placed is None and line.amount == 0:
+        _close(engine, line.reference, clock())
+    elif is_ended and not is_forfeited and line.amount and (placed is None or not placed.has_invoice):
+        _note_call(engine, line, "credit-note")
+        if placed is not None:  # it waits for an invoice that will not come
+            connector.put_on_next_invoice(replace(line, amount=Amount(0)), placed)
+        connector.issue_credit_note(line)
+    elif placed is None or placed.amount != line.amount or not placed.is_certain:
+        _note_call(engine, line, "deduct")
+        connector.put_on_next_invoice(line, placed)
+    else:
+        return placed.problem, "invoice"
+    return None, None
+
+
+def _forfeits(engine: Engine, line: CreditLine) -> bool:
+    with read_transaction(engine) as connection:
+        return read_credit(connection, line.credit)[0].forfeits
+
+
+def _note_system(engine: Engine, connector: Connector, line: CreditLine) -> None:
+    """Notes which system has the credit, or is about to: after a switch, that is the one to compare with."""
+    c, name = credit_transfers.c, getattr(connector, "name", None)
+    _update(engine, c.reference == line.reference, c.system.is_distinct_from(name), system=name)
+
+
+def _note_call(engine: Engine, line: CreditLine, call: Call) -> None:
+    """Notes what the other system is about to be asked for: it may do it even if no answer comes."""
+    _update(engine, credit_transfers.c.reference == line.reference, unanswered=call)
+
+
+def _find_one(connector: Connector, line: CreditLine) -> PlacedCredit | None:
+    placed = connector.find(line)
+    if len(placed) > 1:
+        ids = ", ".join(one.document or one.id for one in placed)
+        raise CreditWaits(f"{line.reference} is there {len(placed)} times ({ids}); delete all but one")
+    return placed[0] if placed else None
+
+
+def _credit_line(
+    engine: Engine, transfer: Row[Any], zone: str, now: Instant
+) -> tuple[CreditLine, int | None]:
+    """The credit as the other system should have it, and when its subscription ends (ms)."""
+    with read_transaction(engine) as connection:
+        subscription = find_subscription(connection, transfer.subscription)
+        credit = read_last_revisions(connection, [transfer.credit])[transfer.credit]
+    language = "en" if subscription is None else subscription.started.language
+    locale = invoice_locale(next((one for one in LANGUAGES if one == language), "en"))
+    cause, period = credit["cause"], credit["period"]
+    invoice_line = InvoiceLine("deduction", Amount(-transfer.amount), transfer.credit, cause, period)
+    text, detail = describe_credit(invoice_line, credit, locale, transfer.currency, zone)
+    service_date = credit_day(period, zone) or local_date(now, zone)
+    line = CreditLine(
+        reference=transfer.reference,
+        account=transfer.account,
+        subscription=transfer.subscription,
+        credit=transfer.credit,
+        text=f"{text} ({detail})" if detail else text,
+        amount=transfer.amount,
+        currency=transfer.currency,
+        service_date=service_date,
+        written=transfer.written,
+        unanswered=transfer.unanswered,
+        revision=credit["revision"],
+        waiting_since=transfer.changed_at,
+        price=None if subscription is None else subscription.price_on(service_date),
+    )
+    ends_on = None if subscription is None else subscription.ends_on
+    return line, None if ends_on is None else day_start(ends_on, zone)
+
+
+def _book_document(engine: Engine, line: CreditLine, document: str, amount: Amount, clock: Clock) -> None:
+    """Books what an issued invoice or credit note deducted, whatever was planned meanwhile."""
+    if amount < 0:  # to close the transfer would hand the credit over a second time
+        raise CreditWaits(
+            f"{document} charges {format_amount(-amount)} for {line.reference} instead of deducting it; "
+            "correct or void that document"
+        )
+    if amount > 0:
+        reason = f"deducted by {document}"
+        settle_credit(
+            engine, line.subscription, line.credit, amount, line.reference, reason, clock, document=document
+        )
+        log.info(
+            "billing.credit.deducted", credit=line.credit, amount=format_amount(amount), document=document
+        )
+    _close(engine, line.reference, clock())
+
+
+def _close(engine: Engine, reference: str, now: Instant) -> None:
+    is_this = credit_transfers.c.reference == reference
+    _update(engine, is_this, next_attempt_at=None, problem=None, changed_at=now)
+
+
+def _update(engine: Engine, *conditions: ColumnElement[bool], **values: object) -> None:
+    """Changes the transfers that meet the conditions and are not closed yet."""
+    is_open = credit_transfers.c.next_attempt_at.is_not(None)
+    with write_transaction(engine) as connection:
+        connection.execute(update(credit_transfers).where(is_open, *conditions).values(values))

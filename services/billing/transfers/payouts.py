@@ -1,0 +1,89 @@
+"""Payouts by hand beside the documents of another billing system: the customer gets each part of a credit
+from one of the two, and the ledger books it once."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sqlalchemy import Engine, Select, func, select
+
+from services.billing.credits.balances import OFFSET_NOTE
+from services.billing.tables import ledger_entries, write_offs
+from services.billing.transfers.connectors.connector import (
+    Connector,
+    CreditLine,
+    CreditWaits,
+    PaysOut,
+    PlacedCredit,
+    SystemFailed,
+    SystemUnreachable,
+)
+from shared.database import read_transaction
+from shared.errors import InvalidRequest
+from shared.money import Amount, format_amount
+from shared.time import MINUTE
+
+_CLOCK_SKEW_MS = MINUTE
+"""A payout may lead to a credit note for the rest within seconds, by another system's clock."""
+
+
+def sum_paid_by_hand(subscription: object, credit: object) -> Select[Any]:
+    """The query for what people have paid out of a credit."""
+    c = ledger_entries.c
+    by_hand = c.kind == "settlement", c.document.is_(None), c.note != OFFSET_NOTE, c.amount < 0
+    of_credit = c.subscription == subscription, c.credit == credit
+    is_write_off = c.sequence.in_(select(write_offs.c.entry))
+    return select(func.coalesce(-func.sum(c.amount), 0)).where(*of_credit, *by_hand, ~is_write_off)
+
+
+def amount_to_book(engine: Engine, line: CreditLine, placed: PlacedCredit) -> Amount:
+    """What an issued document has settled. Raises CreditWaits where it gives more than was ever granted."""
+    c, paid = ledger_entries.c, sum_paid_by_hand(line.subscription, line.credit)
+    if placed.issued_at is not None:
+        paid = paid.where(c.booked_at > placed.issued_at + _CLOCK_SKEW_MS)
+    with read_transaction(engine) as connection:
+        by_hand = connection.execute(paid).scalar_one()
+        of_credit = c.subscription == line.subscription, c.credit == line.credit
+        highest = connection.scalar(select(func.max(c.total)).where(*of_credit)) or 0
+    if placed.amount > highest:
+        if by_hand and not line.amount:  # a person has dealt with this document, and recorded that
+            return Amount(0)
+        raise CreditWaits(
+            f"{placed.document} deducts {line.currency} {format_amount(placed.amount)}, but the credit was "
+            f"never worth more than {format_amount(highest)}; void or correct that document, or take the "
+            f"difference back there and run `garant credit settle {line.credit} "
+            f"{format_amount(line.amount or highest)} --key '{line.reference}' --document {placed.document}`"
+        )
+    if by_hand and placed.needs_payout:  # that was this document's money, not more on top
+        return Amount(min(max(placed.amount - by_hand, 0), line.amount))
+    return placed.amount
+
+
+def check_payout(engine: Engine, connector: Connector, line: CreditLine, *, is_ended: bool) -> None:
+    """Raises InvalidRequest where the other system gives the customer the money itself, or cannot say.
+    Changes nothing there."""
+    try:
+        for placed in (one for one in connector.find(line) if one.document is not None):
+            if not amount_to_book(engine, line, placed):
+                continue
+            is_on_its_way = (
+                placed.needs_payout
+                and isinstance(connector, PaysOut)
+                and not connector.is_paid_out(line, placed, is_ended=is_ended)
+            )
+            state = (
+                f"gives the customer {line.currency} {format_amount(placed.amount)} of this credit, through "
+                "a refund or a balance that is still under way"
+                if is_on_its_way
+                else f"has settled {line.currency} {format_amount(placed.amount)} of this credit, which is "
+                "booked in the next round"
+            )
+            raise InvalidRequest(
+                f"{placed.document} {state}; do not pay that out again. Nothing was recorded"
+            )
+    except CreditWaits:  # it takes a person, and this is what they have done
+        return
+    except (SystemFailed, SystemUnreachable) as error:
+        raise InvalidRequest(
+            f"nothing was settled, because an invoice may have deducted this credit; try again later: {error}"
+        ) from error

@@ -1,0 +1,81 @@
+"""When another billing system is asked about a credit again.
+
+Every 15 minutes, unless the system rations its reads. Whatever billing itself learns, such as a correction or
+the end of the subscription, makes a transfer due at once.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from sqlalchemy import ColumnElement, Engine, Row, select, update
+
+from services.billing.credits.ledger import MAX_IN_QUERY
+from services.billing.tables import credit_transfers, subscription_events
+from services.billing.transfers.connectors.connector import (
+    Connector,
+    CreditWaits,
+    RationsReads,
+    SystemFailed,
+    SystemUnreachable,
+    WatchesInvoices,
+)
+from shared.database import read_transaction, write_transaction
+from shared.time import DAY, HOUR, MINUTE, Instant
+
+CHECK_EVERY_MS = 15 * MINUTE
+"""How long after a transfer the other system is asked whether its invoice was issued."""
+_LONGEST_WAIT_MS = 7 * DAY
+"""An invoice may come out of turn, after an upgrade for example."""
+
+
+def wait_for_invoice(due_at: Instant | None, now: Instant) -> int:
+    """How long to wait (ms) for an invoice that is due at `due_at`: until then, and afterwards as long as it
+    is late, so that each wait doubles."""
+    return DAY if due_at is None else min(max(abs(due_at - now), HOUR), _LONGEST_WAIT_MS)
+
+
+def wait_after_problem(transfer: Row[Any], now: Instant) -> int:
+    """How long to wait (ms) after a problem: while it lasts, twice as long as before, up to a day."""
+    if transfer.problem is None or transfer.checked_at is None:
+        return CHECK_EVERY_MS
+    return int(min(max(2 * (now - transfer.checked_at), CHECK_EVERY_MS), DAY))
+
+
+def wake_transfers(engine: Engine, connector: Connector, now: Instant) -> None:
+    """Makes those transfers due whose subscription has changed since they were checked, or whose customer has
+    a new invoice, or which another system than this one has made wait."""
+    c, event = credit_transfers.c, subscription_events.c
+    changed = select(event.sequence).where(
+        event.subscription == c.subscription, event.recorded_at >= c.checked_at
+    )
+    with read_transaction(engine) as connection:
+        asleep = select(c.number).where(c.next_attempt_at > now + CHECK_EVERY_MS)
+        if isinstance(connector, RationsReads):
+            asleep = asleep.where(changed.exists())
+        numbers = connection.scalars(asleep).all()
+    for start in range(0, len(numbers), MAX_IN_QUERY):
+        _make_due(engine, now, c.number.in_(numbers[start : start + MAX_IN_QUERY]))
+    if not isinstance(connector, WatchesInvoices):
+        return
+    with read_transaction(engine) as connection:
+        accounts = connection.scalars(
+            select(c.account).where(c.next_attempt_at.is_not(None)).distinct()
+        ).all()
+    with suppress(CreditWaits, SystemFailed, SystemUnreachable):  # the scheduled attempt reports it
+        for account in connector.list_changed(accounts) if accounts else ():
+            _make_due(engine, now, c.account == account)
+
+
+def retry_transfers(engine: Engine, now: Instant, credit: str | None = None) -> int:
+    """Makes the open transfer of `credit` due, or else all that have a problem. Returns how many."""
+    c = credit_transfers.c
+    return _make_due(engine, now, c.problem.is_not(None) if credit is None else c.credit == credit)
+
+
+def _make_due(engine: Engine, now: Instant, condition: ColumnElement[bool]) -> int:
+    is_open = credit_transfers.c.next_attempt_at.is_not(None)
+    with write_transaction(engine) as connection:
+        due = update(credit_transfers).where(is_open, condition).values(next_attempt_at=now)
+        return connection.execute(due).rowcount

@@ -1,0 +1,21 @@
+"""Why somebody may not see a page or send a form."""
+
+from __future__ import annotations
+
+from services.console.access.people import Role
+
+
+class SignInNeeded(Exception):
+    """Nobody is signed in, or not any more."""
+
+
+class RoleMissing(Exception):
+    """The person may not do that; `roles` may."""
+
+    def __init__(self, roles: tuple[Role, ...]) -> None:
+        super().__init__(f"needs one of {', '.join(roles)}")
+        self.roles = roles
+
+
+class ForeignForm(Exception):
+    """What was sent does not come from a form of this session."""

@@ -1,0 +1,60 @@
+"""Which roles the claims of an identity provider give: by a claim with groups or roles, or by verified
+address."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from services.console.access.people import Role
+from services.console.settings import ConsoleSettings
+
+GOOGLE = "https://accounts.google.com"
+
+
+def roles_of(claims: dict[str, Any], settings: ConsoleSettings) -> tuple[Role, ...]:
+    groups, names = groups_in(claims, settings.oidc_groups_claim) or set(), _address_and_domain(claims)
+    return tuple(
+        role
+        for role in Role
+        if settings.group_of(role).lstrip("/") in groups or not names.isdisjoint(settings.addresses_of(role))
+    )
+
+
+def groups_in(claims: dict[str, Any], claim: str) -> set[str] | None:
+    """The names in a claim; None if there is no such claim. Dots lead into an object, as in
+    `realm_access.roles`, unless a claim has this very name, as those named by a URL do."""
+    value: Any = claims.get(claim)
+    if value is None:
+        value = claims
+        for key in claim.split("."):
+            value = value.get(key) if isinstance(value, dict) else None
+    if value is None:
+        return None
+    return {str(name).lstrip("/") for name in (value if isinstance(value, list | dict) else [value])}
+
+
+def why_no_role(claims: dict[str, Any], settings: ConsoleSettings) -> str:
+    """What an administrator has to know; it names nobody."""
+    claim = settings.oidc_groups_claim
+    if claim in claims.get("_claim_names", ()):
+        return "the person is in too many groups for a token: use app roles"
+    if groups_in(claims, claim) is not None:
+        return f"the claim {claim} has none of the console's groups"
+    if settings.grants_by_address and _address_and_domain(claims):
+        return "the person's address is in none of the console's lists"
+    missing = f"no claim {claim}" + (" and no verified address" if settings.grants_by_address else "")
+    return f"the provider sent {missing}, only {', '.join(sorted(claims))}"
+
+
+def _address_and_domain(claims: dict[str, Any]) -> set[str]:
+    """`name@domain` and `@domain`, if the provider has verified the address: at many, people type it."""
+    address = claims.get("email")
+    # Entra has a claim of its own for this, and some providers send a text.
+    is_verified = any(claims.get(name) in (True, "true") for name in ("email_verified", "xms_edov"))
+    # Beyond ASCII, lower case makes one address of two.
+    if not is_verified or not isinstance(address, str) or not address.isascii() or address.count("@") != 1:
+        return set()
+    domain = address.lower().partition("@")[2]
+    # A private Google account keeps the address of a former employer; only `hd` says that it is managed.
+    is_private = claims.get("iss") == GOOGLE and not claims.get("hd")
+    return {address.lower()} if is_private else {address.lower(), f"@{domain}"}

@@ -1,0 +1,136 @@
+"""Who is signed in: a signed cookie that holds the person, and that no script can read.
+
+A session ends 12 hours after it began, an hour after its last use, and when the person signs out.
+"""
+
+from __future__ import annotations
+
+import hmac
+import secrets
+from base64 import urlsafe_b64encode
+from collections.abc import Mapping
+from hashlib import sha256
+from typing import Any
+
+import msgspec
+from joserfc import jwt
+from joserfc.errors import JoseError
+from joserfc.jwk import OctKey
+from msgspec import Struct, structs
+
+from services.console.access.people import Person
+from shared.clock import Clock
+from shared.time import HOUR, MINUTE, SECOND
+
+LONGEST_MS, UNUSED_MS = 12 * HOUR, HOUR
+_RENEW_AFTER_MS = MINUTE
+"""How old the note of the last use may be: not every request needs a new cookie."""
+_ALGORITHMS = ["HS256"]
+
+
+class Session(Struct, frozen=True):
+    """`started_at` and `used_at` in ms."""
+
+    id: str
+    person: Person
+    started_at: int
+    used_at: int
+
+
+def cookie_arguments(name: str, value: str, lasts_ms: int, secure: bool) -> dict[str, Any]:
+    """The arguments of `Response.set_cookie` for a cookie that no script can read."""
+    return {
+        "key": name,
+        "value": value,
+        "max_age": lasts_ms // SECOND,
+        "secure": secure,
+        "httponly": True,
+        "samesite": "lax",
+    }
+
+
+class Sessions:
+    """Issues and reads the cookies. `secure`: browsers send them over https only. `issuer`: the identity
+    provider; a session that began without it, or at another one, is not accepted."""
+
+    def __init__(self, key: str, secure: bool, clock: Clock, issuer: str = "") -> None:
+        self._purpose = f"session {issuer}".strip()
+        self._key, self._clock, self._secure = OctKey.import_key(key), clock, secure
+        self._secret = sha256(f"csrf {key}".encode()).digest()
+        self._ended: dict[str, int] = {}
+        """When each session that was signed out would have ended by itself."""
+        self.cookie_name = "__Host-garant" if secure else "garant"
+
+    def start(self, person: Person) -> Session:
+        """A new session of `person`."""
+        now = int(self._clock())
+        return Session(secrets.token_urlsafe(16), person, now, now)
+
+    def read(self, cookies: Mapping[str, str]) -> Session | None:
+        """The session of a request; None where nobody is signed in any more."""
+        values = self.unseal(cookies.get(self.cookie_name, ""), self._purpose)
+        if values is None:
+            return None
+        session = msgspec.convert(values["session"], Session)
+        unused = self._clock() >= session.used_at + UNUSED_MS
+        return session if self.is_valid(session) and not unused else None
+
+    def is_valid(self, session: Session) -> bool:
+        """Whether a session has neither been signed out nor lasted too long."""
+        return session.id not in self._ended and self._clock() < session.started_at + LONGEST_MS
+
+    def used(self, session: Session) -> Session | None:
+        """The session with its last use now; None where the cookie is new enough."""
+        now = int(self._clock())
+        if now - session.used_at < _RENEW_AFTER_MS:
+            return None
+        return structs.replace(session, used_at=now)
+
+    def end(self, session: Session) -> None:
+        """Signs a session out. From now on this instance also refuses copies of its cookie; another instance
+        accepts them until the session ends by itself."""
+        now = int(self._clock())
+        self._ended = {id: until for id, until in self._ended.items() if until > now}
+        self._ended[session.id] = session.started_at + LONGEST_MS
+
+    def cookie(self, session: Session) -> dict[str, Any]:
+        """The arguments of `Response.set_cookie` for this session."""
+        value = self.seal({"session": msgspec.to_builtins(session)}, self._purpose, LONGEST_MS)
+        return self.cookie_arguments(self.cookie_name, value, LONGEST_MS)
+
+    def cookie_arguments(self, name: str, value: str, lasts_ms: int) -> dict[str, Any]:
+        """The arguments of `Response.set_cookie` for a cookie that only the console reads."""
+        return cookie_arguments(name, value, lasts_ms, self._secure)
+
+    def seal(self, values: dict[str, Any], purpose: str, lasts_ms: int) -> str:
+        """Signs `values`, so that a browser can keep them but not change them."""
+        claims = {**values, "aud": purpose, "exp": (self._clock() + lasts_ms) // SECOND}
+        return jwt.encode({"alg": "HS256"}, claims, self._key, algorithms=_ALGORITHMS)
+
+    def unseal(self, sealed: str, purpose: str) -> dict[str, Any] | None:
+        """What was sealed for this purpose; None where it was not, or too long ago."""
+        try:
+            values = jwt.decode(sealed, self._key, algorithms=_ALGORITHMS).claims
+        except (JoseError, ValueError):
+            return None
+        expired = values.get("exp", 0) * SECOND <= self._clock()
+        return None if expired or values.get("aud") != purpose else values
+
+    def form_token(self, session: Session) -> str:
+        """What forms must send along, so that no other site's form is accepted. It differs each time, or
+        compressed pages would give it away bit by bit."""
+        salt = secrets.token_hex(8)
+        return f"{salt}.{self._sign(salt, session)}"
+
+    def accepts(self, token: str, session: Session) -> bool:
+        """Whether `token` is from a form of this session."""
+        salt, _, signature = token.partition(".")
+        return hmac.compare_digest(signature.encode(), self._sign(salt, session).encode())
+
+    def sign_address(self, what: str) -> str:
+        """What makes the address of `what` one that nobody can guess."""
+        signature = hmac.new(self._secret, f"address {what}".encode(), sha256).digest()
+        return urlsafe_b64encode(signature).decode().rstrip("=")
+
+    def _sign(self, salt: str, session: Session) -> str:
+        return hmac.new(self._secret, f"{salt} {session.id}".encode(), sha256).hexdigest()

@@ -1,0 +1,1 @@
+"""Work that takes longer than people wait for a page."""

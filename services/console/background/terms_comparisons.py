@@ -1,0 +1,62 @@
+"""Computes in the background what drafts of terms would have cost: a replay of the whole history can take a
+minute. It runs in processes of its own, because it would hold up the pages."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from services.console.background.tasks import BackgroundTask, BackgroundTasks
+from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.terms_comparison import Comparison, compare_terms, overrule_terms
+from shared.events import TermsPublished
+from shared.events.codec import encode
+from shared.settings import KafkaSettings
+
+_KEPT_MOST = 20
+_PROCESSES = 2
+
+
+class ComparisonTask(BackgroundTask):
+    """A draft that is being compared."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.events = self.replayed = 0
+        self.found: list[Comparison] = []
+
+    def expect(self, total: int) -> None:
+        """Sets how many events there are to replay."""
+        self.events = total
+
+    def advance(self, events: int) -> None:
+        """Counts events that have been replayed."""
+        self.replayed += events
+
+    @property
+    def percent(self) -> int:
+        """How far it is."""
+        return 100 * self.replayed // self.events if self.events else 0
+
+
+class TermsComparisons:
+    """The comparisons that people have asked for, one after the other."""
+
+    def __init__(self, kafka: KafkaSettings) -> None:
+        self._kafka = kafka
+        self._tasks = BackgroundTasks[ComparisonTask]("comparison", _KEPT_MOST, at_a_time=1)
+
+    def compare(
+        self, draft: TermsPublished, wait_s: float = 0, *, again: bool = False, plan: str | None = None
+    ) -> ComparisonTask:
+        """Compares a draft with the terms that there were, unless that is under way or done, and waits for
+        it. `again` replays a history that may have grown. With `plan`, every subscription has that plan."""
+        return self._tasks.request(
+            encode(draft) + (plan or "").encode(),
+            ComparisonTask,
+            partial(self._compare, draft, plan),
+            again=again,
+            wait_s=wait_s,
+        )
+
+    def _compare(self, draft: TermsPublished, plan: str | None, task: ComparisonTask) -> None:
+        task.found = compare_terms(KafkaJournal(self._kafka), overrule_terms(draft, plan), task, _PROCESSES)

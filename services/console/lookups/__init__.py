@@ -1,0 +1,1 @@
+"""What several screens ask the services for."""

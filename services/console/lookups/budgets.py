@@ -1,0 +1,138 @@
+"""Error budgets as the console reads and words them, for Today and the pages of customers and targets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, TypeVar
+from urllib.parse import urlencode
+
+from services.console.pages.renderer import read_locale
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.figures.budget import Budget, BudgetCause
+from shared.locales.durations import format_downtime_nowrap
+from shared.locales.locale import Language
+from shared.money import format_amount
+from shared.terms.credit_periods import is_quarter, period_dates
+from shared.time import MINUTE
+
+TIGHT = {"used_percent": 50, "or_down": True}
+"""The query for the budgets that need attention."""
+_NEARLY_GONE_PERCENT = 90
+
+Shape = TypeVar("Shape", Budget, BudgetCause)
+
+
+def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: Any) -> list[Shape] | None:
+    """None where the status service works but has none to give: it is older, or still reads the journal."""
+    try:
+        return [shape.model_validate(row) for row in status.get(path, **query)]
+    except RequestRefused as refusal:
+        if refusal.status not in (404, 503):
+            raise
+        return None
+
+
+def address_of_cause(cause: BudgetCause) -> str:
+    """The page that lists its budgets."""
+    return f"/budgets?{urlencode({'cause': cause.target or ''})}"
+
+
+class BudgetWording:
+    """Budgets in the language of a page, whichever screen it belongs to."""
+
+    def __init__(self, language: Language) -> None:
+        self._locale = read_locale(language, "budgets")
+        self.text = self._locale.text
+
+    def time(self, ms: int) -> str:
+        return format_downtime_nowrap(ms)
+
+    def money(self, hundredths: int, currency: str) -> str:
+        return self._locale.money(format_amount(hundredths), currency)
+
+    def period(self, period: str) -> str:
+        if (dates := period_dates(period)) is None:
+            return period
+        return self._locale.quarter(dates[0]) if is_quarter(period) else self._locale.month(dates[0])
+
+    def tone(self, one: Budget | BudgetCause) -> str:
+        is_down = one.is_down if isinstance(one, Budget) else one.down_since is not None
+        if is_down or one.used_percent >= _NEARLY_GONE_PERCENT:
+            return "down"
+        return "warn" if one.unmeasured_targets or one.used_percent >= TIGHT["used_percent"] else ""
+
+    def left(self, budget: Budget) -> str:
+        allowed = self.time(budget.allowed_ms)
+        if budget.is_missed:
+            return self.text("over", used=self.time(budget.used_ms), allowed=allowed)
+        return self.text("left_of", left=self.time(budget.left_ms), allowed=allowed)
+
+    def costs(self, budget: Budget) -> Iterator[str]:
+        """Sentences about the money."""
+        currency, further = budget.currency, budget.next_credit
+        if budget.expected_credit:
+            yield self.text("credit_expected", amount=self.money(budget.expected_credit, currency))
+        elif budget.is_missed:
+            yield self.text("no_credit_yet")
+        if budget.breach_credit:
+            yield self.text("breach_costs", amount=self.money(budget.breach_credit, currency))
+        elif budget.breach_credit is not None:
+            yield self.text("breach_is_free")
+        elif not budget.is_missed:
+            yield self.text("out_of_reach")
+        if further is not None:
+            amount = self.money(further.credit, currency)
+            yield self.text("next_costs", time=self.time(further.after_ms), amount=amount)
+
+    def downtime(self, budget: Budget) -> Iterator[str]:
+        """Sentences about what used the budget, and what it still takes."""
+        if budget.used_by:
+            parts = [f"{each.target} ({self.time(each.down_ms)})" for each in budget.used_by]
+            yield self.text("used_by", targets=self._locale.listing(parts))
+        if not budget.down_targets and (longest := budget.longest_outage_ms or 0) >= budget.left_ms + MINUTE:
+            yield self.text("longest_outage", time=self.time(longest))
+
+    def outage(self, budget: Budget) -> Iterator[str]:
+        """Sentences about the targets that are down."""
+        key = "in_maintenance" if budget.is_in_maintenance else "down_now"
+        yield self.text(key, targets=self._locale.listing(budget.down_targets))
+        if budget.runs_out_at is not None:
+            yield self.text("runs_out_in", time=self.time(budget.runs_out_at - budget.as_of))
+        if (outage := budget.outage) and outage.earns_credit_at and outage.credit:
+            yield self.text(
+                "outage_has_earned" if outage.earns_credit_at <= budget.as_of else "outage_will_earn",
+                length=self.time(outage.down_ms),
+                threshold=self.time(outage.threshold_ms or 0),
+                amount=self.money(outage.credit, budget.currency),
+            )
+
+    def unmeasured(self, budget: Budget) -> str:
+        """Names the targets that nobody measures, and says what follows from that."""
+        return self.text("unmeasured", targets=self._locale.listing(budget.unmeasured_targets))
+
+    def cause_title(self, cause: BudgetCause) -> str:
+        if cause.target is None:
+            return self.text("unused", left=self.time(cause.left_ms or 0))
+        name = cause.target_name or cause.target
+        if cause.left_ms is None:
+            return self.text("cause_gone", target=name)
+        return self.text("cause_left", target=name, left=self.time(cause.left_ms))
+
+    def cause_detail(self, cause: BudgetCause, *, with_left: bool = False) -> str:
+        """Whom it concerns, and the money. `with_left` is for a line whose title does not say that."""
+        parts = [self._locale.count("affected", cause.customers)]
+        if cause.left_ms is None:
+            parts += [self.text("gone")] * with_left
+        else:
+            parts += [self.text("budget_left", left=self.time(cause.left_ms))] * with_left
+            parts += [self._locale.count("breached", cause.missed)] * bool(cause.missed)
+        if at_stake := self._sums([(each.first_credit, each.currency) for each in cause.stakes]):
+            parts.append(self.text("at_stake", amount=at_stake))
+        if expected := self._sums([(each.expected_credit, each.currency) for each in cause.stakes]):
+            parts.append(self.text("credits_expected", amount=expected))
+        if cause.unmeasured_targets:
+            parts.append(self.text("cause_unmeasured", targets=", ".join(cause.unmeasured_targets)))
+        return " · ".join(parts)
+
+    def _sums(self, amounts: Sequence[tuple[int, str]]) -> str:
+        return " + ".join(self.money(amount, currency) for amount, currency in amounts if amount)

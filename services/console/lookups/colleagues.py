@@ -1,0 +1,30 @@
+"""The names of staff, by the id that events and databases keep. Support stores them, and learns each of them
+when that person uses the console."""
+
+from __future__ import annotations
+
+from services.console.access.people import LOCAL_PEOPLE, Person
+from shared.contracts.client import RequestRefused, ServiceClient, quote_path
+from shared.security.tokens import TokenMissing
+
+
+def read_colleagues(support: ServiceClient, person: Person, *, is_local: bool) -> dict[str, str]:
+    """Everybody's name by staff id, `person` included. `is_local`: one signs in without a password, so
+    that everybody is known from the start. Where support is away only these are."""
+    names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local and person in LOCAL_PEOPLE else {}
+    try:
+        names |= {one["person"]: one["name"] for one in support.get("/staff")}
+        if names.get(person.id) != person.name:
+            support.put(f"/staff/{quote_path(person.id)}", {"name": person.name})
+    except (RequestRefused, TokenMissing):
+        pass  # a page without names is better than none
+    return names | {person.id: person.name}
+
+
+def read_contact_name(support: ServiceClient, contact: str) -> str:
+    """The name of a customer's contact; the id where the contact was erased, or support is away."""
+    try:
+        found = support.get(f"/contacts/{quote_path(contact)}")
+    except (RequestRefused, TokenMissing):
+        return contact
+    return str(found["name"] or next(iter(found["addresses"]), contact))

@@ -1,0 +1,69 @@
+"""The customers as people know them: by the names of their companies, which billing has, and by their people,
+whom support knows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from threading import Lock
+from typing import Any
+
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.security.tokens import TokenMissing
+
+_NAMES_AT_ONCE = 100
+"""Their accounts are in the address of the request, whose length is limited."""
+_FOUND_MOST = 200
+"""How many companies are looked for by name."""
+
+
+class Customers:
+    """Names and finds customers. Each name is read once; a list reads those of all its rows with
+    `read_names`, so that it needs no call for each."""
+
+    def __init__(self, billing: ServiceClient, support: ServiceClient) -> None:
+        self._billing, self._support = billing, support
+        self._names: dict[str, str] = {}
+        self._reads = Lock()  # the command palette searches several screens at once
+
+    def name(self, account: str) -> str:
+        """The company behind an account; the account itself where billing has no name or is away."""
+        self.read_names([account])
+        return self._names[account]
+
+    def read_names(self, accounts: Iterable[str]) -> None:
+        """Reads the names of several accounts at once."""
+        with self._reads:
+            unknown = sorted(set(accounts) - self._names.keys())
+            self._names |= {account: account for account in unknown}
+            for start in range(0, len(unknown), _NAMES_AT_ONCE):
+                some = unknown[start : start + _NAMES_AT_ONCE]
+                self._call("/customers", account=some, limit=len(some))
+
+    def search(self, text: str, after: str = "", limit: int = 8) -> list[dict[str, Any]]:
+        """The first `limit` customers after the account `after` that have `text` in their name, account,
+        subscriptions or people. They are rows of support's /accounts, whose names are then known."""
+        found, _ = self.find_by_name(text)
+        rows: list[dict[str, Any]] = self._support.get(
+            "/accounts", search=text, also=found, after=after, limit=limit
+        )
+        self.read_names(row["account"] for row in rows)
+        return rows
+
+    def find_by_name(self, text: str) -> tuple[list[str], bool]:
+        """The accounts of the companies that billing finds by `text`, and whether there may be more."""
+        found = self._call("/customers", search=text, limit=_FOUND_MOST) if text else []
+        return found, len(found) == _FOUND_MOST
+
+    def find_account(self, typed: str) -> str | None:
+        """The account that somebody typed, or that of the only customer whom `search` finds by it."""
+        accounts = [row["account"] for row in self.search(typed, limit=100)]
+        return typed if typed in accounts else accounts[0] if len(accounts) == 1 else None
+
+    def _call(self, path: str, **query: Any) -> list[str]:
+        """Notes the names that billing answers with, and returns their accounts."""
+        try:
+            found = {one["account"]: one["name"] for one in self._billing.get(path, **query)}
+        except (RequestRefused, TokenMissing):
+            found = {}  # a page with ids is better than none
+        self._names |= found
+        return list(found)

@@ -1,0 +1,100 @@
+"""How the services are, as they say themselves: /ready and /metrics."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from msgspec import Struct
+from prometheus_client.parser import text_string_to_metric_families
+
+from services.console.lookups.budgets import TIGHT
+from shared.contracts.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient, send_request
+from shared.errors import OperatorError
+from shared.time import MINUTE, parse_instant
+
+SERVICES = (SLA, BILLING, SUPPORT, STATUS)
+_TIMEOUT_S = 3.0
+
+
+class ServiceHealth(Struct, frozen=True):
+    """`state`: ready, not-ready or away. `problems`: what the service says is wrong. `certificates`: the
+    name and expiry (ms) of each that is due for renewal."""
+
+    name: str
+    state: str
+    problems: tuple[str, ...] = ()
+    certificates: tuple[tuple[str, int], ...] = ()
+
+
+class Metric(Struct, frozen=True):
+    """One number of a service, with its labels."""
+
+    name: str
+    labels: Mapping[str, str]
+    value: float
+
+
+def read_health(service: ServiceClient) -> ServiceHealth:
+    """Whether a service does its work; it need not answer."""
+    try:
+        response = send_request("GET", f"{service.url}/ready", timeout_s=_TIMEOUT_S)
+        body: Any = response.json()
+        problems = tuple(map(str, body.get("wrong", ())))
+        expiring = body.get("expiring_certificates", {})
+        certificates = tuple((name, parse_instant(at)) for name, at in expiring.items())
+    except (OSError, ValueError, AttributeError):
+        return ServiceHealth(service.name, "away")
+    return ServiceHealth(
+        service.name, "ready" if response.status == 200 else "not-ready", problems, certificates
+    )
+
+
+def read_metrics(service: ServiceClient) -> list[Metric]:
+    """The numbers of a service; none where it does not answer."""
+    try:
+        response = send_request("GET", f"{service.url}/metrics", timeout_s=_TIMEOUT_S)
+        families = list(text_string_to_metric_families(response.text)) if response.status == 200 else []
+    except (OSError, ValueError):
+        return []
+    return [Metric(one.name, one.labels, one.value) for family in families for one in family.samples]
+
+
+def read_counters() -> dict[str, object]:
+    """What changes without an event, by the subject under which pages follow it."""
+    counted = {
+        "garant_support_quarantined": "emails",
+        "garant_support_outgoing_emails": "emails",
+        "garant_support_rejections": "rejections",
+        "garant_billing_held": "credits",
+        "garant_billing_quarantined": "credits",
+        "garant_status_announcements_total": "status-page",
+        "garant_status_terms": "terms",
+    }
+    counters: dict[str, list[float]] = {}
+    for metric in (*read_metrics(SUPPORT), *read_metrics(BILLING), *read_metrics(STATUS)):
+        if metric.name in counted:
+            counters.setdefault(counted[metric.name], []).append(metric.value)
+    return {
+        **counters,
+        "budgets": _read_tight_budgets(),
+        "system": [read_health(service) for service in SERVICES],
+    }
+
+
+def _read_tight_budgets() -> object:
+    """To the minute: during an outage they change all the time."""
+    try:
+        causes = STATUS._replace(timeout_s=_TIMEOUT_S).get("/budget-causes", **TIGHT, limit=30)
+    except OperatorError:
+        return None
+    return [
+        (
+            one["target"],
+            one["subscriptions"],
+            one["missed"],
+            one["down_since"],
+            (one["left_ms"] or 0) // MINUTE,
+        )
+        for one in causes
+    ]

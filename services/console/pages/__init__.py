@@ -1,0 +1,1 @@
+"""What the pages of the console and the portal are made with: context, forms, rendering and responses."""

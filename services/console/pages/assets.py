@@ -1,0 +1,21 @@
+"""Serves the styles, scripts and icons in `static/`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from fastapi.responses import Response
+from starlette.staticfiles import StaticFiles
+from starlette.types import Scope
+
+
+class Assets(StaticFiles):
+    """Files that browsers keep for ever: their addresses change with their content."""
+
+    def __init__(self) -> None:
+        super().__init__(directory=Path(__file__).parents[1] / "static")
+
+    async def get_response(self, path: str, scope: Scope) -> Response:
+        response = await super().get_response(path, scope)
+        response.headers["Cache-Control"] = "public, max-age=31536000, immutable"
+        return response

@@ -1,0 +1,153 @@
+"""What a page needs whether staff or a customer asks for it: language, time zone, what was typed, and ways to
+answer. Code that both the console and the portal use takes a `PageContext`."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache, cached_property
+from typing import Any, TypeVar
+from urllib.parse import quote, unquote
+
+import structlog
+from fastapi import Request
+from fastapi.responses import HTMLResponse, RedirectResponse, Response
+from starlette.datastructures import FormData
+
+from services.console.access.sessions import cookie_arguments
+from services.console.pages.forms import Form
+from services.console.pages.renderer import render_page
+from shared.calendar import local_date
+from shared.contracts.client import RequestRefused, ServiceAway
+from shared.locales.locale import LANGUAGES, Language, Locale, preferred_language
+from shared.terms.credit_periods import is_quarter, period_dates
+from shared.terms.model import BUILT_IN
+from shared.time import MINUTE, parse_instant
+
+log = structlog.get_logger()
+T = TypeVar("T")
+
+
+class PageContext(ABC):
+    """A request at the instant `now` (ms). `screen` is the folder of its templates, `calls` are the threads
+    of `start`, and `secure` says whether cookies go over https only."""
+
+    notice_cookie: str
+
+    def __init__(
+        self,
+        request: Request,
+        screen: str,
+        locale: Locale,
+        form: FormData | None,
+        *,
+        now: int,
+        calls: ThreadPoolExecutor,
+        secure: bool,
+    ) -> None:
+        self.request, self.screen, self.locale, self.now = request, screen, locale, now
+        self._calls, self._secure = calls, secure
+        self._sent = form or FormData()
+        self.form = Form({name: one for name, one in self._sent.items() if isinstance(one, str)}, locale)
+        self.away: list[str] = []
+        """The services that did not answer; the page names them."""
+
+    @cached_property
+    @abstractmethod
+    def zone(self) -> str:
+        """The time zone of every instant and date on the page, and in its form."""
+
+    @property
+    @abstractmethod
+    def form_token(self) -> str:
+        """What each form sends along, as proof that it is ours."""
+
+    @property
+    @abstractmethod
+    def is_signed_in(self) -> bool:
+        """False on the page of a credit's link."""
+
+    @abstractmethod
+    def template_values(self) -> dict[str, Any]:
+        """What templates have beside the values of `render_page`. `person` is None unless staff look."""
+
+    @property
+    def named_zone(self) -> str:
+        """The time zone where pages name it, since people may live elsewhere; "" for the built-in one."""
+        return "" if self.zone == BUILT_IN.zone else self.zone
+
+    @property
+    def path(self) -> str:
+        """The address of this page, without the host."""
+        url = self.request.url
+        return f"{url.path}?{url.query}" if url.query else url.path
+
+    def start(self, call: Callable[[], T]) -> Callable[[], T | None]:
+        """Starts a call to a service in another thread, and returns a function that waits for its result.
+        Where the service is away, or refuses our token, the result is None, and the page says that this
+        part is missing."""
+        running = self._calls.submit(call)
+
+        @cache
+        def wait() -> T | None:
+            try:
+                # Waiting only for calls that have a thread: else calls that make calls could take every
+                # thread of the pool, and wait for ever.
+                return call() if running.cancel() else running.result()
+            except RequestRefused as problem:
+                if not isinstance(problem, ServiceAway) and problem.status != 401:
+                    raise
+                if problem.service not in self.away:
+                    self.away.append(problem.service)
+                    log.warning("console.part_missing", service=problem.service, reason=str(problem))
+                return None
+
+        return wait
+
+    def call_all(self, calls: Mapping[str, Callable[[], Any]]) -> dict[str, Any]:
+        """The results of several calls of one kind, which `start` runs at the same time."""
+        running = {name: self.start(call) for name, call in calls.items()}
+        return {name: wait() for name, wait in running.items()}
+
+    def name_credit(self, cause: str, period: str) -> str:
+        """What a credit is for: "Uptime in November 2026"."""
+        if cause == "outage":
+            day = local_date(parse_instant(period), self.zone)
+            return self.locale.text("credit_for_outage", day=self.locale.short_day(day))
+        if (dates := period_dates(period)) is None:
+            return period
+        if is_quarter(period):
+            return self.locale.text("credit_for_quarter", quarter=self.locale.quarter(dates[0]))
+        return self.locale.text("credit_for_uptime", month=self.locale.month(dates[0]))
+
+    def render(self, template: str, status: int | None = None, **values: Any) -> Response:
+        """A page from the screen's template folder, unless `template` names another one. Its status is 422
+        where the form has errors."""
+        notice = unquote(self.request.cookies.get(self.notice_cookie, ""))
+        path = template if "/" in template else f"{self.screen}/{template}"
+        html = render_page(path, self, {"notice": notice, **self.template_values(), **values})
+        response = HTMLResponse(html, status or (422 if self.form.errors else 200))
+        if self.request.method == "POST":
+            response.headers["HX-Push-Url"] = "false"  # nothing is at this address to come back to
+        if self.notice_cookie in self.request.cookies:
+            response.delete_cookie(self.notice_cookie)
+        return response
+
+    def redirect(self, url: str, notice: str = "") -> Response:
+        """Leads to another page after a form has done its work. That page shows `notice` for a moment."""
+        response = RedirectResponse(url, 303)
+        if notice:
+            response.set_cookie(**cookie_arguments(self.notice_cookie, quote(notice), MINUTE, self._secure))
+        return response
+
+    def name_services(self, names: Iterable[str]) -> str:
+        """Services as people call them: "Billing and Support"."""
+        return self.locale.listing([self.locale.text(f"service_{name}") for name in names])
+
+
+def choose_language(request: Request, cookie: str, usual: Language | None = None) -> Language:
+    """The language that the person chose, which is in `cookie`; else the `usual` one; else the first one that
+    the browser asks for and we have."""
+    own = next((one for one in LANGUAGES if one == request.cookies.get(cookie)), usual)
+    return own or preferred_language(request.headers.get("accept-language", "")) or "en"

@@ -1,0 +1,90 @@
+"""Renders pages from `templates/`. The texts of a screen are beside its templates, those of all pages in
+`layout/`; each language has a file."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable
+from datetime import date
+from functools import cache
+from importlib.resources import files
+from typing import Any, Protocol
+
+from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
+
+from services.console.pages.forms import Form
+from shared.locales.durations import format_minutes
+from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.time import parse_instant
+
+_PACKAGE = "services.console"
+
+
+class PageRequest(Protocol):
+    """What rendering needs of a `PageContext`."""
+
+    locale: Locale
+    form: Form
+    now: int
+
+    @property
+    def zone(self) -> str: ...
+
+    @property
+    def name_credit(self) -> Callable[..., str]: ...
+
+
+@cache
+def read_locale(language: Language, screen: str, *more: str) -> Locale:
+    """A language with the texts of all pages, those of a screen, and those of `more` folders; the last one
+    wins."""
+    texts = read_translations(_PACKAGE, "templates/layout", language)
+    for folder in (screen, *more):
+        if files(_PACKAGE).joinpath("templates", folder, f"{language}.toml").is_file():
+            texts |= read_translations(_PACKAGE, f"templates/{folder}", language)
+    return Locale(language, texts)
+
+
+@cache
+def asset_url(name: str) -> str:
+    """The address of a file in `static/`: another one for other content, so that browsers may keep it for
+    ever."""
+    content = files(_PACKAGE).joinpath("static", name).read_bytes()
+    return f"/static/{name}?{hashlib.sha256(content).hexdigest()[:10]}"
+
+
+def render_page(template: str, context: PageRequest, values: dict[str, Any]) -> str:
+    """The page as HTML. Beside `values` it has what README.md lists."""
+    locale = context.locale
+
+    def milliseconds(instant: str | int) -> int:
+        return parse_instant(instant) if isinstance(instant, str) else instant
+
+    shared = {
+        "request": context,
+        "locale": locale,
+        "t": locale.text,
+        "form": context.form,
+        "ms": milliseconds,
+        "work_time": format_minutes,
+        "exact": lambda instant: locale.instant(milliseconds(instant), context.zone),
+        "credit_name": context.name_credit,
+        "day": lambda day: locale.short_day(date.fromisoformat(day) if isinstance(day, str) else day),
+        "recent": lambda instant: locale.recent(milliseconds(instant), context.now, context.zone),
+        "distance": lambda instant: locale.distance(milliseconds(instant), context.now),
+    }
+    return _environment().get_template(template).render({**shared, **values})
+
+
+@cache
+def _environment() -> Environment:
+    environment = Environment(
+        loader=PackageLoader(_PACKAGE),
+        autoescape=select_autoescape(default=True),
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        auto_reload=False,
+    )
+    environment.globals.update(asset=asset_url, languages=[read_locale(one, "layout") for one in LANGUAGES])
+    return environment

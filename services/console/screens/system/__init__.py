@@ -1,0 +1,5 @@
+"""System: how the services are, the seller, and the emails to customers."""
+
+from services.console.screens.system.system import SCREEN
+
+__all__ = ["SCREEN"]

@@ -1,0 +1,5 @@
+"""Today: what needs a person now."""
+
+from services.console.screens.today.today import SCREEN
+
+__all__ = ["SCREEN"]

@@ -1,0 +1,66 @@
+"""The steps that are left before an installation can serve customers, by what the services have."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from msgspec import Struct
+
+from services.console.access.people import Role
+from shared.runtime.demonstration import DEMO_VERSIONS
+
+SKIPPING_ROLES = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
+
+
+class Step(Struct, frozen=True):
+    """`name` chooses its texts, and `url` is where it is done. Staff may skip one that `is_optional`."""
+
+    name: str
+    icon: str
+    url: str
+    is_optional: bool = True
+
+
+def has_demo_terms(terms: Sequence[dict[str, Any]] | None) -> bool:
+    """Whether the demonstration's terms apply, or are about to."""
+    return any(
+        one["version"] in DEMO_VERSIONS and one["state"] in ("in force", "coming") for one in terms or ()
+    )
+
+
+def list_steps(
+    *,
+    terms: Sequence[dict[str, Any]] | None,
+    seller: dict[str, Any] | None,
+    measuring: dict[str, str] | None,
+    overview: dict[str, Any] | None,
+    setup: dict[str, Any] | None,
+) -> list[Step]:
+    """The steps in the order in which to take them, from the services' answers. An answer that is None
+    (the service is away) leaves its step out. Nobody is invited to move into the demonstration."""
+    if setup is None or has_demo_terms(terms):
+        return []
+
+    def find_open() -> Iterator[Step]:
+        if terms is not None and all(one["effective_on"] is None for one in terms):
+            yield Step("terms", "terms", "/terms")
+        if seller is not None and seller["invoiced_here"] and seller["source"] is None:
+            yield Step("seller", "invoices", "/system/seller", is_optional=not seller["is_required"])
+        if measuring is not None and all(state == "removed" for state in measuring.values()):
+            yield Step("targets", "targets", "/targets/new")
+        if overview is not None and not overview["subscriptions"]:
+            yield Step("customers", "customers", "/customers/subscriptions/import", is_optional=False)
+        if _needs_mailbox(
+            setup, emails_invoices=bool(seller and seller["invoiced_here"] and seller["source"])
+        ):
+            yield Step("mailbox", "email", "/system/mailbox")
+
+    return [step for step in find_open() if not (step.is_optional and step.name in setup["skipped"])]
+
+
+def _needs_mailbox(setup: dict[str, Any], *, emails_invoices: bool) -> bool:
+    sends = setup["address"] is not None and setup["sends"]
+    if setup["has_help_desk"]:  # it receives the customers' emails, but does not send our invoices
+        return emails_invoices and not sends
+    return not (sends and setup["receives"] and setup["authenticates"])

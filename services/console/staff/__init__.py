@@ -1,0 +1,1 @@
+"""The frame around the screens for staff: their requests, the menu and the command palette."""

@@ -1,0 +1,60 @@
+"""What the command palette finds: the screens by name, and what their searches find."""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import islice
+
+import structlog
+from msgspec import Struct
+
+from services.console.staff.request import RequestContext
+from services.console.staff.screen import Match, Search, find_screens
+from shared.contracts.client import ServiceAway
+from shared.user_input.words import matches
+
+log = structlog.get_logger()
+
+_FOUND_MOST = 8
+"""How many matches of a screen the palette shows."""
+
+
+class SearchResults(Struct, frozen=True):
+    """`groups` has the matches by the name of their screen, and the screens themselves under "". `missing`
+    names the screens that could not be searched."""
+
+    groups: dict[str, list[Match]]
+    missing: list[str]
+
+
+def search_screens(request: RequestContext, text: str) -> SearchResults:
+    """Runs the searches of all screens at the same time, each with the texts of its own screen."""
+    links = list(request.links())
+    screens = [
+        Match(link["name"], link["url"], f"g {link['shortcut']}")
+        for link in links
+        if matches(text, link["name"])
+    ]
+    names, searches = {}, {}
+    for link, screen in zip(links, find_screens(), strict=True):
+        for number, search in enumerate(screen.searches if text else ()):
+            key = f"{screen.name} {number}"
+            names[key], searches[key] = link["name"], partial(_run, search, request.on_screen(screen), text)
+    groups, missing = {"": screens}, []
+    for key, (found, is_whole) in request.call_all(searches).items():
+        name = names[key]
+        groups[name] = [*groups.get(name, ()), *found][:_FOUND_MOST]
+        if not is_whole and name not in missing:
+            missing.append(name)
+    return SearchResults(groups, missing)
+
+
+def _run(search: Search, request: RequestContext, text: str) -> tuple[list[Match], bool]:
+    """What one search finds, and whether it could look everywhere."""
+    try:
+        return list(islice(search(request, text), _FOUND_MOST)), not request.away
+    except ServiceAway as problem:
+        log.warning("console.part_missing", service=problem.service, reason=str(problem))
+    except Exception as error:  # whatever is wrong with one screen, the others are still worth showing
+        log.error("console.search.failed", screen=request.screen, error=type(error).__name__, exc_info=error)
+    return [], False

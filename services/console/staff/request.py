@@ -1,0 +1,191 @@
+"""What the handlers of screens work with: who asks, what was typed, the services, and the pages to answer
+with."""
+
+from __future__ import annotations
+
+import base64
+import copy
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
+from typing import Annotated, Any
+
+import structlog
+from fastapi import Depends, Request
+from starlette.datastructures import FormData, UploadFile
+
+from services.console.access.errors import ForeignForm as ForeignForm
+from services.console.access.errors import SignInNeeded
+from services.console.access.people import Person
+from services.console.access.sessions import Session, Sessions
+from services.console.lookups.colleagues import read_colleagues, read_contact_name
+from services.console.lookups.customers import Customers
+from services.console.lookups.zone import ConsoleZone
+from services.console.pages.context import PageContext, choose_language
+from services.console.pages.renderer import read_locale
+from services.console.settings import ConsoleSettings
+from services.console.staff.menu import MenuEntry, read_menu
+from shared.clock import Clock
+from shared.contracts.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
+from shared.time import parse_instant
+from shared.web.author import CONTACT_PREFIX
+
+log = structlog.get_logger()
+
+_TIMEOUT_S = 10.0
+"""How long a page waits for a service: after that people would rather know that it does not answer."""
+NOTICE_COOKIE, LANGUAGE_COOKIE = "garant-notice", "garant-language"
+
+
+class Console:
+    """What all requests share."""
+
+    def __init__(self, settings: ConsoleSettings, sessions: Sessions, clock: Clock) -> None:
+        self.settings, self.sessions, self.clock = settings, sessions, clock
+        self.zone = ConsoleZone(settings, clock)
+        self.calls = ThreadPoolExecutor(32, "call")
+        """For services that are asked at the same time."""
+        self.imports = ThreadPoolExecutor(2, "import")
+        """For imports and their previews, each of which holds a whole file in memory."""
+
+
+class RequestContext(PageContext):
+    """A request of `person`. `billing`, `support`, `status` and `sla` call the services in that person's
+    name; a service that does not answer raises ServiceAway, which becomes a page that says so."""
+
+    notice_cookie = NOTICE_COOKIE
+
+    def __init__(
+        self, request: Request, console: Console, session: Session | None, form: FormData | None = None
+    ) -> None:
+        self.console, self.session = console, session
+        known = {screen.name for screen in read_menu()}
+        name = request.url.path.split("/")[1]
+        screen = name if name in known else "layout"
+        locale = read_locale(choose_language(request, LANGUAGE_COOKIE), screen)
+        secure = console.settings.secure
+        super().__init__(
+            request, screen, locale, form, now=console.clock(), calls=console.calls, secure=secure
+        )
+
+    @property
+    def person(self) -> Person:
+        """Who is signed in. Raises SignInNeeded."""
+        if self.session is None:
+            raise SignInNeeded
+        return self.session.person
+
+    @cached_property
+    def zone(self) -> str:
+        """The time zone of every instant and date on the page, and in its form."""
+        return self.console.zone.read()
+
+    @cached_property
+    def colleagues(self) -> dict[str, str]:
+        """The names of staff, by the ids that services answer with. Templates have `colleague(id)`."""
+        return read_colleagues(self.support, self.person, is_local=not self.console.settings.oidc_issuer)
+
+    @cached_property
+    def customers(self) -> Customers:
+        """The names of customers. Templates have `customer_name(account)` and `ui.customer(account)`."""
+        return Customers(self.billing, self.support)
+
+    @property
+    def is_signed_in(self) -> bool:
+        return self.session is not None
+
+    @property
+    def form_token(self) -> str:
+        """What each form sends along, as proof that it is ours."""
+        return "" if self.session is None else self.console.sessions.form_token(self.session)
+
+    @property
+    def billing(self) -> ServiceClient:
+        return self._client(BILLING)
+
+    @property
+    def support(self) -> ServiceClient:
+        return self._client(SUPPORT)
+
+    @property
+    def status(self) -> ServiceClient:
+        return self._client(STATUS)
+
+    @property
+    def sla(self) -> ServiceClient:
+        return self._client(SLA)
+
+    def _client(self, service: ServiceClient) -> ServiceClient:
+        client = service._replace(author=self.person.id)
+        if self.request.method == "GET":
+            return client._replace(timeout_s=_TIMEOUT_S)
+        return client  # a form waits as long as any program: it has its effect also where nobody waits
+
+    def template_values(self) -> dict[str, Any]:
+        return {
+            "person": self.session and self.session.person,
+            "colleague": self.name_colleague,
+            "customer_name": lambda account: self.customers.name(account),
+        }
+
+    def on_screen(self, screen: MenuEntry) -> RequestContext:
+        """This request with the texts of another screen, and an `away` of its own."""
+        other = copy.copy(self)
+        other.screen, other.locale = screen.name, read_locale(self.locale.language, screen.name)
+        other.customers, other.away = self.customers, []
+        return other
+
+    def name_colleague(self, author: str | None) -> str:
+        """What people call the author of something; "Somebody" for a program."""
+        if author and author.startswith(CONTACT_PREFIX):
+            name = read_contact_name(self.support, author.removeprefix(CONTACT_PREFIX))
+            return self.locale.text("contact_in_portal", name=name)
+        return self.colleagues.get(author, author) if author else self.locale.text("somebody")
+
+    def who_and_when(self, author: str | None, at: str) -> dict[str, str]:
+        """The `name` and `time` in texts such as "{name} did that already, {time}."."""
+        time = self.locale.recent(parse_instant(at), self.now, self.zone)
+        return {"name": self.name_colleague(author), "time": time}
+
+    def read_files(self, name: str) -> list[dict[str, str]]:
+        """The files that were chosen in the field `name`, as support's API takes them."""
+        chosen = [one for one in self._sent.getlist(name) if isinstance(one, UploadFile) and one.filename]
+        return [
+            {"name": one.filename or "", "content": base64.b64encode(one.file.read()).decode()}
+            for one in chosen
+        ]
+
+    def read_file(self, name: str) -> bytes | None:
+        """The content of the one file that was chosen in the field `name`."""
+        chosen = self._sent.get(name)
+        return chosen.file.read() if isinstance(chosen, UploadFile) and chosen.filename else None
+
+    def announce(self, subject: str, *ids: str) -> None:
+        """Lets open pages reload what they show of `subject`, where no event tells them."""
+        self.request.app.state.live.announce_from_thread(subject, *ids)
+
+    def links(self) -> Iterator[dict[str, str]]:
+        """The screens in the menu, in this person's language."""
+        for screen in read_menu():
+            name = read_locale(self.locale.language, screen.name).text("screen")
+            yield {"id": screen.name, "url": f"/{screen.name}", "name": name, "shortcut": screen.shortcut}
+
+
+async def read_context(request: Request) -> RequestContext:
+    """The context of a request of somebody who is signed in. Raises SignInNeeded and ForeignForm."""
+    console: Console = request.app.state.console
+    session: Session | None = request.state.session
+    if session is None:
+        raise SignInNeeded
+    form = FormData()
+    if request.method == "POST":
+        form = await request.form(max_fields=1_000)
+        token = request.headers.get("garant-form") or str(form.get("form", ""))
+        if not console.sessions.accepts(token, session):
+            raise ForeignForm
+        console.zone.doubt()
+    return RequestContext(request, console, session, form)
+
+
+StaffRequest = Annotated[RequestContext, Depends(read_context)]
+"""The first parameter of a screen's handlers."""

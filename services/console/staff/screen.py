@@ -1,0 +1,69 @@
+"""A screen of the console: its name, place and shortcut, and its routes.
+
+A screen is a module in `screens/` with a `SCREEN`, and the folder `templates/NAME/` with its templates and
+its texts, a file for each language. It is found there; nothing else has to know of it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar, cast
+
+from fastapi import APIRouter, Depends, Request
+from fastapi.responses import HTMLResponse
+from msgspec import Struct
+
+from services.console.access.errors import RoleMissing as RoleMissing
+from services.console.access.errors import SignInNeeded as SignInNeeded
+from services.console.access.people import Role
+from services.console.staff.menu import read_menu
+from services.console.staff.request import RequestContext
+
+Handler = TypeVar("Handler", bound=Callable[..., Any])
+
+
+class Match(Struct, frozen=True):
+    """Something that the command palette found. `detail` says what it is, in a few words."""
+
+    title: str
+    url: str
+    detail: str = ""
+
+
+Search = Callable[[RequestContext, str], Iterable[Match]]
+"""Finds what belongs to a screen by a part of its id or name."""
+
+
+class Screen:
+    """`name` is the first part of its addresses, and the name of its template folder. `position` is its place
+    in the menu, and `shortcut` the letter that follows g on the keyboard."""
+
+    def __init__(self, name: str, *, position: int, shortcut: str) -> None:
+        self.name, self.position, self.shortcut = name, position, shortcut
+        self.routes = APIRouter(prefix=f"/{name}", default_response_class=HTMLResponse)
+        self.searches: list[Search] = []
+
+    def get(self, path: str = "") -> Callable[[Handler], Handler]:
+        """A page, for everybody who is signed in."""
+        return self.routes.get(path, response_model=None)
+
+    def post(self, path: str, *roles: Role) -> Callable[[Handler], Handler]:
+        """What a form does, for people with one of the `roles`."""
+
+        def check_role(request: Request) -> None:
+            if request.state.session is None:
+                raise SignInNeeded
+            if not request.state.session.person.has(*roles):
+                raise RoleMissing(roles)
+
+        return self.routes.post(path, response_model=None, dependencies=[Depends(check_role)])
+
+    def search(self, search: Search) -> Search:
+        """Lets the command palette find what this screen shows."""
+        self.searches.append(search)
+        return search
+
+
+def find_screens() -> tuple[Screen, ...]:
+    """Every screen, in the order of the menu."""
+    return cast("tuple[Screen, ...]", read_menu())

@@ -1,0 +1,32 @@
+"""A line on Today."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec import Struct
+
+from shared.contracts.client import RequestRefused, ServiceClient
+
+
+class Task(Struct, frozen=True):
+    """Something that somebody should do. `icon` says what it is about, `at` (ms) is when it is or was due, or
+    began. `id` tells lines apart that lead to the same page."""
+
+    icon: str
+    title: str
+    url: str
+    detail: str = ""
+    at: int | None = None
+    tone: str = ""
+    id: str = ""
+
+
+def get_if_offered(service: ServiceClient, path: str, **query: Any) -> Any:
+    """The service's answer; None from an older release that does not know the request."""
+    try:
+        return service.get(path, **query)
+    except RequestRefused as refusal:
+        if refusal.status not in (404, 422):
+            raise
+        return None

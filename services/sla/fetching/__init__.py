@@ -1,0 +1,1 @@
+"""Fast ways to read many records from Kafka."""

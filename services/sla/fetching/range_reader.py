@@ -1,0 +1,56 @@
+"""Reads many short ranges of records over one connection, blocking."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+
+from aiokafka import TopicPartition
+
+from shared.kafka.blocking_reader import Record, _blocking_reader, _read_range, _Run, to_record
+from shared.kafka.topic_reader import TopicReader, list_partitions
+from shared.settings import KafkaSettings
+from shared.topics import Topic
+
+_FETCH_BYTES = 256 * 1024
+"""Little is fetched beyond a range. The broker sends a longer batch all the same, if it is the first."""
+
+
+class RangeReader:
+    """Reads one range at a time: a range that is begun ends the one before."""
+
+    def __init__(self, settings: KafkaSettings, reader: TopicReader, run: _Run) -> None:
+        self.settings = settings
+        self._reader = reader
+        self._run = run
+
+    def ends(self, *topics: Topic) -> dict[Topic, dict[int, int]]:
+        """The offset at which each partition of `topics` ends. A topic that does not exist, or that we may
+        not see, has no partitions."""
+        consumer = self._reader.consumer
+        by_name = {self.settings.topic(topic): topic for topic in topics}
+        places = self._run(list_partitions(consumer, by_name))
+        ends: dict[Topic, dict[int, int]] = {topic: {} for topic in topics}
+        for place, end in sorted(self._run(consumer.end_offsets(places)).items()) if places else ():
+            ends[by_name[place.topic]][place.partition] = end
+        return ends
+
+    def starts(self, topic: Topic, partitions: Iterable[int]) -> dict[int, int]:
+        """The first offset that the broker has of each of these partitions, which must exist."""
+        places = [TopicPartition(self.settings.topic(topic), number) for number in partitions]
+        starts = self._run(self._reader.consumer.beginning_offsets(places)) if places else {}
+        return {place.partition: start for place, start in starts.items()}
+
+    def read(self, topic: Topic, partition: int, start: int, end: int) -> Iterator[Record]:
+        """Yields the records from offset `start` up to `end`, without it. The partition must reach `end`."""
+        if start < end:
+            place = TopicPartition(self.settings.topic(topic), partition)
+            yield from map(to_record, _read_range(self.settings, self._reader, self._run, place, start, end))
+
+
+@contextmanager
+def open_range_reader(settings: KafkaSettings) -> Iterator[RangeReader]:
+    """Opens a reader. Raises like `shared.kafka.blocking_reader.read_topic`; after an error it cannot be used
+    again."""
+    with _blocking_reader(settings, _FETCH_BYTES) as (reader, run):
+        yield RangeReader(settings, reader, run)

@@ -1,0 +1,62 @@
+"""The projection saved in a file, so that the next start goes on from there instead of from the first event.
+
+Losing the file costs time and nothing else: one that is damaged, of another version or of other targets is
+not used, and all events are read again.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from pathlib import Path
+
+import msgspec
+import structlog
+
+from services.status.history.projection import PageProjection, ProjectionState
+from services.status.site.config import PageConfig
+from shared.events.codec import encode_state, state_decoder
+from shared.topics import TERMS_EVENTS
+
+log = structlog.get_logger()
+
+_HEAD = b"garant status 3\n"
+"""The file's first bytes. The number is that of `ProjectionState`: count it up when that changes,
+but not for a new field with a default."""
+_DIGEST_BYTES = 32
+_decoder = state_decoder(ProjectionState)
+
+
+def open_projection(config: PageConfig, path: Path, now_ms: int, silent_after_ms: int) -> PageProjection:
+    """The projection saved at `path`, or a new one where that cannot be used."""
+    state: ProjectionState | None = None
+    try:
+        state = _check_terms(decode_snapshot(path.read_bytes()))
+    except FileNotFoundError:
+        log.info("status.snapshot.none", path=str(path), next="reads all events")
+    except (ValueError, msgspec.DecodeError, OSError) as error:
+        log.warning("status.snapshot.unusable", path=str(path), why=str(error), next="reads all events")
+    projection = PageProjection(config, now_ms, silent_after_ms, state)
+    projection.state.journal.terms.knows_v2 = True
+    return projection
+
+
+def _check_terms(state: ProjectionState) -> ProjectionState:
+    """Raises ValueError where an earlier release has skipped a record that may have terms."""
+    terms, read = state.journal.terms, state.journal.positions.get(f"{TERMS_EVENTS.name}/0", 0)
+    if not terms.knows_v2 and len(terms.published) < read:
+        raise ValueError(f"an earlier release has skipped a record of {TERMS_EVENTS.name}")
+    return state
+
+
+def encode_snapshot(state: ProjectionState) -> bytes:
+    """The bytes of the file: head, SHA-256, state."""
+    data = encode_state(state)
+    return _HEAD + sha256(data).digest() + data
+
+
+def decode_snapshot(data: bytes) -> ProjectionState:
+    """The state in a file. Raises ValueError where it cannot be used."""
+    head = len(_HEAD) + _DIGEST_BYTES
+    if not data.startswith(_HEAD) or sha256(data[head:]).digest() != data[len(_HEAD) : head]:
+        raise ValueError("it is damaged or of another version")
+    return _decoder.decode(data[head:])

@@ -1,0 +1,1 @@
+"""Planned maintenance as staff announce it."""

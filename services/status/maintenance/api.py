@@ -1,0 +1,191 @@
+"""The part of the staff's API that is about planned maintenance: announce, change and cancel it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import partial
+from typing import Any
+
+from fastapi import APIRouter, Response
+from msgspec.structs import asdict
+from pydantic import BaseModel, ConfigDict, Field
+from sqlalchemy import Connection, Engine, Row
+
+from services.status.api_requests import MaintenancePlan, NewMaintenance
+from services.status.api_responses import Time
+from services.status.history.maintenance import NO_TEXT
+from services.status.history.projection import PageProjection
+from services.status.incidents.store import check_components
+from services.status.maintenance.texts import Action, plan_maintenance, read_changes, store_change
+from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
+from services.status.site.model import MaintenanceText, MaintenanceWindow, Phase
+from services.status.site.text_watcher import TextWatcher
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.events import MaintenanceAnnounced, MaintenanceCancelled
+from shared.locales.locale import Language
+from shared.time import Instant
+from shared.topics import UPTIME_CHANGES
+from shared.web.api import AnyId, IdempotencyKey
+
+_OVER = (Phase.DONE, Phase.CANCELLED)
+
+
+class ChangeResponse(BaseModel):
+    model_config = ConfigDict(from_attributes=True)
+    at: Time
+    action: Action
+    author: str | None = Field(description="Staff id; null: a program")
+
+
+class MaintenanceResponse(BaseModel):
+    maintenance: str
+    title: dict[Language, str] = Field(description="As written; empty where only the time was announced")
+    text: dict[Language, str]
+    components: list[str]
+    starts_at: Time
+    ends_at: Time
+    announced_at: Time
+    phase: Phase
+    excluded: bool = Field(description="Whether its time does not count towards uptime")
+    changes: list[ChangeResponse] = Field(description="Who planned and changed it here, the newest first")
+
+
+def maintenance_routes(
+    engine: Engine,
+    projection: PageProjection,
+    written: TextWatcher,
+    events: EventPublisher,
+    clock: Clock,
+) -> APIRouter:
+    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    routes = APIRouter(tags=["maintenance"])
+
+    def windows() -> dict[str, MaintenanceWindow]:
+        return projection.planned_maintenance(clock(), written.texts.maintenance)
+
+    def text_of(maintenance: str) -> MaintenanceText:
+        return written.texts.maintenance.get(maintenance, NO_TEXT)
+
+    def find(maintenance: str) -> MaintenanceWindow:
+        window = windows().get(maintenance)
+        if window is None:
+            raise NotFound(f"no maintenance {maintenance}; `garant maintenance list` lists them")
+        return window
+
+    def find_current(maintenance: str) -> MaintenanceWindow:
+        window = find(maintenance)
+        if window.phase in _OVER:
+            raise Conflict(f"maintenance {maintenance} is already {window.phase}")
+        return window
+
+    def times_by_target(maintenance: str) -> dict[str, tuple[int, int]]:
+        """The start and end that were announced for each target."""
+        return {
+            target: (planned.starts_at, planned.ends_at)
+            for target, history in projection.state.targets.items()
+            if (planned := history.timeline.maintenance.get(maintenance)) is not None
+        }
+
+    async def respond(found: Mapping[str, MaintenanceWindow]) -> list[MaintenanceResponse]:
+        """The answers about these, with their texts as they were written."""
+        changes = await asyncio.to_thread(_read, engine, found)
+        return [
+            MaintenanceResponse.model_validate(
+                asdict(window)
+                | {"maintenance": name, "changes": changes[name]}
+                | {"title": text_of(name).title, "text": text_of(name).text}
+            )
+            for name, window in found.items()
+        ]
+
+    async def write(change: Callable[[Connection], Any]) -> Any:
+        found = await asyncio.to_thread(_write, engine, change)
+        written.check_soon()
+        return found
+
+    async def announce(maintenance: str, targets: Collection[str], plan: MaintenancePlan, at: int) -> None:
+        """Publishes the times for each target. The page has the texts by then."""
+        times = Instant(plan.starts_at), Instant(plan.ends_at)
+        for target in targets:
+            await events.publish(MaintenanceAnnounced(target, maintenance, *times, Instant(at)))
+        await confirm_applied(lambda: all(times_by_target(maintenance).get(one) == times for one in targets))
+
+    @routes.get("/maintenance")
+    async def list_() -> list[MaintenanceResponse]:
+        """The maintenance of the last 13 months and all that is planned, the latest first."""
+        return await respond(windows())
+
+    @routes.get("/maintenance/{maintenance}")
+    async def show(maintenance: AnyId) -> MaintenanceResponse:
+        """One maintenance."""
+        return (await respond({maintenance: find(maintenance)}))[0]
+
+    @routes.post("/maintenance", status_code=201, dependencies=events.in_turn(UPTIME_CHANGES))
+    async def plan(
+        new: NewMaintenance, response: Response, key: IdempotencyKey = None
+    ) -> MaintenanceResponse:
+        """Announces maintenance on the page, in its feeds and to its subscribers."""
+        components = {one.id: one.targets for one in projection.config.components}
+        check_components(new.components, components)
+        if not new.components:
+            raise InvalidRequest(f"components: choose the affected components: {', '.join(components)}")
+        if new.ends_at <= clock():
+            raise InvalidRequest("ends_at: this time is in the past")
+        name, at, is_new = await write(partial(plan_maintenance, plan=new, now=clock(), key=key))
+        await until_applied(lambda: name in written.texts.maintenance)
+        targets = dict.fromkeys(target for one in new.components for target in components[one])
+        # When the request is repeated, some may have been announced, and moved or cancelled since.
+        known = times_by_target(name)
+        await announce(name, [one for one in targets if one not in known], new, at)
+        response.status_code = 201 if is_new else 200
+        return await show(name)
+
+    @routes.put("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
+    async def change(maintenance: AnyId, new: MaintenancePlan) -> MaintenanceResponse:
+        """Changes texts and times. Other times are a new announcement: subscribers are notified, and the
+        notice that the terms may ask for begins anew. To change components, cancel it and plan another."""
+        find_current(maintenance)
+        known = times_by_target(maintenance)
+        # An earlier change may have reached Kafka for some of them only.
+        moved = [target for target, times in known.items() if times != (new.starts_at, new.ends_at)]
+        if moved and new.ends_at <= clock():
+            raise InvalidRequest("ends_at: this time is in the past; cancel the maintenance to end it now")
+        if moved or not _has_texts(text_of(maintenance), new):
+            changed = partial(store_change, maintenance=maintenance, action="changed")
+            await write(partial(changed, now=clock(), plan=new))
+            await until_applied(lambda: _has_texts(text_of(maintenance), new))
+        if moved:
+            await announce(maintenance, moved, new, clock())
+        return await show(maintenance)
+
+    @routes.delete("/maintenance/{maintenance}", dependencies=events.in_turn(UPTIME_CHANGES))
+    async def cancel(maintenance: AnyId) -> MaintenanceResponse:
+        """Cancels maintenance, or ends it now if it has begun."""
+        find_current(maintenance)
+        now = clock()
+        await write(partial(store_change, maintenance=maintenance, action="cancelled", now=now))
+        for target in times_by_target(maintenance):
+            # An earlier attempt may have reached Kafka for some of them only.
+            cancelled_at = projection.state.targets[target].timeline.maintenance[maintenance].cancelled_at
+            if cancelled_at is None or cancelled_at > now:
+                await events.publish(MaintenanceCancelled(target, maintenance, Instant(now)))
+        await until_applied(lambda: windows()[maintenance].phase in _OVER)
+        return await show(maintenance)
+
+    return routes
+
+
+def _read(engine: Engine, maintenance: Iterable[str]) -> dict[str, list[Row[Any]]]:
+    with read_transaction(engine) as connection:
+        return read_changes(connection, list(maintenance))
+
+
+def _write(engine: Engine, write: Callable[[Connection], Any]) -> Any:
+    with write_transaction(engine) as connection:
+        return write(connection)
+
+
+def _has_texts(text: MaintenanceText, plan: MaintenancePlan) -> bool:
+    return (text.title, text.text) == (plan.title, plan.text)

@@ -1,0 +1,76 @@
+"""What staff write about planned maintenance, and who planned, changed or cancelled it. Its times are events
+on `uptime.changes`."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any, Literal
+
+from sqlalchemy import Connection, Row, insert, select
+
+from services.status.api_requests import MaintenancePlan
+from services.status.incidents.store import new_id
+from services.status.publishing.idempotency import digest_request, find_repeated
+from services.status.site.model import MaintenanceText
+from services.status.tables import maintenance_changes
+
+Action = Literal["planned", "changed", "cancelled"]
+
+
+def plan_maintenance(
+    connection: Connection, plan: MaintenancePlan, now: int, key: str | None
+) -> tuple[str, int, bool]:
+    """Stores a plan under a new id. Returns that id, when it was stored (ms), and whether it is new: the same
+    idempotency key again stores no second one, and neither does a plan that is there already, word for word.
+    Raises Conflict where the key was used for another request."""
+    digest = digest_request(plan)
+    known = find_repeated(connection, maintenance_changes, key, digest) or _find_unchanged(connection, digest)
+    if known is not None:
+        return known.maintenance, known.at, False
+    maintenance = new_id()
+    store_change(connection, maintenance, "planned", now, plan, idempotency_key=key, request_digest=digest)
+    return maintenance, now, True
+
+
+def _find_unchanged(connection: Connection, digest: str) -> Row[Any] | None:
+    """The plan of the same request, unless it was changed or cancelled since."""
+    c = maintenance_changes.c
+    changed = select(c.maintenance).where(c.action != "planned")
+    same = select(maintenance_changes).where(c.request_digest == digest, c.maintenance.not_in(changed))
+    return connection.execute(same.order_by(c.number)).first()
+
+
+def store_change(
+    connection: Connection,
+    maintenance: str,
+    action: Action,
+    now: int,
+    plan: MaintenancePlan | None = None,
+    **more: str | None,
+) -> None:
+    """Stores what was done to a maintenance. Without a new `plan` its texts stay."""
+    texts = {"title": plan.title, "text": plan.text, "ends_at": plan.ends_at} if plan else {}
+    change = {"maintenance": maintenance, "action": action, "at": now, **texts, **more}
+    connection.execute(insert(maintenance_changes).values(**change))
+
+
+def read_maintenance_texts(connection: Connection, since_ms: int) -> dict[str, MaintenanceText]:
+    """The texts of maintenance that ends at `since_ms` or later, by its id."""
+    c = maintenance_changes.c
+    texts: dict[str, MaintenanceText] = {}
+    rows = select(maintenance_changes).where(c.ends_at >= since_ms).order_by(c.number)
+    for row in connection.execute(rows):
+        known = texts.setdefault(row.maintenance, MaintenanceText(row.title, row.text, row.at))
+        if (known.title, known.text) != (row.title, row.text):
+            texts[row.maintenance] = MaintenanceText(row.title, row.text, known.announced_at, row.at)
+    return texts
+
+
+def read_changes(connection: Connection, maintenance: Collection[str]) -> dict[str, list[Row[Any]]]:
+    """What was done to each of these, and by whom: rows of the table, the newest first."""
+    c = maintenance_changes.c
+    found: dict[str, list[Row[Any]]] = {one: [] for one in maintenance}
+    rows = select(maintenance_changes).where(c.maintenance.in_(found)).order_by(c.number.desc())
+    for row in connection.execute(rows):
+        found[row.maintenance].append(row)
+    return found

@@ -1,0 +1,1 @@
+"""Carries out what staff request: once, in turn, and as events on Kafka."""

@@ -1,0 +1,67 @@
+"""Runs the public process as a child, where nobody runs it separately."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import socket
+import sys
+from contextlib import suppress
+from pathlib import Path
+from time import sleep
+
+import structlog
+
+from shared.errors import OperatorError
+from shared.runtime.health import PortTaken, check_port
+
+log = structlog.get_logger()
+
+_INHERITED = re.compile(
+    r"FORWARDED_ALLOW_IPS|GARANT_LOG_LEVEL|HOME|LANG|LC_ALL|LC_CTYPE|LD_LIBRARY_PATH|PYTHON[A-Z0-9]+"
+)
+"""The child's variables. A list of secrets to leave out would miss the next one."""
+_RESTART_S = 1.0
+_PORT_ATTEMPTS, _PORT_RETRY_S = 50, 0.1
+
+
+class PublicProcessFailed(OperatorError):
+    """The child has ended with an error."""
+
+
+def wait_for_port(host: str, port: int, setting: str) -> None:
+    """Like `check_port`, but the child of a service that was just killed gets time to release the port."""
+    for _ in range(_PORT_ATTEMPTS):
+        with suppress(PortTaken):
+            return check_port(host, port, setting)
+        sleep(_PORT_RETRY_S)
+    check_port(host, port, setting)
+
+
+async def run_public_process(listener: socket.socket, folder: Path, origin: str, public_url: str) -> None:
+    """Has `folder` served on `listener` until it is cancelled. A killed child is replaced, and visitors
+    wait for it. Raises PublicProcessFailed."""
+    arguments = (str(listener.fileno()), str(folder), origin, public_url)
+    with listener:
+        while True:
+            # A new interpreter: a fork would have this one's secrets in its memory.
+            child = await asyncio.create_subprocess_exec(
+                *(sys.executable, "-P", "-m", "services.status.public", *arguments),
+                env={name: value for name, value in os.environ.items() if _INHERITED.fullmatch(name)},
+                stdin=asyncio.subprocess.PIPE,
+                pass_fds=[listener.fileno()],
+                start_new_session=True,  # Ctrl-C is for the parent
+            )
+            try:
+                status = await child.wait()
+            finally:
+                with suppress(ProcessLookupError):
+                    child.terminate()
+                await child.wait()
+            if status > 0:
+                raise PublicProcessFailed(
+                    "The process that serves the public page failed: see the log above."
+                )
+            log.warning("status.public.ended", status=status)
+            await asyncio.sleep(_RESTART_S)

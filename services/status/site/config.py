@@ -1,0 +1,193 @@
+"""What is public: one YAML file that names the components, under ids and names that give nothing away.
+
+Only what stands in it is ever shown. All mistakes are reported at once, each with its line, its path and what
+is wrong there.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Collection, Iterable
+from hashlib import sha256
+from itertools import count
+from pathlib import Path
+from typing import Annotated, Any
+
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+
+from services.status.site.model import in_every_language
+from shared.events import TargetConfigured
+from shared.locales.locale import LANGUAGES, Language
+from shared.user_input.config import parse_model
+from shared.user_input.yaml_text import read_file
+
+EXAMPLE = Path(__file__).parents[1] / "example.yaml"
+"""What `garant up` shows: its demo application."""
+
+
+def _complete_texts(value: Any) -> Any:
+    """A single text is for all languages; what is wrong is left for pydantic to report."""
+    if isinstance(value, str):
+        return dict.fromkeys(LANGUAGES, value)
+    if not isinstance(value, dict) or not value:
+        return value
+    return in_every_language(value) | value
+
+
+def _check_not_empty(value: tuple[Any, ...]) -> tuple[Any, ...]:
+    # Not pydantic's min_length: it also counts a list as short whose entries are wrong.
+    if not value:
+        raise ValueError("is empty; at least one must be there")
+    return value
+
+
+def _check_filled(value: dict[Language, str]) -> dict[Language, str]:
+    if not all(text.strip() for text in value.values()):
+        raise ValueError("is empty; write the name that your customers know")
+    return value
+
+
+_ID = r"^[a-z0-9-]{1,40}$"
+_Id = Annotated[str, Field(pattern=_ID)]
+"""It stands in public addresses."""
+_Text = Annotated[str, Field(max_length=10_000)]
+_Texts = Annotated[dict[Language, _Text], BeforeValidator(_complete_texts)]
+_Name = Annotated[_Texts, AfterValidator(_check_filled)]
+_Target = Annotated[str, Field(min_length=1, max_length=200)]
+_Plan = Annotated[str, Field(min_length=1, max_length=200)]
+_Url = Annotated[str, Field(pattern=r"^(https?://[!-~]+)?$"), AfterValidator(lambda url: url.rstrip("/"))]
+_Contact = Annotated[
+    str,
+    Field(pattern=r"^((https?://|mailto:)[!-~]+|[!-~]+@[!-~]+)?$"),
+    AfterValidator(
+        lambda text: (
+            text if not text or text.startswith(("http://", "https://", "mailto:")) else f"mailto:{text}"
+        )
+    ),
+]
+_EMPTY: dict[Language, str] = dict.fromkeys(LANGUAGES, "")
+
+
+class _StrictModel(BaseModel):
+    model_config = ConfigDict(extra="forbid", frozen=True, strict=True)
+
+
+class ComponentConfig(_StrictModel):
+    """A line of the page, and the targets that it stands for."""
+
+    id: _Id
+    name: _Name
+    description: _Texts = _EMPTY
+    targets: Annotated[tuple[_Target, ...], Field(strict=False), AfterValidator(_check_not_empty)]
+
+
+class GroupConfig(_StrictModel):
+    """Components under a heading; without a name they have no heading."""
+
+    id: _Id = ""
+    name: _Texts = _EMPTY
+    components: Annotated[
+        tuple[ComponentConfig, ...], Field(strict=False), AfterValidator(_check_not_empty)
+    ] = ()
+    """May be left out: targets that are added in the console appear in the group."""
+
+
+def _number_groups(groups: tuple[GroupConfig, ...]) -> tuple[GroupConfig, ...]:
+    """Gives each group without an id one by its place: group-1, group-2..."""
+    return tuple(
+        group if group.id else group.model_copy(update={"id": f"group-{number}"})
+        for number, group in enumerate(groups, 1)
+    )
+
+
+class PageConfig(_StrictModel):
+    """The whole file. `url`: where the page is served; "" where that is unknown. `contact`: a link, or ""."""
+
+    vendor: _Text
+    product: _Name
+    url: _Url = ""
+    contact: _Contact = ""
+    language: Language = "fr"
+    sla_page: bool | None = None
+    """None: only of terms that the vendor has published. True: of the built-in ones too."""
+    public_plans: Annotated[tuple[_Plan, ...], Field(strict=False)] = ()
+    """The plans that the SLA page shows beside the base."""
+    groups: Annotated[
+        tuple[GroupConfig, ...],
+        Field(strict=False),
+        AfterValidator(_check_not_empty),
+        AfterValidator(_number_groups),
+    ]
+
+    @model_validator(mode="after")
+    def _check_unique(self) -> PageConfig:
+        """Ids are addresses, and a target counts once in a component."""
+        names = [f"group {group.id}" for group in self.groups]
+        names += [f"component {component.id}" for component in self.components]
+        names += [f"target {target} of {one.id}" for one in self.components for target in one.targets]
+        if repeated := sorted({name for name in names if names.count(name) > 1}):
+            raise ValueError(f"{', '.join(repeated)}: appears twice; once is enough")
+        return self
+
+    @property
+    def components(self) -> tuple[ComponentConfig, ...]:
+        """Every component, in the order of the page."""
+        return tuple(component for group in self.groups for component in group.components)
+
+    @property
+    def targets(self) -> frozenset[str]:
+        """Every target that the page depends on."""
+        return frozenset(target for component in self.components for target in component.targets)
+
+
+def add_components(config: PageConfig, configured: Iterable[TargetConfigured]) -> PageConfig:
+    """`config` with a component for each configured target that names a group of the page, unless the file
+    shows that target itself. Where the group is gone, it is in the last one.
+
+    A component has the id of its target, or one made of it where that cannot be public or is in the file. It
+    never depends on other targets, because subscriptions and badges name it."""
+    added: dict[str, list[ComponentConfig]] = {}
+    groups = {group.id for group in config.groups}
+    ids = {component.id for component in config.components}
+    for event in sorted(configured, key=lambda one: (one.name.casefold(), one.target)):
+        if event.page_group is None or event.target in config.targets:
+            continue
+        group = event.page_group if event.page_group in groups else config.groups[-1].id
+        name = dict.fromkeys(LANGUAGES, event.name)
+        component = ComponentConfig(id=public_id(event.target, ids), name=name, targets=(event.target,))
+        added.setdefault(group, []).append(component)
+    if not added:
+        return config
+    complete = tuple(
+        group.model_copy(update={"components": (*group.components, *added.get(group.id, ()))})
+        for group in config.groups
+    )
+    return config.model_copy(update={"groups": complete})
+
+
+def public_id(name: str, taken: Collection[str] = ()) -> str:
+    """`name` where it can stand in an address and is not `taken`; else an id that depends on it alone."""
+    if name not in taken and re.fullmatch(_ID, name):
+        return name
+    return f"{new_id(name, ())[:31]}-{sha256(name.encode()).hexdigest()[:8]}"
+
+
+def new_id(name: str, taken: Collection[str]) -> str:
+    """An id made of a name, like webshop-meier, which is not `taken`."""
+    spelled = name.lower().replace("ä", "ae").replace("ö", "oe").replace("ü", "ue")
+    plain = unicodedata.normalize("NFKD", spelled).encode("ascii", "ignore").decode()
+    wanted = re.sub("[^a-z0-9]+", "-", plain).strip("-")[:36].rstrip("-") or "server"
+    ids = (wanted if number == 1 else f"{wanted}-{number}" for number in count(1))
+    return next(one for one in ids if one not in taken)
+
+
+def load(path: Path | None) -> PageConfig:
+    """The configuration in the file `path`; None: the demo's. Raises ConfigurationInvalid."""
+    path = path or EXAMPLE
+    return parse(read_file(path, "; set GARANT_STATUS_CONFIG to what says what is public"), path.name)
+
+
+def parse(text: str, name: str) -> PageConfig:
+    """The configuration written in `text`, a file called `name`. Raises ConfigurationInvalid."""
+    return parse_model(PageConfig, text, name, "`vendor:` and `groups:`")

@@ -1,0 +1,93 @@
+"""The origin: all that the public process can ask of this service, which is the pages and the subscription
+forms. It has a port of its own and no token, so nothing may be added here that a visitor must not do."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+from starlette.datastructures import Headers
+from starlette.responses import Response, StreamingResponse
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from services.status.public.listening import serve_on
+from services.status.public.protocol import FEED_PATH, HEARTBEAT_S, VISITOR_HEADER, File, UpToDate
+from services.status.public.served_files import list_files
+from shared.security.proxies import may_be_public
+from shared.web.limits import limit_bodies
+
+_CHUNK_BYTES = 256 * 1024
+_ENCODER = msgspec.json.Encoder()
+
+
+class PageFeed:
+    """Streams the files of `folder` to whoever copies them. Without `has_page` it sends nothing: a page that
+    says that nothing is known must not replace a copy that knows more."""
+
+    def __init__(self, folder: Path, has_page: Callable[[], bool]) -> None:
+        self._folder, self._has_page = folder, has_page
+        self._changed, self._is_closed = asyncio.Event(), False
+
+    def note_change(self) -> None:
+        """Wakes all streams."""
+        self._changed.set()
+        self._changed = asyncio.Event()
+
+    def close(self) -> None:
+        """Ends all streams."""
+        self._is_closed = True
+        self.note_change()
+
+    def response(self) -> Response:
+        """The answer to a GET of `FEED_PATH`."""
+        if not self._has_page():
+            return Response(status_code=503)
+        return StreamingResponse(self._stream(), media_type="application/jsonl")
+
+    async def _stream(self) -> AsyncIterator[bytes]:
+        sent: dict[str, object] = {}
+        while self._has_page() and not self._is_closed:
+            changed = self._changed  # taken first, so that a change during this round starts the next
+            chunks = _changes(self._folder, sent)
+            while chunk := await asyncio.to_thread(next, chunks, b""):
+                yield chunk
+            with suppress(TimeoutError):
+                async with asyncio.timeout(HEARTBEAT_S):
+                    await changed.wait()
+
+
+def _changes(folder: Path, sent: dict[str, object]) -> Iterator[bytes]:
+    """The lines for what differs from the versions in `sent`, which it updates."""
+    found, chunk = list_files(folder), bytearray()
+    paths = [path for path, version in found.items() if sent.get(path) != version]
+    # Stylesheets come before the pages that need them, and front pages before those below.
+    for path in sorted(paths, key=lambda path: (path.endswith(".html"), path.count("/"))):
+        try:
+            chunk += _ENCODER.encode_lines([File(path, (folder / path[1:]).read_bytes())])
+        except (FileNotFoundError, PermissionError):
+            del found[path]
+        if len(chunk) >= _CHUNK_BYTES:
+            yield bytes(chunk)
+            chunk.clear()
+    removed = [File(path, None) for path in sent.keys() - found.keys()]
+    sent.clear()
+    sent.update(found)
+    yield bytes(chunk) + _ENCODER.encode_lines([*removed, UpToDate()])
+
+
+async def serve_origin(listener: socket.socket, feed: PageFeed, forms: ASGIApp) -> None:
+    """Serves until it is cancelled."""
+
+    async def application(scope: Scope, receive: Receive, send: Send) -> None:
+        if (scope.get("method"), scope["path"]) == ("GET", FEED_PATH):
+            await feed.response()(scope, receive, send)
+        else:
+            # A stranger who could name any address would escape the limit for each.
+            visitor = None if may_be_public(scope) else Headers(scope=scope).get(VISITOR_HEADER)
+            await forms({**scope, "client": (visitor, 0)} if visitor else scope, receive, send)
+
+    await serve_on(listener, limit_bodies(application), feed.close)

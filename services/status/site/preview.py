@@ -1,0 +1,101 @@
+"""Shows staff what they write as visitors will see it, before it is on the page. Nothing is stored."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Annotated
+
+from fastapi import APIRouter, Path, Query
+from fastapi.responses import HTMLResponse, Response
+from msgspec.structs import replace
+from sqlalchemy import Engine
+
+from services.status.api_requests import NewIncident, NewMaintenance, NewUpdate
+from services.status.history.maintenance import exclusion_at, is_excluded
+from services.status.history.projection import PageProjection
+from services.status.incidents.store import find_incident
+from services.status.pages.renderer import PageRenderer, asset, asset_name
+from services.status.site.model import Incident, MaintenanceWindow, Phase, Site, Update, in_every_language
+from shared.database import Clock, read_transaction
+from shared.errors import NotFound, Unavailable
+from shared.locales.locale import Language
+from shared.web.api import AnyId
+
+_ID = "preview"
+
+_Assets = Annotated[
+    str,
+    Query(
+        pattern="^(/[a-z0-9-]+)*$",
+        max_length=200,
+        description="Where whoever shows the page has its stylesheet",
+    ),
+]
+
+
+def preview_routes(
+    engine: Engine, projection: PageProjection, site: Callable[[], Site | None], clock: Clock
+) -> APIRouter:
+    """The routes. `site` returns the latest page."""
+    routes = APIRouter(tags=["previews"])
+
+    def render(template: str, language: Language, assets: str, **content: object) -> Response:
+        if (page := site()) is None:
+            raise Unavailable("Events are still being read; try again soon.")
+        shown = replace(page, url=assets)  # links begin with it
+        return HTMLResponse(PageRenderer().page(shown, language, template, None, has_times=False, **content))
+
+    @routes.post("/previews/incidents", response_class=HTMLResponse)
+    def preview_incident(new: NewIncident, language: Language, assets: _Assets = "") -> Response:
+        """The page that `POST /incidents` would make."""
+        at = new.at or clock()
+        update = Update(_ID, at, new.status, in_every_language(new.text))
+        resolved_at = at if new.status == "resolved" else None
+        title = in_every_language(new.title)
+        incident = Incident(_ID, title, new.impact, new.components, at, resolved_at, (update,))
+        return render("incident.html", language, assets, incident=incident)
+
+    @routes.post(
+        "/previews/incidents/{incident}",
+        response_class=HTMLResponse,
+    )
+    def preview_update(incident: AnyId, new: NewUpdate, language: Language, assets: _Assets = "") -> Response:
+        """The incident's page with one more update."""
+        with read_transaction(engine) as connection:
+            found = find_incident(connection, incident)
+        at, status = new.at or clock(), new.status or found.updates[0].status
+        updated = replace(
+            found,
+            impact=new.impact or found.impact,
+            components=found.components if new.components is None else new.components,
+            resolved_at=(found.resolved_at or at) if status == "resolved" else None,
+            updates=(Update(_ID, at, status, in_every_language(new.text)), *found.updates),
+        )
+        return render("incident.html", language, assets, incident=updated)
+
+    @routes.post("/previews/maintenance", response_class=HTMLResponse)
+    def preview_maintenance(new: NewMaintenance, language: Language, assets: _Assets = "") -> Response:
+        """What `POST /maintenance` would add to the page."""
+        now = clock()
+        window = MaintenanceWindow(
+            _ID,
+            new.components,
+            new.starts_at,
+            new.ends_at,
+            now,
+            Phase.ANNOUNCED if now < new.starts_at else Phase.RUNNING,
+            is_excluded(new.starts_at, now, projection.state.terms),
+            in_every_language(new.title),
+            in_every_language(new.text),
+            exclusion=exclusion_at(new.starts_at, projection.state.terms),
+        )
+        return render("maintenance.html", language, assets, work=window)
+
+    @routes.get("/previews/{name}")
+    def stylesheet(name: Annotated[str, Path(max_length=100)]) -> Response:
+        """The stylesheet that the pages above name."""
+        if name != asset_name("style.css"):
+            raise NotFound(f"no file {name}")
+        return Response(asset("style.css"), media_type="text/css")
+
+    return routes

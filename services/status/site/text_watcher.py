@@ -1,0 +1,106 @@
+"""Keeps at hand for the page what staff wrote, incidents and the texts of maintenance, also while the
+database is away: what was read last is saved in a file, so that a start without the database loses nothing
+from the page."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import structlog
+from msgspec import DecodeError, Struct, json
+from sqlalchemy import Engine, select
+
+from services.status import metrics
+from services.status.incidents.store import incidents_since
+from services.status.maintenance.texts import read_maintenance_texts
+from services.status.site.model import Incident, MaintenanceText
+from services.status.tables import FEED_REVISIONS, announced
+from shared.database import Clock, read_transaction
+from shared.security.private_files import write_atomically
+from shared.time import DAY
+
+log = structlog.get_logger()
+
+CHECK_EVERY_S = 1.0
+"""How soon what staff write is on the page of every instance."""
+AWAY_AFTER_S = 10.0
+"""When nothing could be read for so long, the database is said to be away."""
+SHOWN_MS = 400 * DAY
+"""Thirteen months."""
+
+
+class WrittenTexts(Struct, frozen=True):
+    """What staff wrote: the incidents, the newest first, and the texts of maintenance by its id."""
+
+    incidents: tuple[Incident, ...] = ()
+    maintenance: dict[str, MaintenanceText] = {}
+    feed_revisions_since: int | None = None
+    """See `Site`."""
+
+
+class TextWatcher:
+    """`texts` are the latest. `known`: whether they were ever read, by this process or an earlier one."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self.texts = WrittenTexts()
+        self.known = False
+        self._read_at = -math.inf
+        metrics.DATABASE_AWAY.set_function(lambda: self.database_away)
+        self._wake = asyncio.Event()
+        try:
+            self.texts = json.decode(path.read_bytes(), type=WrittenTexts)
+            self.known = True
+        except FileNotFoundError:
+            pass
+        except (OSError, DecodeError) as error:
+            log.warning("status.texts.unusable", file=str(path), error=str(error))
+
+    @property
+    def database_away(self) -> bool:
+        """Whether the texts could not be read lately."""
+        return time.monotonic() - self._read_at > AWAY_AFTER_S
+
+    def check_soon(self) -> None:
+        """Has the texts read at once: there are new ones."""
+        self._wake.set()
+
+    def replace(self, found: WrittenTexts) -> bool:
+        """Takes over what the database has; returns whether anything is different."""
+        if self.known and found == self.texts:
+            return False
+        self.texts, self.known = found, True
+        try:
+            write_atomically(self._path, json.encode(found))
+        except OSError as error:
+            log.warning("status.texts.not-saved", file=str(self._path), error=str(error))
+        return True
+
+    async def run(
+        self, engine: Engine, clock: Clock, on_change: Callable[[], None], beat: Callable[[], None]
+    ) -> None:
+        """Reads the texts every second until it is cancelled or the database fails, and calls `on_change`
+        when there is anything new."""
+        while True:
+            if self.replace(await asyncio.to_thread(_read, engine, clock() - SHOWN_MS)):
+                on_change()
+            self._read_at = time.monotonic()
+            beat()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(CHECK_EVERY_S):
+                    await self._wake.wait()
+            self._wake.clear()
+
+
+def _read(engine: Engine, since_ms: int) -> WrittenTexts:
+    with read_transaction(engine) as connection:
+        return WrittenTexts(
+            incidents_since(connection, since_ms),
+            read_maintenance_texts(connection, since_ms),
+            connection.scalar(select(announced.c.at).where(announced.c.key == FEED_REVISIONS)) or 0,
+        )

@@ -1,0 +1,179 @@
+"""Keeps the pages up to date: written at once when something changes, and at least every minute when nothing
+does.
+
+Changes that come close together are written together. The pages of an earlier run stay as they are until the
+new pages would be at least as current.
+
+An instance that cannot read events writes a page that says that nothing is known. It is better than none, but
+worse than that of any other instance: `has_page` tells the two apart, also after a restart.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import structlog
+from msgspec.structs import replace
+
+from services.status import metrics
+from services.status.history.consumer import EventConsumer
+from services.status.history.projection import PageProjection
+from services.status.pages.page_folder import PageFolder
+from services.status.site.config import public_id
+from services.status.site.model import Site
+from services.status.site.text_watcher import TextWatcher
+from shared.clock import Clock
+
+log = structlog.get_logger()
+
+GATHER_S = 0.02
+"""How long a change waits for those that come with it."""
+WRITE_EVERY_S = 30.0
+"""Half of what the page promises, so that writing may take its time."""
+RETRY_S = 5.0
+_PAUSE_S = 0.5
+PATIENCE_S = 10.0
+"""How long a new process waits for all events before it writes what it knows."""
+_SOURCES_FILE = ".sources"
+"""In the folder: what its pages were made from, "events" and "texts". A folder without it may have both."""
+
+
+class PageWriter:
+    """`site` is the latest page, None before the first. `complete_site` is the latest that has all events and
+    texts; subscribers are notified of that only. `failure`: why the pages could not be written the last
+    time."""
+
+    def __init__(
+        self,
+        projection: PageProjection,
+        consumer: EventConsumer,
+        written: TextWatcher,
+        folder: Path,
+        clock: Clock,
+    ) -> None:
+        self._projection, self._consumer, self._written = projection, consumer, written
+        self._folder, self._clock = folder, clock
+        self._pages = PageFolder(folder, projection.config.language)
+        self._wake = asyncio.Event()
+        self._changed_at: float | None = None
+        self._started_at = time.monotonic()
+        self._sources = _read_sources(folder)
+        self.site: Site | None = None
+        self.complete_site: Site | None = None
+        self.failure: str | None = None
+
+    def request_write(self) -> None:
+        """Has the pages written soon."""
+        if self._changed_at is None:
+            self._changed_at = time.monotonic()
+        self._wake.set()
+
+    @property
+    def knows_everything(self) -> bool:
+        """Whether all events and texts that there are have been read."""
+        return self._consumer.caught_up and self._written.known
+
+    @property
+    def has_page(self) -> bool:
+        """Whether the folder has a page that was made from all events, by this process or an earlier one."""
+        return "events" in self._sources and (self._folder / "index.html").exists()
+
+    async def run(self, beat: Callable[[], None], changed: Callable[[], None] = lambda: None) -> None:
+        """Writes until it is cancelled. A folder that cannot be written is tried again; the old pages
+        stay. It calls `changed` after each change of the folder."""
+        pause_s = 0.0
+        await self._withdraw_sla()
+        changed()
+        while True:
+            await self._wait(pause_s)
+            beat()
+            self._wake.clear()
+            if not self._may_write():
+                pause_s = _PAUSE_S
+                continue
+            changed_at, self._changed_at = self._changed_at, None
+            try:
+                await self._write()
+            except OSError as error:
+                self._report_failure(f"the pages cannot be written: {error}")
+                pause_s = RETRY_S
+                continue
+            changed()
+            self.failure, pause_s = None, WRITE_EVERY_S
+            if changed_at is not None:
+                metrics.WRITING_SECONDS.observe(time.monotonic() - changed_at)
+
+    async def _withdraw_sla(self) -> None:
+        """What is no longer public goes at once, even while Kafka is away and the other pages stay."""
+        config = self._projection.config
+        plans = [public_id(plan) for plan in config.public_plans] if config.sla_page is not False else None
+        try:
+            await asyncio.to_thread(self._pages.withdraw_sla, plans)
+        except OSError as error:
+            self._report_failure(f"the SLA page cannot be withdrawn: {error}")
+
+    async def _wait(self, pause_s: float) -> None:
+        if self._wake.is_set():
+            return
+        try:
+            async with asyncio.timeout(pause_s):
+                await self._wake.wait()
+            await asyncio.sleep(GATHER_S)
+        except TimeoutError:
+            return
+
+    def _may_write(self) -> bool:
+        """Whether new pages would be at least as current as those in the folder."""
+        if self.knows_everything:
+            return True
+        if time.monotonic() - self._started_at < PATIENCE_S:
+            return False
+        return self._known_sources() >= self._sources or not (self._folder / "index.html").exists()
+
+    def _known_sources(self) -> frozenset[str]:
+        """What new pages would be made from. While Kafka is away, a snapshot stands for the events."""
+        state = self._projection.state
+        has_snapshot = bool(state.positions) and not state.partial and bool(self._consumer.problems())
+        known = {"events": self._consumer.caught_up or has_snapshot, "texts": self._written.known}
+        return frozenset(name for name, is_known in known.items() if is_known)
+
+    async def _write(self) -> None:
+        """Writes the page as it is now, unless it changes meanwhile. Raises OSError."""
+        for _ in self._projection.refresh(self._clock()):
+            await asyncio.sleep(0)  # requests are answered in between
+        has_everything, sources = self.knows_everything, self._known_sources()
+        texts = self._written.texts
+        site = self._projection.site(self._clock(), texts.incidents, texts.maintenance)
+        self.site = replace(site, feed_revisions_since=texts.feed_revisions_since)
+        if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
+            self._note_sources(sources)
+        paths = await asyncio.to_thread(self._pages.write, self.site, self._wake.is_set)
+        if sources != self._sources:
+            self._note_sources(sources)
+        if has_everything:
+            self.complete_site = self.site
+        metrics.FILES_WRITTEN.inc(len(paths))
+        metrics.WRITTEN_AT.set(self.site.as_of / 1_000)
+        metrics.SILENT.set(self.site.silent)
+
+    def _note_sources(self, sources: frozenset[str]) -> None:
+        self._folder.mkdir(parents=True, exist_ok=True)
+        (self._folder / _SOURCES_FILE).write_text(" ".join(sorted(sources)))
+        self._sources = sources
+
+    def _report_failure(self, why: str) -> None:
+        metrics.WRITING_FAILURES.inc()
+        if why != self.failure:
+            log.error("status.pages.failed", error=why)
+        self.failure = why
+
+
+def _read_sources(folder: Path) -> frozenset[str]:
+    """What the pages that are in `folder` were made from."""
+    try:
+        return frozenset((folder / _SOURCES_FILE).read_text().split())
+    except (OSError, UnicodeDecodeError):
+        return frozenset({"events", "texts"})

@@ -1,0 +1,1 @@
+"""The terms of service: publishing them, and what the SLA page shows of them."""

@@ -1,0 +1,289 @@
+"""The part of the staff's API that is about the terms of service: see and publish them."""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import date, timedelta
+from typing import Any, Literal
+
+import msgspec
+from fastapi import APIRouter, Response
+from fastapi.exceptions import RequestValidationError
+from pydantic import BaseModel, ConfigDict, Field
+from sqlalchemy import Engine, Row, select
+
+from services.sla.projections.terms import TermsVersion, TermsVersions
+from services.status.api_responses import Time
+from services.status.history.projection import PageProjection
+from services.status.history.verdicts import JudgedTerms, Verdict, accepted_terms
+from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
+from services.status.tables import published_terms
+from services.status.terms.plans_in_use import SubscriptionsAffected, check_subscriptions
+from shared.calendar import local_date
+from shared.database import Clock, read_transaction, upsert, write_transaction
+from shared.errors import Conflict
+from shared.events import TermsPublished
+from shared.terms.drafts.draft_json import DraftInvalid, read_draft
+from shared.terms.drafts.traps import find_date_traps, find_traps
+from shared.terms.model import BUILT_IN_VERSION
+from shared.topics import TERMS_EVENTS
+from shared.web.api import IdempotencyKey
+from shared.web.author import current_author
+
+State = Literal["coming", "in force", "past", "replaced", "rejected"]
+_VERDICT_TURNS = 100
+"""Two seconds. Without the SLA service there is no verdict to wait for."""
+
+
+class NewTerms(BaseModel):
+    """A complete version, as `garant terms template` prints it."""
+
+    model_config = ConfigDict(extra="forbid")
+    version: str = Field(min_length=1, max_length=200)
+    effective_on: date
+    major: bool = Field(description="Whether every customer is notified by email")
+    terms: dict[str, Any]
+    built_in_applied: bool = Field(
+        default=True,
+        description="Whether the built-in terms applied before the first terms, which decide it for good. "
+        "false: nothing is promised for the time before them",
+    )
+
+
+class TermsResponse(BaseModel):
+    version: str
+    effective_on: date | None = Field(description="null: from the beginning")
+    state: State = Field(
+        description="replaced: another version for the same date came later. Terms that are not judged yet "
+        "are coming, whatever their date; those that any journal partition has rejected are rejected"
+    )
+    published_at: Time | None = Field(description="null: not published by this API")
+    author: str | None = Field(description="Staff id; null: a program, or unknown")
+    terms: dict[str, Any]
+    major: bool = Field(default=False, description="Whether every customer was notified by email")
+    verdict: Verdict = Field(
+        default="accepted",
+        description="Of the journal. partly rejected: they apply to the customers in `accepted_in` only; "
+        "publish them again for a later date",
+    )
+    reason: str | None = Field(default=None, description="Why the journal has rejected them")
+    accepted_in: list[int] = Field(default=[], description="The journal partitions that have accepted them")
+    rejected_in: list[int] = Field(default=[], description="The journal partitions that have rejected them")
+
+
+class TermsWarning(BaseModel):
+    """Something that valid terms do, and their author may not expect."""
+
+    code: str
+    path: list[str | int] = Field(description="Keys and indexes, from the top of the request")
+    plan: str | None = Field(description="The plan that it is about; null: the base")
+    message: str
+
+
+class PublishedTermsResponse(TermsResponse):
+    warnings: list[TermsWarning]
+
+
+def terms_routes(
+    engine: Engine, projection: PageProjection, events: EventPublisher, clock: Clock
+) -> APIRouter:
+    """The routes. They are coroutines, because the projection belongs to the event loop."""
+    routes = APIRouter(tags=["terms"])
+
+    def find(version: str) -> list[JudgedTerms]:
+        return [one for one in projection.judged_terms() if one.event.version == version]
+
+    def find_same(event: TermsPublished) -> JudgedTerms | None:
+        return next((one for one in find(event.version) if one.event == event), None)
+
+    async def list_all() -> list[tuple[TermsPublished | None, TermsResponse]]:
+        published = await asyncio.to_thread(_read_publications, engine)
+        return _responses(projection.judged_terms(), clock(), published)
+
+    @routes.get("/terms")
+    async def list_(rejected: bool = False) -> list[TermsResponse]:
+        """Every version of the terms as the journal has judged it, the latest `effective_on` first.
+        `rejected`: those that it has rejected, too."""
+        return [one for _, one in await list_all() if rejected or one.state != "rejected"]
+
+    def check_new(event: TermsPublished, now: int) -> None:
+        if taken := find_same(event) or next((one for one in find(event.version) if _may_count(one)), None):
+            verdict = ", because ".join(filter(None, (taken.verdict, taken.reason)))
+            raise Conflict(f"version {event.version} is published already ({verdict}); choose another name")
+        _check_date(projection.judged_terms(), event, now)
+        _check_built_in(projection.judged_terms(), event)
+        check_against_subscriptions(event)
+
+    def check_against_subscriptions(event: TermsPublished) -> None:
+        known = projection.state.journal.subscriptions if projection.knows_subscriptions else None
+        earlier = [one.event for one in projection.judged_terms() if _may_count(one)]
+        if earlier and event.terms.zone != (zone := earlier[0].terms.zone):
+            raise _wrong_field(
+                f"the time zone is {zone} and cannot be changed to {event.terms.zone}, because the first "
+                "terms fix it; support hours can have a zone of their own",
+                "terms",
+                "zone",
+            )
+        try:
+            check_subscriptions(known, earlier, event)
+        except SubscriptionsAffected as error:
+            raise _wrong_field(str(error), "terms", error.field) from None
+
+    def find_warnings(event: TermsPublished, now: int) -> list[TermsWarning]:
+        since = None
+        if not any(_may_count(one) and one.event != event for one in projection.judged_terms()):
+            partitions = projection.state.journal.subscriptions.by_partition.values()
+            first_days = (one.starts_on for some in partitions for one in some.values())
+            since = min([local_date(now, event.terms.zone), *first_days])
+        return [
+            TermsWarning(code=one.code, path=list(one.draft_path), plan=one.plan, message=one.message)
+            for one in find_traps(event.terms)
+            + find_date_traps(event.terms, event.effective_on, since, event.built_in_applied)
+        ]
+
+    @routes.post("/terms/check-subscriptions", status_code=204)
+    async def check_only_subscriptions(new: NewTerms) -> None:
+        """Refuses terms that drop a plan in use or change the time zone, whatever their name and date.
+        It is for those who publish on the topic themselves."""
+        check_against_subscriptions(_read_terms(new))
+
+    @routes.post("/terms/check", status_code=204)
+    async def check(new: NewTerms) -> None:
+        """Refuses what publishing would refuse at this moment, and publishes nothing."""
+        check_new(_read_terms(new), clock())
+
+    @routes.post("/terms/warnings")
+    async def warn(new: NewTerms) -> list[TermsWarning]:
+        """Like `/terms/check`, and answers with the warnings that publishing would give."""
+        event, now = _read_terms(new), clock()
+        check_new(event, now)
+        return find_warnings(event, now)
+
+    @routes.post("/terms", status_code=201)
+    async def publish(
+        new: NewTerms, response: Response, key: IdempotencyKey = None
+    ) -> PublishedTermsResponse:
+        """Publishes terms, and waits a moment for the journal's verdict. Of two versions for one date the
+        later one counts. The same terms are published once: sent again, they are answered with 200 if the
+        request has an Idempotency-Key, else with 409."""
+        event = _read_terms(new)
+        async with events.take_turn(TERMS_EVENTS):
+            same, now = find_same(event), clock()
+            if same is not None and key is not None:
+                response.status_code = 200
+            else:
+                check_new(event, now)
+                await asyncio.to_thread(_note_publication, engine, event.version, now)
+                await events.publish(event)
+                await confirm_applied(lambda: find_same(event) is not None)
+        await until_applied(lambda: all(one.is_judged for one in find(event.version)), _VERDICT_TURNS)
+        published = next(answer for one, answer in await list_all() if one == event)
+        return PublishedTermsResponse.model_construct(**dict(published), warnings=find_warnings(event, now))
+
+    return routes
+
+
+def _read_terms(new: NewTerms) -> TermsPublished:
+    """Raises RequestValidationError with the place of what is wrong."""
+    try:
+        return read_draft(new.model_dump(mode="json"))
+    except DraftInvalid as error:
+        raise RequestValidationError(
+            [
+                {
+                    "loc": ("body", *one.path),
+                    "msg": one.reason,
+                    "type": "extra_forbidden" if one.is_unknown_key else "value_error",
+                }
+                for one in error.mistakes
+            ]
+        ) from None
+
+
+def _may_count(one: JudgedTerms) -> bool:
+    return one.verdict != "rejected"
+
+
+def _check_date(judged: list[JudgedTerms], event: TermsPublished, now: int) -> None:
+    """Raises RequestValidationError for terms that the journal would be likely to reject. It only spares
+    people a rejection: terms that pass are not accepted yet."""
+    if (first := next(filter(_may_count, judged), None)) is None:
+        return
+    # Each journal partition judges the date by when it records the event: for today that may be too late.
+    tomorrow = local_date(now, first.event.terms.zone) + timedelta(days=1)
+    if event.effective_on < tomorrow:
+        raise _wrong_field(
+            f"only the first terms may begin today or earlier; choose {tomorrow} or later", "effective_on"
+        )
+
+
+def _check_built_in(judged: list[JudgedTerms], event: TermsPublished) -> None:
+    """Raises RequestValidationError where the answer about the built-in terms would have no effect."""
+    first = next((one.event for one in judged if _may_count(one)), event)
+    if first.built_in_applied and not event.built_in_applied:
+        raise _wrong_field(
+            f"only the first terms ({first.version}) could say that the built-in terms did not apply; "
+            "publish these without it",
+            "built_in_applied",
+        )
+    if not first.built_in_applied and event.version == BUILT_IN_VERSION:
+        raise _wrong_field(f"{event.version} is the name of the built-in terms; choose another", "version")
+
+
+def _wrong_field(message: str, *place: str) -> RequestValidationError:
+    return RequestValidationError([{"loc": ("body", *place), "msg": message, "type": "value_error"}])
+
+
+def _state(one: TermsVersion, versions: TermsVersions, today: date) -> State:
+    if one.number == versions.on(today).number:
+        return "in force"
+    if one.number and one not in versions.versions:
+        return "replaced"
+    return "coming" if one.effective_on > today else "past"
+
+
+def _note_publication(engine: Engine, version: str, now: int) -> None:
+    """Stores who publishes it. The name is known already after a rejection, or where Kafka did not answer."""
+    with write_transaction(engine) as connection:
+        upsert(connection, published_terms, {"version": version, "at": now, "author": current_author()})
+
+
+def _read_publications(engine: Engine) -> dict[str, Row[Any]]:
+    """When (`at`) and by whom (`author`) each version was published."""
+    with read_transaction(engine) as connection:
+        return {row.version: row for row in connection.execute(select(published_terms))}
+
+
+def _responses(
+    judged: list[JudgedTerms], now: int, published: dict[str, Row[Any]]
+) -> list[tuple[TermsPublished | None, TermsResponse]]:
+    """The answer about each of `judged`, with its event, and about the time before the first: the built-in
+    terms, or a version without any promise."""
+    versions = accepted_terms(judged).as_promised()
+    today = local_date(now, versions.zone)
+    found: list[tuple[TermsPublished | None, dict[str, Any]]] = []
+    if not (first := versions.on(date.min)).number:
+        built_in = msgspec.to_builtins(first.terms) | {"zone": versions.zone}
+        fields = {"version": first.version, "effective_on": None, "terms": built_in}
+        found.append((None, fields | {"state": _state(first, versions, today)}))
+    accepted = iter(versions.accepted)
+    for one in judged:
+        state: State = "rejected" if one.rejected else "coming"
+        fields = {
+            "version": one.event.version,
+            "effective_on": one.event.effective_on,
+            "terms": msgspec.to_builtins(one.event.terms),
+            "major": one.event.major,
+            "state": _state(next(accepted), versions, today) if one.verdict == "accepted" else state,
+            "verdict": one.verdict,
+            "reason": one.reason,
+            "accepted_in": sorted(one.accepted),
+            "rejected_in": sorted(one.rejected),
+        }
+        found.append((one.event, fields))
+    answers = []
+    for event, fields in sorted(found, key=lambda one: one[1]["effective_on"] or date.min)[::-1]:
+        row = published.get(fields["version"])
+        who = {"published_at": row and row.at, "author": row and row.author}
+        answers.append((event, TermsResponse.model_validate(fields | who)))
+    return answers

@@ -1,0 +1,151 @@
+"""Which subscriptions exist and which plans they have, so that new terms do not pull a plan or the time zone
+from under them.
+
+The status service may not read `subscription.events`, so it learns of them from the journal.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import date
+from typing import Literal
+
+from msgspec import UNSET, Struct
+
+from services.sla.projections.subscriptions import ByDate
+from shared.errors import Unavailable
+from shared.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted, TermsPublished
+from shared.events.codec import decode_entry_with_event
+from shared.money import Amount
+from shared.terms.model import BUILT_IN
+from shared.terms.versions import TermsRejected
+
+_NAMED_MOST = 3
+
+
+class KnownSubscription(Struct, array_like=True, gc=False):
+    """`plans` is None while it has only ever had the base of the terms."""
+
+    account: str
+    starts_on: date
+    ends_on: date | None = None
+    plans: ByDate[str | None] | None = None
+
+
+class KnownSubscriptions(Struct):
+    """The subscriptions of each journal partition by their ids, and the last offset that it has from each of
+    its `sources`. `next_offsets` says how far each partition was noted.
+
+    `is_in_step` is False in a snapshot of a release that did not keep this: the journal before that
+    snapshot's positions has to be read again first.
+    """
+
+    by_partition: dict[int, dict[str, KnownSubscription]] = {}
+    sources: dict[int, dict[str, int]] = {}
+    next_offsets: dict[int, int] = {}
+    is_in_step: bool = False
+
+
+class SubscriptionsAffected(TermsRejected):
+    """Terms that the journal would accept, but that do not fit the subscriptions; `field` is the reason."""
+
+    def __init__(self, message: str, field: Literal["zone", "plans"]) -> None:
+        super().__init__(message)
+        self.field = field
+
+
+def note_subscription(known: KnownSubscriptions, partition: int, offset: int, data: bytes) -> None:
+    """Applies an entry of the journal, unless the SLA projection skips or rejects it."""
+    # Much quicker than decoding, and few entries are about subscriptions.
+    if b'"Subscription' not in data or offset < known.next_offsets.get(partition, 0):
+        return
+    known.next_offsets[partition] = offset + 1
+    entry = decode_entry_with_event(data)
+    if entry is None or not isinstance(entry.event, SubscriptionEvent):
+        return
+    if source := entry.source:
+        seen = known.sources.setdefault(partition, {})
+        name = f"{source.topic}/{source.partition}/{source.repair}"
+        if source.offset <= seen.get(name, -1):
+            return
+        seen[name] = source.offset
+    _apply(known.by_partition.setdefault(partition, {}), entry.event)
+
+
+def _apply(subscriptions: dict[str, KnownSubscription], event: SubscriptionEvent) -> None:
+    one, price = subscriptions.get(event.subscription), getattr(event, "price", None)
+    if isinstance(price, Amount) and price < 0:
+        return
+    if isinstance(event, SubscriptionStarted):
+        plans = None if event.plan is None else ByDate[str | None]([event.starts_on], [event.plan])
+        subscriptions[event.subscription] = one or KnownSubscription(
+            event.account, event.starts_on, None, plans
+        )
+    elif one is None or one.account != event.account:
+        return
+    elif isinstance(event, SubscriptionChanged):
+        if event.plan is not UNSET:
+            one.plans = one.plans or ByDate([one.starts_on], [None])
+            one.plans.change(event.effective_on, event.plan)
+    elif event.ends_on is None or event.ends_on >= one.starts_on:
+        one.ends_on = event.ends_on
+
+
+def check_subscriptions(
+    known: KnownSubscriptions | None, earlier: Sequence[TermsPublished], new: TermsPublished
+) -> None:
+    """Raises SubscriptionsAffected where the `new` terms would drop a plan in use, or change the time zone of
+    existing subscriptions. `earlier` are the terms that count or may count, in the order of publication.
+
+    `known` is None while the journal is not read. Only terms that depend on it raise Unavailable then.
+    """
+    changes_zone = not earlier and new.terms.zone != BUILT_IN.zone
+    if changes_zone and (ids := [id for some in _read(known).values() for id in some]):
+        raise SubscriptionsAffected(
+            f"the time zone cannot be {new.terms.zone}, because subscriptions exist ({_name_some(ids)}) "
+            f"whose dates are those of {BUILT_IN.zone}; keep that zone, or set up a new installation and "
+            "publish the terms before you add customers",
+            "zone",
+        )
+    # A plan that the terms never had is the base already: there is nothing to drop.
+    by_date = {one.effective_on: one for one in earlier}
+    replaced = max((day for day in by_date if day <= new.effective_on), default=None)
+    dropped = set() if replaced is None else by_date[replaced].terms.plans.keys() - new.terms.plans.keys()
+    if not dropped:
+        return
+    until = min((day for day in by_date if day > new.effective_on), default=date.max)
+    users = defaultdict[str, list[str]](list)
+    for some in _read(known).values():
+        for id, one in some.items():
+            for plan in dropped & _plans_between(one, new.effective_on, until):
+                users[plan].append(id)
+    if users:
+        in_use = "; ".join(f"{plan!r}: {_name_some(users[plan])}" for plan in sorted(users))
+        raise SubscriptionsAffected(
+            f"these terms lack a plan that is in use on or after {new.effective_on} ({in_use}); keep the "
+            "plan, or first give those subscriptions another one with `garant subscription change`",
+            "plans",
+        )
+
+
+def _read(known: KnownSubscriptions | None) -> Mapping[int, Mapping[str, KnownSubscription]]:
+    if known is None:
+        raise Unavailable(
+            "The status service has not read all subscriptions from the journal yet, so it cannot check "
+            "these terms against them. Nothing was changed. Try again in a minute."
+        )
+    return known.by_partition
+
+
+def _plans_between(one: KnownSubscription, first: date, end: date) -> set[str | None]:
+    first, end = max(first, one.starts_on), min(end, one.ends_on or date.max)
+    if one.plans is None or first >= end:
+        return set()
+    return {one.plans.on(day) for day in (first, *one.plans.days) if first <= day < end}
+
+
+def _name_some(ids: Iterable[str]) -> str:
+    names = sorted(ids)
+    more = len(names) - _NAMED_MOST
+    return ", ".join(names[:_NAMED_MOST]) + (f" and {more} more" if more > 0 else "")

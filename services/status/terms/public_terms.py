@@ -1,0 +1,53 @@
+"""What the SLA page shows of the accepted terms: the base, and the plans that the vendor has made public.
+
+Of other plans nothing gets into the result, not even that they exist: a version in which only they changed is
+no version here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import date
+from itertools import groupby
+
+from services.status.site.config import public_id
+from services.status.site.model import SlaDocument, SlaVersion
+from shared.locales.locale import LANGUAGES
+from shared.terms.versions import TermsVersion
+from shared.terms.wording.describe import describe_terms, shown_version
+from shared.terms.wording.sections import Section
+
+_Words = list[Section] | None
+"""What a version says to the customers of a plan; None where it has no such plan."""
+
+
+def public_terms(accepted: Sequence[TermsVersion], plans: Sequence[str]) -> tuple[SlaDocument, ...]:
+    """The base, and those of `plans` that any version has. The built-in terms are another vendor's promise,
+    so they are shown only if they are given among the `accepted` ones."""
+    private = {plan for version in accepted for plan in version.terms.plans} - set(plans)
+    documents = (
+        SlaDocument("" if plan is None else public_id(plan), plan, tuple(_versions(accepted, plan, private)))
+        for plan in (None, *dict.fromkeys(plans))
+    )
+    return tuple(document for document in documents if document.versions)
+
+
+def _versions(accepted: Sequence[TermsVersion], plan: str | None, private: set[str]) -> Iterator[SlaVersion]:
+    """The versions that changed something for `plan`, the earliest first."""
+    by_date: dict[date, tuple[TermsVersion, _Words]] = {}
+    for version in accepted:
+        has_plan = plan is None or plan in version.terms.plans
+        words = describe_terms(version.terms, "en", plan) if has_plan else None
+        replaced = by_date.get(version.effective_on)
+        if replaced is None or replaced[1] != words:
+            by_date[version.effective_on] = version, words
+    in_force = (by_date[day] for day in sorted(by_date))
+    changes = [next(same) for _, same in groupby(in_force, lambda one: one[1])]
+    for number, (version, words) in enumerate(changes, 1):
+        if words is not None:
+            yield SlaVersion(
+                shown_version(version.version, private),
+                version.effective_on,
+                changes[number][0].effective_on if number < len(changes) else None,
+                {language: describe_terms(version.terms, language, plan) for language in LANGUAGES},
+            )

@@ -1,0 +1,1 @@
+"""The status service's HTTP API for staff."""

@@ -1,0 +1,60 @@
+"""The email with an invoice or credit note that billing asks support to send: `POST /invoice-emails`,
+and what became of it: `GET /invoice-emails`.
+
+`to` is personal data: it is never logged.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import AfterValidator, Base64Bytes, BaseModel, ConfigDict, Field
+
+from shared.locales.locale import Language
+from shared.user_input.email_address import InvalidAddress, normalize_address
+
+MAX_PDF_BYTES = 1_000_000
+NUMBER = r"^[A-Z0-9-]{1,20}$"
+
+
+def _check_address(text: str) -> str:
+    try:
+        return normalize_address(text)
+    except InvalidAddress as error:
+        raise ValueError(str(error)) from None
+
+
+class InvoiceEmail(BaseModel):
+    """An email to a customer. The same document is sent once, however often it is asked for.
+
+    Amounts and dates are as the customer's language writes them. `due_on` is empty where nothing is to be
+    paid, and `credited` where no credit was deducted. With `resent_at` (ms) somebody asked for the document
+    again: that email, too, is sent once, and takes the place of earlier ones.
+    """
+
+    model_config = ConfigDict(extra="forbid", frozen=True)
+
+    kind: Literal["invoice", "credit-note"]
+    number: str = Field(pattern=NUMBER)
+    account: str = Field(max_length=200)
+    to: Annotated[str, AfterValidator(_check_address)]
+    language: Language
+    total: str = Field(max_length=100)
+    due_on: str = Field(default="", max_length=100)
+    credited: str = Field(default="", max_length=100)
+    pdf: Base64Bytes = Field(max_length=MAX_PDF_BYTES)
+    resent_at: int | None = Field(default=None, ge=0, lt=2**63)
+
+
+class InvoiceEmailState(BaseModel):
+    """The state of the email in support's outbox."""
+
+    id: str
+    state: str
+
+
+class InvoiceEmailDelivery(InvoiceEmailState):
+    """The same, with the document that the email has and the request for which it was sent."""
+
+    number: str
+    resent_at: int | None

@@ -1,0 +1,151 @@
+"""Consumer offsets in a service's database: how far it has read each topic.
+
+They are stored with what was read, not with the broker. So a database that was restored from a backup reads
+again what it does not know, and nothing is repeated where the broker has forgotten the consumer group.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from aiokafka import AIOKafkaConsumer, ConsumerRebalanceListener, TopicPartition
+from sqlalchemy import BigInteger, Column, Connection, Engine, MetaData, String, Table, select
+
+from shared.database import read_transaction, upsert_all, write_transaction
+from shared.kafka.subscribe import BatchHandler, commit_offsets, subscribe_batches
+from shared.kafka.topic_reader import FOLLOWER_WAIT_MS, Batch, check_next_offsets, next_offsets_of
+from shared.runtime.service_runner import KafkaConnection
+from shared.topics import Topic
+
+
+def offsets_table(metadata: MetaData) -> Table:
+    """The table `positions`: the offset of the last record that was read of each partition
+    ("sla.credits/0")."""
+    return Table(
+        "positions",
+        metadata,
+        Column("partition", String(300), primary_key=True),
+        Column("offset", BigInteger, nullable=False),
+    )
+
+
+def partition_name(topic: str, partition: int) -> str:
+    """The name of a partition in the table; `topic` is the topic's name in the registry."""
+    return f"{topic}/{partition}"
+
+
+def read_offsets(connection: Connection, table: Table) -> dict[str, int]:
+    """The offset of the last record that was read, by the partition's name."""
+    rows = connection.execute(select(table.c.partition, table.c.offset))
+    return {row.partition: row.offset for row in rows}
+
+
+def advance_offsets(connection: Connection, table: Table, offsets: Mapping[str, int]) -> None:
+    """Stores the offsets of the last records that were read; never a lower one than before."""
+    rows = [{"partition": partition, "offset": offset} for partition, offset in sorted(offsets.items())]
+    upsert_all(connection, table, rows, rising="offset")
+
+
+def consume_topics(
+    connection: KafkaConnection,
+    topics: Iterable[Topic],
+    engine: Engine,
+    table: Table,
+    handle: BatchHandler,
+    busy: Callable[[bool], None],
+    max_records: int,
+) -> Any:
+    """Makes the broker of `connection` call `handle(records, consumer)` with batches of the `topics` once it
+    is started. Returns the subscriber.
+
+    Reading goes on behind the offsets in `table`, which `handle` advances. Its first exception goes into
+    `connection.failed`, and no batch follows. `busy` is called when a batch begins and ends, for the liveness
+    check.
+    """
+    kafka, failed = connection.kafka, connection.failed
+
+    def fail(error: Exception) -> None:
+        if not failed.done():
+            failed.set_exception(error)
+
+    def pass_holes(read: Mapping[TopicPartition, int]) -> None:
+        """Whoever waits for a partition's end would wait for ever behind the marker of a transaction."""
+        offsets = {partition_name(names[one.topic], one.partition): end - 1 for one, end in read.items()}
+        with write_transaction(engine) as transaction:
+            advance_offsets(transaction, table, offsets)
+
+    async def handle_batch(batch: Batch, consumer: AIOKafkaConsumer) -> None:
+        if failed.done():
+            return
+        busy(True)
+        try:
+            if batch:
+                await handle(batch, consumer)
+            read = next_offsets_of(batch)
+            if read != {(record.topic, record.partition): record.offset + 1 for record in batch}:
+                await asyncio.to_thread(pass_holes, read)
+            await commit_offsets(consumer, read)
+        except Exception as error:
+            fail(error)
+        finally:
+            busy(False)
+
+    names = {kafka.topic(topic): topic.name for topic in topics}
+    listener = _SeekStoredOffsets(names, engine, table, fail)
+    listener.subscriber = subscribe_batches(
+        connection.broker,
+        kafka,
+        list(names),
+        handle_batch,
+        fail,
+        idle_wait_ms=FOLLOWER_WAIT_MS,
+        group_id=kafka.group(connection.service),
+        listener=listener,
+        max_records=max_records,
+    )
+    return listener.subscriber
+
+
+class _SeekStoredOffsets(ConsumerRebalanceListener):  # type: ignore[misc]
+    """Moves the consumer behind the stored offset of each partition that it is assigned.
+
+    `names` are those of the topics in the registry, by their name on the broker. `fail` gets RecordsMissing
+    where the broker no longer has the next record, or never had the last one.
+    """
+
+    subscriber: Any = None
+
+    def __init__(
+        self, names: dict[str, str], engine: Engine, table: Table, fail: Callable[[Exception], None]
+    ) -> None:
+        self._names, self._engine, self._table, self._fail = names, engine, table, fail
+
+    def _read(self) -> dict[str, int]:
+        with read_transaction(self._engine) as connection:
+            return read_offsets(connection, self._table)
+
+    async def on_partitions_revoked(self, revoked: Any) -> None:
+        """Does nothing: the offsets are in the database."""
+
+    async def on_partitions_assigned(self, assigned: Any) -> None:
+        """Moves the consumer to the first record of each partition that was not read yet."""
+        consumer = self.subscriber.consumer
+        try:
+            # While this runs the client already fetches from the group's offset, which may be too far for a
+            # restored database. Paused, it hands over nothing before it was moved.
+            consumer.pause(*assigned)
+            offsets = await asyncio.to_thread(self._read)
+            next_offsets = {
+                one: offsets.get(partition_name(self._names[one.topic], one.partition), -1) + 1
+                for one in assigned
+            }
+            await check_next_offsets(consumer, next_offsets)
+            for partition, offset in next_offsets.items():
+                consumer.seek(partition, offset)
+            consumer.resume(*assigned)
+            # Lag is read from the group's offsets, also where no further record comes.
+            await commit_offsets(consumer, next_offsets)
+        except Exception as error:
+            self._fail(error)

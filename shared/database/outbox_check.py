@@ -1,0 +1,143 @@
+"""Compares the event outbox with Kafka before a service publishes anything.
+
+A published event carries its number in the outbox as its origin, and readers drop a number that they have
+seen. A database that was lost, or restored from a backup, uses numbers a second time, and readers would
+silently drop what it publishes under them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import structlog
+from msgspec import Struct
+from sqlalchemy import Engine, select
+
+from shared.database import Clock, read_transaction
+from shared.database.event_outbox import EventOutbox
+from shared.errors import OperatorError
+from shared.events import BillingEvent, Event
+from shared.events.codec import Undecodable
+from shared.kafka.blocking_reader import (
+    BrokerUnreachable,
+    OffsetLookup,
+    offsets_since,
+    open_reader,
+    read_topic,
+)
+from shared.kafka.cloudevents import ORIGIN, parse_origin
+from shared.kafka.open_transactions import find_open_transactions
+from shared.settings import KafkaSettings
+from shared.time import DAY, parse_instant
+from shared.topics import Topic
+
+log = structlog.get_logger()
+
+_CLOCKS_DIFFER_BY = DAY
+"""How much the clocks of service and broker may differ."""
+_WAIT_S = 10.0
+
+
+class DatabaseOutOfSync(OperatorError):
+    """Kafka and the database of a service do not have the same published events."""
+
+
+class DatabaseBehind(DatabaseOutOfSync):
+    """Kafka has events of a service that its database has lost."""
+
+
+class PublishedEvent(Struct, frozen=True):
+    """An event on Kafka: its number in the outbox, and when it was recorded and appended (ms)."""
+
+    sequence: int
+    recorded_at: int
+    appended_at: int
+    value: bytes
+    event: Event | BillingEvent
+
+
+def read_published(kafka: KafkaSettings, outbox: EventOutbox, since_ms: int = 0) -> Iterator[PublishedEvent]:
+    """Reads the events of `outbox` from Kafka, in order within each partition, and passes over those of
+    others. Begins with the first record that was appended at `since_ms` or later. Waits for transactions of
+    other producers that are open. Raises like `read_topic`."""
+    with open_reader(kafka) as reader:
+        _wait_for_transactions(kafka, outbox.topic, reader)
+        starts = offsets_since(kafka, outbox.topic, since_ms, reader) if since_ms else None
+        for record in read_topic(kafka, outbox.topic, starts=starts, reader=reader):
+            try:
+                origin = parse_origin(record.headers.get(ORIGIN, ""))
+                if origin.stream != outbox.stream:
+                    continue
+                event = outbox.decode(record.value or b"")
+                recorded_at = parse_instant(record.headers.get("ce_time", ""))
+            except (ValueError, Undecodable):
+                continue  # published by something else
+            yield PublishedEvent(origin.offset, recorded_at, record.timestamp_ms, record.value or b"", event)
+
+
+def _wait_for_transactions(kafka: KafkaSettings, topic: Topic, reader: OffsetLookup) -> None:
+    """Returns once all that is on `topic` now can be read. An open transaction hides every later record of
+    its partition, also ours; the broker aborts it after its `transaction.timeout.ms` at the latest. Raises
+    BrokerUnreachable after some seconds, upon which a service that starts tries again."""
+    if find_open_transactions(kafka, [topic], _WAIT_S, reader):
+        log.warning("outbox.waits_for_transaction", topic=topic.name)
+        raise BrokerUnreachable(
+            f"Another producer has a transaction open on {topic.name}, which hides the records after it. "
+            "Try again when it has ended."
+        )
+
+
+def compare_with_log(kafka: KafkaSettings, engine: Engine, outbox: EventOutbox, clock: Clock) -> None:
+    """Raises DatabaseBehind where Kafka has an event of `outbox` that the database does not know, and
+    DatabaseOutOfSync where it lacks the last one that the database has published.
+
+    Reads only what was appended since that one, or the whole topic where there is none. Other instances may
+    publish meanwhile.
+    """
+    events = outbox.outbox_table.c
+    with read_transaction(engine) as connection:
+        last_sent = select(events.sequence, events.sent_at).where(events.sent_at.is_not(None))
+        sent = connection.execute(last_sent.order_by(events.sequence.desc()).limit(1)).one_or_none()
+    last, sent_at = (0, 0) if sent is None else (sent.sequence, sent.sent_at)
+
+    def has_last(since_ms: int) -> bool:
+        is_there = sent is None
+        for one in read_published(kafka, outbox, since_ms):
+            is_there = is_there or one.sequence == last
+            if one.sequence > last and not _is_known(engine, outbox, one):
+                raise _out_of_sync(
+                    outbox,
+                    f"{outbox.topic.name} has event {one.sequence} of {outbox.service}, which this database "
+                    "does not know: the database is new, or was restored from a backup.",
+                    DatabaseBehind,
+                )
+        return is_there
+
+    since = max(min(clock(), sent_at) - _CLOCKS_DIFFER_BY, 0)
+    # Where a clock was changed by days, times prove nothing, and the whole topic is read.
+    if not has_last(since) and not (since and has_last(0)):
+        raise _out_of_sync(
+            outbox,
+            f"This {outbox.service} database has published event {last}, which {outbox.topic.name} does not "
+            "have: Kafka is new, or was restored from a backup.",
+        )
+
+
+def _is_known(engine: Engine, outbox: EventOutbox, one: PublishedEvent) -> bool:
+    """Whether the database has exactly this event, or skipped its number when it was resynchronised."""
+    events, counters = outbox.events.c, outbox.counters.c
+    with read_transaction(engine) as connection:
+        stored = connection.execute(select(events.event).where(events.sequence == one.sequence))
+        if (event := stored.scalar_one_or_none()) is not None:
+            return bool(event == one.value.decode())
+        last_number = connection.execute(select(counters.last).where(counters.name == outbox.topic.name))
+        return one.sequence <= (last_number.scalar_one_or_none() or 0)
+
+
+def _out_of_sync(
+    outbox: EventOutbox, what: str, kind: type[DatabaseOutOfSync] = DatabaseOutOfSync
+) -> DatabaseOutOfSync:
+    return kind(
+        f"{what} Nothing was published. Stop all instances of {outbox.service}, run `garant archive align "
+        f"{outbox.service}`, and start them again; docs/operations/backup-and-restore.md says more."
+    )

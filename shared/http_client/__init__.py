@@ -1,1 +1,0 @@
-"""What the clients of outside HTTP servers have in common."""

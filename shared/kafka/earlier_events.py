@@ -1,0 +1,32 @@
+"""Looks up what was published about a subscription before one of its events.
+
+Producers choose partitions in different ways, so a consumer may read a change or a cancellation before the
+start: in an earlier batch, or while another instance has the start's partition.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from math import inf
+
+from shared.events import SubscriptionEvent
+from shared.events.codec import Undecodable, decode_event
+from shared.kafka.blocking_reader import Record, read_topic
+from shared.settings import KafkaSettings
+from shared.topics import SUBSCRIPTION_EVENTS
+
+
+def read_earlier_events(
+    kafka: KafkaSettings, until: Mapping[str, int]
+) -> Iterator[tuple[Record, SubscriptionEvent]]:
+    """The events of the subscriptions in `until`, each up to and including its timestamp (ms) there,
+    partition by partition. Reads the whole topic unless `until` is empty. Raises like `read_topic`."""
+    for record in read_topic(kafka, SUBSCRIPTION_EVENTS) if until else ():
+        try:
+            event = decode_event(record.value or b"")
+        except Undecodable:
+            continue
+        if isinstance(event, SubscriptionEvent) and record.timestamp_ms <= until.get(
+            event.subscription, -inf
+        ):
+            yield record, event

@@ -1,0 +1,195 @@
+"""Access tokens for logging in to Kafka with OAUTHBEARER: from a token endpoint, or from a file.
+
+A client shows a token when it connects. Where the broker limits sessions (`connections.max.reauth.ms`), it
+closes the connection at the first request after the limit, without handling that request. The client then
+connects again, with the token of that moment, and repeats the request.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import lru_cache
+from math import inf
+from pathlib import Path
+from typing import Any
+
+from aiokafka import conn, errors
+from aiokafka.abc import AbstractTokenProvider
+from kafka.errors import KafkaConnectionError
+
+from shared.kafka.login_errors import NoToken, TokenDenied
+from shared.settings import KafkaSettings
+from shared.web.oauth import AccessToken, AccessTokens, ClientCredentials, TokenError, TokenRefused
+
+_PREFIX = "GARANT_KAFKA_OAUTH_"
+_SETTING_NAMES = {
+    f"{_PREFIX}CLIENT_ID": "GARANT_KAFKA_USERNAME",
+    f"{_PREFIX}CLIENT_SECRET": "GARANT_KAFKA_PASSWORD_FILE",
+    f"{_PREFIX}TENANT or ": "",
+}
+"""The client's id and secret are the user and the password."""
+_PAUSE_S = 2.0
+"""The least time between requests to the endpoint after a failure: clients try again ten times a second."""
+_LONGEST_PAUSE_S = 60.0
+_WAITING = ThreadPoolExecutor(1, "kafka-tokens")
+"""Every connection waits for the same token, and together they would take all threads of the event loop."""
+_FETCHES = logging.getLogger("aiokafka.consumer.fetcher")
+
+
+class _Pause:
+    """A pause that doubles while one follows the other."""
+
+    _ends_at, _length_s = -inf, 0.0
+
+    def is_over(self) -> bool:
+        return time.monotonic() >= self._ends_at
+
+    def begin(self, *, longer: bool) -> None:
+        now = time.monotonic()
+        follows = longer and now < self._ends_at + _LONGEST_PAUSE_S
+        self._length_s = min(_LONGEST_PAUSE_S, 2 * self._length_s) if follows else _PAUSE_S
+        self._ends_at = now + self._length_s
+
+
+class PacedTokens(AccessTokens):
+    """Tokens from an endpoint that is spared while it, or the broker, keeps refusing: providers lock such a
+    client out, or charge for each token."""
+
+    def __init__(self, grant: ClientCredentials, prefix: str, *, ca_file: str | None = None) -> None:
+        super().__init__(grant, prefix, ca_file=ca_file)
+        self._failure: TokenError | None = None
+        self._after_failure, self._after_discard = _Pause(), _Pause()
+
+    def request_token(self) -> AccessToken:
+        if self._failure is not None and not self._after_failure.is_over():
+            raise self._failure.with_traceback(None)
+        try:
+            return super().request_token()
+        except TokenError as error:
+            self._failure = error
+            self._after_failure.begin(longer=isinstance(error, TokenRefused))
+            raise
+
+    def discard(self, token: AccessToken) -> None:
+        if self._after_discard.is_over():
+            self._after_discard.begin(longer=True)
+            super().discard(token)
+
+
+class TokenFile:
+    """A token that something else renews."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+
+    def get(self) -> AccessToken:
+        """What the file has now. Raises TokenRefused."""
+        try:
+            token = self._path.read_bytes().strip()
+        except OSError as error:
+            raise TokenRefused(
+                f"{_PREFIX}TOKEN_FILE {self._path} cannot be read ({error.strerror})"
+            ) from None
+        if not token or not all(0x21 <= byte <= 0x7E for byte in token) or token.startswith(b"{"):
+            raise TokenRefused(f"{_PREFIX}TOKEN_FILE {self._path} must hold the token and nothing else")
+        return AccessToken(token.decode(), inf, inf)
+
+    def discard(self, token: AccessToken) -> None:
+        """Does nothing: the file is read each time."""
+
+
+class BlockingTokens:
+    """What kafka-python-ng asks for a token. Raises KafkaConnectionError where there is none at first."""
+
+    def __init__(self, tokens: KafkaTokens) -> None:
+        self._tokens = tokens
+        self.extensions = tokens.extensions
+        try:
+            self._last = tokens.get().value
+        except NoToken as error:
+            raise KafkaConnectionError(str(error)) from None
+
+    def token(self) -> str:
+        """Never raises: the library would drop the error and wait for an answer to what it has not sent."""
+        with suppress(NoToken):
+            self._last = self._tokens.get().value
+        return self._last
+
+
+class KafkaTokens(AbstractTokenProvider):  # type: ignore[misc]
+    """What aiokafka asks for a token."""
+
+    def __init__(self, source: AccessTokens | TokenFile, extensions: dict[str, str]) -> None:
+        self.source, self._extensions = source, extensions
+
+    def get(self) -> AccessToken:
+        """A token; it may block. Raises NoToken."""
+        try:
+            return self.source.get()
+        except TokenError as error:
+            text = str(error)
+            for theirs, ours in _SETTING_NAMES.items():
+                text = text.replace(theirs, ours)
+            kind = TokenDenied if isinstance(error, TokenRefused) else NoToken
+            raise kind(f"There is no token for Kafka: {text}.") from None
+
+    async def token(self) -> str:
+        """A token, for which only a thread waits. Raises NoToken."""
+        return (await asyncio.get_running_loop().run_in_executor(_WAITING, self.get)).value
+
+    def extensions(self) -> dict[str, str]:
+        """What the broker gets beside the token."""
+        return self._extensions
+
+    def blocking(self) -> BlockingTokens:
+        """The same for kafka-python-ng. Raises KafkaConnectionError."""
+        return BlockingTokens(self)
+
+
+def kafka_tokens(settings: KafkaSettings, client_secret: str) -> KafkaTokens:
+    """The tokens for these settings. All clients of a process share them."""
+    conn.OAuthAuthenticator = _Authenticator
+    _FETCHES.addFilter(_lower_end_of_session)
+    if settings.oauth_token_file is not None:
+        return KafkaTokens(TokenFile(settings.oauth_token_file), settings.sasl_extensions())
+    grant = ClientCredentials(
+        settings.oauth_token_url, settings.username, client_secret, settings.oauth_scope
+    )
+    return KafkaTokens(_shared_tokens(grant, settings.oauth_ca_file), settings.sasl_extensions())
+
+
+def _lower_end_of_session(record: logging.LogRecord) -> bool:
+    """A connection that the broker closes is routine. If no new one can be opened, that is still an error."""
+    causes = record.args if isinstance(record.args, tuple) else ()
+    if any(isinstance(one, errors.KafkaConnectionError) for one in causes):
+        record.levelno, record.levelname = logging.INFO, "INFO"
+    return _FETCHES.isEnabledFor(record.levelno)
+
+
+@lru_cache(maxsize=16)
+def _shared_tokens(grant: ClientCredentials, ca_file: Path | None) -> AccessTokens:
+    return PacedTokens(grant, _PREFIX, ca_file=None if ca_file is None else str(ca_file))
+
+
+class _Authenticator(conn.OAuthAuthenticator):  # type: ignore[misc]
+    """Notices that the broker refuses a token. It does so with a challenge (RFC 7628 section 3.2.2), which
+    aiokafka's own class takes for success; the next request then fails in a way that is not retried."""
+
+    _sent = ""
+
+    def _build_oauth_client_request(self, token: str, token_extensions: str) -> Any:
+        self._sent = token
+        return super()._build_oauth_client_request(token, token_extensions)
+
+    async def step(self, payload: bytes | None) -> Any:
+        if not (self._sent and payload):
+            return await super().step(payload)
+        if isinstance(tokens := self._sasl_oauth_token_provider, KafkaTokens):
+            refused = AccessToken(self._sent, inf, inf)
+            await asyncio.get_running_loop().run_in_executor(_WAITING, tokens.source.discard, refused)
+        said = payload.decode(errors="replace")
+        raise errors.SaslAuthenticationFailed(said.replace(self._sent, "(token)"))

@@ -1,0 +1,216 @@
+"""Who may do what in Kafka: one user for each service, with the least permissions that work.
+
+The ACLs (`garant platform permissions`) and the users for Strimzi are made from this table. Below it, a
+refusal of the broker becomes one line that says what to run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Literal
+
+from aiokafka import errors as aiokafka_errors
+from kafka import errors as kafka_errors
+from msgspec import Struct
+
+from shared.kafka.security import SECURITY_GUIDE, BrokerRefused, identity
+from shared.settings import KafkaSettings
+from shared.topics import (
+    BILLING_CREDITS,
+    CREDITS,
+    DEAD_LETTERS,
+    DEADLINES,
+    JOURNAL,
+    MONTHS,
+    NOTICES,
+    PROBE_RESULTS,
+    PROBE_TARGETS,
+    QUOTA,
+    REJECTED,
+    SLA_STATE,
+    SUBSCRIPTION_EVENTS,
+    TERMS_EVENTS,
+    TICKET_EVENTS,
+    TOPICS,
+    UPTIME_CHANGES,
+    UPTIME_STATE,
+    Topic,
+)
+
+Operation = Literal["Read", "Write", "Create", "Describe", "DescribeConfigs"]
+
+
+class Access(Struct, frozen=True):
+    """What one service, or person, does in Kafka. `groups` are names for `KafkaSettings.group`.
+
+    The permission to read or write a topic or a group includes the one to describe it. An idempotent producer
+    needs no more than to write (Kafka 3.0 and later). It may also read the topics that it `watches`, but
+    outside its groups, and it starts and does its other work without them."""
+
+    service: str
+    what: str
+    reads: tuple[Topic, ...] = ()
+    writes: tuple[Topic, ...] = ()
+    groups: tuple[str, ...] = ()
+    creates: tuple[Topic, ...] = ()
+    watches: tuple[Topic, ...] = ()
+
+    @property
+    def topics(self) -> tuple[Topic, ...]:
+        """Every topic that it reads, writes or creates, in the registry's order."""
+        mine = {topic.name for topic in (*self.reads, *self.writes, *self.creates)}
+        return tuple(topic for topic in TOPICS if topic.name in mine)
+
+
+class Grant(Struct, frozen=True, order=True):
+    """One permission of one user: to do `operation` on exactly the topic or group `name`."""
+
+    user: str
+    resource: Literal["topic", "group"]
+    name: str
+    operation: Operation
+
+
+ACCESSES = (
+    Access("probe", "an agent", reads=(PROBE_TARGETS,), writes=(PROBE_RESULTS,)),
+    Access(
+        "sla",
+        "the projections and the journal",
+        reads=(
+            *(PROBE_RESULTS, UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS),
+            *(JOURNAL, UPTIME_STATE, SLA_STATE),
+        ),
+        writes=(
+            *(UPTIME_CHANGES, JOURNAL, MONTHS, CREDITS, DEADLINES, QUOTA, NOTICES, REJECTED),
+            *(DEAD_LETTERS, UPTIME_STATE, SLA_STATE),
+        ),
+        groups=("uptime", "sla"),
+        watches=(CREDITS,),
+    ),
+    Access(
+        "billing",
+        "ledger and invoices",
+        reads=(SUBSCRIPTION_EVENTS, CREDITS, QUOTA, MONTHS, BILLING_CREDITS),
+        writes=(SUBSCRIPTION_EVENTS, BILLING_CREDITS, DEAD_LETTERS),
+        groups=("billing",),
+        watches=(TERMS_EVENTS,),
+    ),
+    Access(
+        "support",
+        "tickets, work and every email that we send",
+        reads=(SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS, DEADLINES, QUOTA, NOTICES),
+        writes=(TICKET_EVENTS, DEAD_LETTERS),
+        groups=("support",),
+        watches=(JOURNAL, REJECTED, DEAD_LETTERS),
+    ),
+    Access(
+        "status",
+        "writing the status page, and what staff state about targets and terms",
+        reads=(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS, JOURNAL),
+        writes=(PROBE_TARGETS, UPTIME_CHANGES, TERMS_EVENTS),
+        watches=(SLA_STATE,),
+    ),
+    Access(
+        "console",
+        "the staff's pages, which reload when something changes, and explain credits by a replay",
+        reads=(
+            *(PROBE_RESULTS, PROBE_TARGETS, UPTIME_CHANGES, SUBSCRIPTION_EVENTS, TICKET_EVENTS, TERMS_EVENTS),
+            *(JOURNAL, MONTHS, CREDITS, DEADLINES, QUOTA, SLA_STATE),
+        ),
+    ),
+    Access(
+        "portal",
+        "the customers' pages, which explain credits by a replay",
+        reads=(PROBE_RESULTS, JOURNAL, CREDITS, SLA_STATE),
+    ),
+    Access(
+        "invoicing",
+        "another billing system, which deducts credits from its invoices",
+        reads=(BILLING_CREDITS,),
+        groups=("invoicing",),
+    ),
+    Access(
+        "operator",
+        "a person who runs `garant publish`: maintenance, corrections, terms",
+        writes=(UPTIME_CHANGES, TERMS_EVENTS),
+    ),
+    Access(
+        "auditor",
+        "a person who audits, and the nightly `garant verify` and `garant archive write`; never writes",
+        reads=TOPICS,
+    ),
+    Access(
+        "admin",
+        "who runs `garant platform topics apply`: creates topics, reads and writes none",
+        creates=TOPICS,
+    ),
+)
+ACCESS = {access.service: access for access in ACCESSES}
+
+
+def user(settings: KafkaSettings, service: str) -> str:
+    """The name of a service's user on this broker; its principal is `User:` and this name."""
+    return settings.group(service)
+
+
+def grants(settings: KafkaSettings, service: str) -> tuple[Grant, ...]:
+    """Every permission of the user of `service`, under the settings' prefix."""
+    return tuple(sorted(_grants(settings, ACCESS[service])))
+
+
+def _grants(settings: KafkaSettings, access: Access) -> Iterator[Grant]:
+    name = user(settings, access.service)
+    wanted: tuple[tuple[Operation, tuple[Topic, ...]], ...] = (
+        ("Read", access.reads + access.watches),
+        ("Write", access.writes),
+        ("Create", access.creates),
+        ("Describe", access.creates),
+        ("DescribeConfigs", access.creates),
+    )
+    for operation, topics in wanted:
+        for topic in topics:
+            yield Grant(name, "topic", settings.topic(topic), operation)
+    for group in access.groups:
+        yield Grant(name, "group", settings.group(group), "Read")
+
+
+PERMISSION_ERRORS = (
+    aiokafka_errors.ClusterAuthorizationFailedError,
+    aiokafka_errors.GroupAuthorizationFailedError,
+    aiokafka_errors.TopicAuthorizationFailedError,
+    kafka_errors.ClusterAuthorizationFailedError,
+    kafka_errors.GroupAuthorizationFailedError,
+    kafka_errors.TopicAuthorizationFailedError,
+)
+"""What the client libraries raise at the first use of something that the broker does not allow.
+
+A consumer does not recover from it, and a producer's next record is out of sequence: the process must start
+afresh."""
+
+
+class PermissionMissing(BrokerRefused):
+    """The broker knows us, and does not let us do our work."""
+
+
+def permission_missing(settings: KafkaSettings, what: str) -> PermissionMissing:
+    """The error that we may not do `what` ("read sla.journal"), with how to get the permission."""
+    ours = settings.username in ("", *(user(settings, service) for service in ACCESS))
+    naming = "" if ours else ", with --principal for each user that has another name than Garant's"
+    return PermissionMissing(
+        f"The broker at {settings.bootstrap} does not allow {identity(settings)} to {what}. An administrator "
+        "of the broker gives every service its permissions with `garant platform permissions --apply`"
+        f"{naming}; {SECURITY_GUIDE}."
+    )
+
+
+def explain_error(settings: KafkaSettings, error: Exception) -> Exception:
+    """A client library's refusal as PermissionMissing, which names the topic or group; any other error as it
+    is."""
+    if not isinstance(error, PERMISSION_ERRORS):
+        return error
+    kind = type(error).__name__.removesuffix("AuthorizationFailedError").lower()
+    if kind == "cluster":  # how the broker refuses a producer that may write nowhere
+        return permission_missing(settings, "write to any topic")
+    named = error.args[0] if error.args else ""
+    names = ", ".join(sorted(named)) if isinstance(named, set | frozenset | list | tuple) else str(named)
+    return permission_missing(settings, f"use the {kind} {names}".rstrip())

@@ -1,0 +1,175 @@
+"""Follows every partition of some topics from where the last run stopped, for as long as the process lives.
+
+There is no consumer group: each instance reads all partitions for itself and writes nothing. Kafka may be
+away at any time, and the topics may not exist yet: both are tried again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Mapping, Sequence
+
+import structlog
+from aiokafka import TopicPartition
+from aiokafka.errors import KafkaConnectionError, KafkaError
+
+from shared.clock import Clock
+from shared.errors import OperatorError
+from shared.kafka.permissions import explain_error, permission_missing
+from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
+from shared.settings import KafkaSettings
+from shared.time import format_instant
+from shared.topics import Topic
+
+log = structlog.get_logger()
+
+_CHECK_TIMEOUT_S = 5.0
+_RECORDS_AT_ONCE = 500
+
+Records = Sequence[tuple[Topic, KafkaRecord]]
+
+
+class TopicReplaced(Exception):
+    """The topic is not the one that was read: it was deleted and made again."""
+
+
+class TopicFollower:
+    """`caught_up`: all records that were on the topics when they were reached are handled. `problem`: why
+    none arrive; None while they do. `reached_at`: when Kafka answered last (ms). `partitions`: how many each
+    topic has, once that is known."""
+
+    def __init__(self, kafka: KafkaSettings, client_id: str, topics: Sequence[Topic], clock: Clock) -> None:
+        self.caught_up = False
+        self.problem: str | None = None
+        self.reached_at = 0
+        self.partitions: dict[Topic, int] = {}
+        self._kafka, self._client_id, self._clock = kafka, client_id, clock
+        self._topics = {kafka.topic(topic): topic for topic in topics}
+        self._positions: dict[str, int] = {}
+        self._ends: dict[TopicPartition, int] = {}
+
+    async def run(
+        self,
+        positions: dict[str, int],
+        handle: Callable[[Records], None],
+        on_progress: Callable[[], None],
+        retry_s: float,
+        check_every_s: float,
+    ) -> None:
+        """Gives `handle` the records from `positions` on ("topic/partition"), and moves these, until it is
+        cancelled. Calls `on_progress` after each batch and each failure. Raises TopicReplaced."""
+        self._positions = positions
+        while True:
+            try:
+                await self._consume(handle, on_progress, check_every_s)
+            except OperatorError as error:
+                self._report_problem(str(error))
+            except KafkaConnectionError as error:
+                self._report_problem(f"No Kafka broker answered at {self._kafka.bootstrap}: {error}")
+            except (KafkaError, OSError, TimeoutError) as error:
+                why = str(explain_error(self._kafka, error)) or type(error).__name__
+                self._report_problem(f"Kafka at {self._kafka.bootstrap} does not answer: {why}")
+            on_progress()
+            await asyncio.sleep(retry_s)
+
+    def forget(self) -> None:
+        """Forgets how far it has come, before it is run from other positions."""
+        self.caught_up, self._positions, self._ends = False, {}, {}
+
+    def has_read(self, ends: Mapping[TopicPartition, int]) -> bool:
+        """Whether every record before `ends` is handled."""
+        return all(self._position(partition) >= end for partition, end in ends.items())
+
+    def has_caught_up_on(self, topic: Topic) -> bool:
+        """Whether `caught_up` is true of one of the topics."""
+        ends = {one: end for one, end in self._ends.items() if self._topics[one.topic] is topic}
+        return self.caught_up or (bool(ends) and self.has_read(ends))
+
+    def _name(self, partition: TopicPartition) -> str:
+        return f"{self._topics[partition.topic].name}/{partition.partition}"
+
+    def _position(self, partition: TopicPartition) -> int:
+        return self._positions.get(self._name(partition), 0)
+
+    def _report_problem(self, why: str) -> None:
+        if self.problem is None or why not in self.problem:
+            log.warning("status.kafka.away", why=why, next="tries again; the page keeps what it knows")
+            self.problem = f"{why} (since {format_instant(self._clock())})"
+
+    def _report_reached(self) -> None:
+        if self.problem is not None or not self.reached_at:
+            log.info("status.kafka.reached", bootstrap=self._kafka.bootstrap, client=self._client_id)
+        self.problem, self.reached_at = None, self._clock()
+
+    async def _consume(
+        self, handle: Callable[[Records], None], on_progress: Callable[[], None], check_every_s: float
+    ) -> None:
+        async with follow_partitions(self._kafka, self._client_id) as reader:
+            # Not with the blocking client: it waits for ever for a broker that goes away while it is asked.
+            self._ends = await self._end_offsets(reader)
+            reader.assign({partition: self._position(partition) for partition in self._ends})
+            # After a failure an answer is not enough: the records that wait may be what could not be read.
+            is_recovering = self.problem is not None
+            if not is_recovering:
+                self._report_reached()
+            next_check = time.monotonic() + check_every_s
+            while True:
+                if (is_recovering or not self.caught_up) and self.has_read(self._ends):
+                    self.caught_up, is_recovering = True, False
+                    self._report_reached()
+                on_progress()
+                batch = await reader.fetch(timeout_ms=500, max_records=_RECORDS_AT_ONCE)
+                handle([(self._topics[record.topic], record) for record in batch])
+                # Not the last record's offset: the marker of a transaction may come after it.
+                self._positions.update({self._name(one): at for one, at in reader.positions.items() if at})
+                await asyncio.sleep(0)  # requests are answered between batches
+                if time.monotonic() >= next_check:
+                    if await self._check_broker(reader) and not is_recovering:
+                        self._report_reached()
+                    next_check = time.monotonic() + check_every_s
+
+    async def _check_broker(self, reader: TopicReader) -> bool:
+        """Asks the broker whether it is there: the reader itself waits for it in silence."""
+        try:
+            async with asyncio.timeout(_CHECK_TIMEOUT_S):
+                ends = await reader.end_offsets()
+        except (KafkaError, OSError, TimeoutError):
+            self._report_problem(f"Kafka at {self._kafka.bootstrap} does not answer")
+            return False
+        for partition, end in ends.items():
+            self._check_position(partition, end)
+        return True
+
+    async def _end_offsets(self, reader: TopicReader) -> dict[TopicPartition, int]:
+        """Every partition with the offset up to which it can be read. Raises TopicReplaced; OperatorError
+        where a topic does not exist yet."""
+        partitions = await list_partitions(reader.consumer, self._topics)
+        for name, topic in self._topics.items():
+            if count := sum(one.topic == name for one in partitions):
+                self.partitions[topic] = count
+            elif self._kafka.secured:  # the broker does not show topics that we may not read
+                raise permission_missing(self._kafka, f"read {name}, or there is no such topic")
+            else:
+                raise OperatorError(
+                    f"topic {name} does not exist yet; `garant platform topics apply` makes it"
+                )
+        firsts = await reader.consumer.beginning_offsets(partitions)
+        ends: dict[TopicPartition, int] = await reader.consumer.end_offsets(partitions)
+        for partition, end in ends.items():
+            self._check_position(partition, end)
+            if firsts[partition] > self._position(partition):
+                log.error(
+                    "status.events.missing",
+                    partition=f"{partition.topic}/{partition.partition}",
+                    wanted=self._position(partition),
+                    kept_from=firsts[partition],
+                    next="restore the topic from its backup; until then the page lacks those events",
+                )
+                self._positions[self._name(partition)] = firsts[partition]
+        return ends
+
+    def _check_position(self, partition: TopicPartition, end: int) -> None:
+        if (position := self._position(partition)) > end:
+            name = f"{partition.topic}/{partition.partition}"
+            raise TopicReplaced(f"{name} ends at {end}, but was read up to {position}")

@@ -1,0 +1,1 @@
+"""Languages: translations, and how dates, durations and amounts are written."""

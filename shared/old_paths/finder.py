@@ -1,0 +1,79 @@
+"""An import hook that resolves the paths in `table.py`, each when a program first asks for it."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from functools import partial
+from importlib import import_module
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import ModuleType
+from typing import Any
+
+from shared.old_paths.table import METHODS, MODULES, NAMES
+
+
+def install() -> None:
+    # Ahead of Python's own finder, which would load the modules of a moved package a second time.
+    sys.meta_path.insert(0, _Finder())
+
+
+class _Finder:
+    def find_spec(self, name: str, path: Sequence[str] | None, _target: object = None) -> ModuleSpec | None:
+        if name in MODULES:
+            return ModuleSpec(name, _Alias(name, ""))
+        if name not in NAMES and name not in METHODS:
+            return None
+        spec = PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=True)
+        spec.loader = _WithOldNames(name, spec.origin or "")
+        return spec
+
+
+class _Alias(SourceFileLoader):
+    """Loads a module under its old name. Both names give the same object, so patches reach it, too."""
+
+    def exec_module(self, _module: ModuleType) -> None:
+        sys.modules[self.name] = import_module(MODULES[self.name])
+
+
+class _WithOldNames(SourceFileLoader):
+    """Loads a module that names or methods have left. Without a path, nothing else is left of it."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        if self.path:
+            super().exec_module(module)
+        vars(module)["__getattr__"] = partial(_find_name, module)
+        vars(module)["__dir__"] = lambda: {*vars(module), *_old_names(self.name)}
+        for method, function in METHODS.get(self.name, {}).items():
+            owner, _, name = method.partition(".")
+            setattr(getattr(module, owner), name, _OldMethod(function))
+
+
+class _OldMethod:
+    def __init__(self, function: str) -> None:
+        self._function = function
+
+    def __get__(self, instance: object, owner: type) -> Any:
+        return _load(self._function).__get__(instance, owner)
+
+
+def _old_names(module: str) -> dict[str, str]:
+    """Each name that has left `module`, with today's "module:name"."""
+    return {
+        name.partition("=")[0]: f"{home}:{name.rpartition('=')[2]}"
+        for home, names in NAMES.get(module, {}).items()
+        for name in names.split()
+    }
+
+
+def _find_name(module: ModuleType, name: str) -> Any:
+    if name == "__all__":
+        return [one for one in dir(module) if not one.startswith("_")]
+    if place := _old_names(module.__name__).get(name):
+        return _load(place)
+    raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+
+
+def _load(place: str) -> Any:
+    module, _, name = place.partition(":")
+    return getattr(import_module(module), name)

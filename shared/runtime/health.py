@@ -1,0 +1,116 @@
+"""The HTTP server of every service, and whether its background tasks make progress."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import socket
+import time
+from collections.abc import Iterator, Mapping
+
+import uvicorn
+from starlette.types import ASGIApp
+
+from shared.errors import OperatorError
+from shared.runtime.stop_signal import on_stop_signal
+from shared.security.proxies import ProxySettings
+from shared.web.limits import HttpConnection, limit_bodies
+
+
+class PortTaken(OperatorError):
+    """Another process listens on the port."""
+
+
+class Server(uvicorn.Server):
+    """uvicorn with limits for connections, and without its handling of signals: the service stops it in
+    order. It wakes once a second, not ten times, and stops as soon as `should_exit` is set."""
+
+    def __init__(self, config: uvicorn.Config) -> None:
+        ProxySettings()  # a wrong value stops the service here, instead of failing requests later
+        config.http = HttpConnection
+        self._exit = asyncio.Event()
+        super().__init__(config)
+
+    @property
+    def should_exit(self) -> bool:
+        return self._exit.is_set()
+
+    @should_exit.setter
+    def should_exit(self, value: bool) -> None:
+        if value:
+            self._exit.set()
+
+    async def main_loop(self) -> None:
+        while not await self.on_tick(0):  # which updates the header Date
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(1):
+                    await self._exit.wait()
+
+    @contextlib.contextmanager
+    def capture_signals(self) -> Iterator[None]:
+        """Captures none: uvicorn would raise them again at the end, as if the process had failed."""
+        yield
+
+
+async def serve(app: ASGIApp, host: str, port: int, max_bytes: Mapping[str, int] | None = None) -> None:
+    """Runs `app` until SIGINT or SIGTERM. A second signal does not wait for open requests. `max_bytes`: see
+    `limit_bodies`."""
+    server = Server(
+        uvicorn.Config(
+            limit_bodies(app, max_bytes=max_bytes or {}),
+            host=host,
+            port=port,
+            log_level="warning",
+            access_log=False,
+            lifespan="on",
+            timeout_graceful_shutdown=5,
+        )
+    )
+    on_stop_signal(lambda number: server.handle_exit(number, None))
+    await server.serve()
+
+
+def check_port(host: str, port: int, setting: str) -> None:
+    """Raises PortTaken where the service cannot listen on `port`, which comes from the variable `setting`."""
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_STREAM) as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind((host, port))
+        except (OSError, UnicodeError) as error:
+            reason = error.strerror if isinstance(error, OSError) else "no such host"
+            if isinstance(error, OSError) and error.errno in (errno.EADDRINUSE, errno.EACCES):
+                advice = f"Stop what listens there, or choose another with {setting}."
+            else:
+                advice = f"Set {setting.removesuffix('PORT')}HOST to an address of this machine."
+            raise PortTaken(f"Port {port} on {host} cannot be used ({reason}). {advice}") from None
+
+
+HEARTBEAT_STUCK_AFTER_S = 120.0
+"""A task that has made no progress for so long is stuck; longer than any wait for a lock or the broker."""
+
+
+class Heartbeat:
+    """When each background task last made progress, and since when the `consumer` has been handling one
+    batch."""
+
+    def __init__(self, consumer: str) -> None:
+        self._consumer = consumer
+        self._beats: dict[str, float] = {}
+        self._busy_since: float | None = None
+
+    def beat(self, task: str) -> None:
+        """Notes that `task` has made progress."""
+        self._beats[task] = time.monotonic()
+
+    def busy(self, now: bool) -> None:
+        """Notes that the consumer has begun a batch (True), or ended it."""
+        self._busy_since = time.monotonic() if now else None
+
+    def stuck(self) -> list[str]:
+        """The tasks that have made no progress for too long."""
+        oldest = time.monotonic() - HEARTBEAT_STUCK_AFTER_S
+        stuck = [task for task, at in self._beats.items() if at < oldest]
+        if self._busy_since is not None and self._busy_since < oldest:
+            stuck.append(self._consumer)
+        return stuck

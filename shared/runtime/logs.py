@@ -1,0 +1,79 @@
+"""Structured logs: one JSON object a line, or readable columns on a terminal. They hold no personal data or
+secrets."""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from typing import Any
+
+from shared.errors import OperatorError
+from shared.runtime.optional_imports import hide_package
+
+with hide_package("rich"):  # for a kind of traceback that we never print
+    import structlog
+
+LEVEL = "GARANT_LOG_LEVEL"
+DEFAULT = "info"
+_LEVELS = {
+    "debug": logging.DEBUG,
+    "info": logging.INFO,
+    "warning": logging.WARNING,
+    "error": logging.ERROR,
+}
+
+_service: dict[str, str] = {}
+
+
+class UnknownLogLevel(OperatorError):
+    """GARANT_LOG_LEVEL names a level that does not exist."""
+
+
+def configure(level: int | None = None) -> None:
+    """Sets up the logs of this process, on standard error. `level` None is the one in `GARANT_LOG_LEVEL`.
+
+    Warnings and errors of libraries are logged in the same form, except those of Kafka's consumers, which
+    complain of fetches that were cancelled when they are closed. Raises UnknownLogLevel, after the logs were
+    set up.
+    """
+    wanted = _LEVELS.get(os.environ.get(LEVEL, "").strip().lower() or DEFAULT)
+    level = level or wanted or logging.INFO
+    terminal = sys.stderr.isatty()
+    processors: list[Any] = [
+        structlog.contextvars.merge_contextvars,
+        structlog.processors.add_log_level,
+        structlog.processors.TimeStamper(fmt="iso", utc=True),
+        *([] if terminal else [_add_service]),
+        structlog.processors.ExceptionRenderer(
+            structlog.tracebacks.ExceptionDictTransformer(show_locals=False)
+        ),
+    ]
+    renderer: Any = structlog.dev.ConsoleRenderer() if terminal else structlog.processors.JSONRenderer()
+    structlog.configure(
+        processors=[*processors, renderer],
+        wrapper_class=structlog.make_filtering_bound_logger(level),
+        logger_factory=structlog.PrintLoggerFactory(sys.stderr),
+    )
+    libraries = logging.StreamHandler(sys.stderr)
+    libraries.setFormatter(
+        structlog.stdlib.ProcessorFormatter(
+            foreign_pre_chain=[structlog.stdlib.add_logger_name, *processors],
+            processors=[structlog.stdlib.ProcessorFormatter.remove_processors_meta, renderer],
+        )
+    )
+    logging.basicConfig(level=max(level, logging.WARNING), handlers=[libraries])
+    for noisy in ("kafka", "aiokafka.consumer.group_coordinator"):
+        logging.getLogger(noisy).setLevel(logging.CRITICAL)
+    if wanted is None:
+        raise UnknownLogLevel(f"{LEVEL} is {os.environ[LEVEL]!r}: set it to {', '.join(_LEVELS)}.")
+
+
+def identify(service: str, instance: str, version: str) -> None:
+    """Adds service, instance and version to every line from now on, except on a terminal."""
+    _service.update(service=service, instance=instance, version=version)
+
+
+def _add_service(logger: Any, method: str, event: Any) -> Any:
+    del logger, method
+    return {**event, **_service} if _service else event

@@ -1,0 +1,149 @@
+"""Runs a service: its HTTP API and its background tasks, until it is asked to stop or one of them fails."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from typing import Any
+
+import structlog
+import uvicorn
+from faststream.kafka import KafkaBroker
+from starlette.types import ASGIApp
+
+from shared.database import DatabaseConfig, translate_database_errors
+from shared.kafka.blocking_reader import BrokerUnreachable
+from shared.kafka.permissions import ACCESS, PERMISSION_ERRORS, explain_error
+from shared.kafka.publish import service_broker
+from shared.kafka.security import watch_connection
+from shared.kafka.topic_admin import ensure_topics
+from shared.kafka.wait import reach_broker
+from shared.runtime.health import Server
+from shared.runtime.stop_signal import on_stop_signal
+from shared.settings import KafkaSettings
+from shared.web.api_wrapper import wrap_api
+
+log = structlog.get_logger()
+
+_STOP_S = 15
+"""How long tasks may take to stop."""
+_FINISH_S = 10
+"""How long requests may still take then."""
+
+Task = Coroutine[Any, Any, None]
+"""What runs beside the others for as long as the service does."""
+
+
+class KafkaConnection:
+    """A service's connection to Kafka, which may be away, also when the service starts.
+
+    `connected` is set once the broker has answered and records are consumed. `failed` gets the exception that
+    ended consuming.
+    """
+
+    def __init__(self, kafka: KafkaSettings, service: str) -> None:
+        # The client logs each failed attempt; we log once that we wait.
+        logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
+        self.kafka, self.service = kafka, service
+        self.broker: KafkaBroker = service_broker(kafka, service)
+        self.connected = asyncio.Event()
+        self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+    async def run(self, check: Callable[[], Awaitable[None]] | None = None) -> None:
+        """Waits for the broker, calls `check`, and consumes records until that fails. Raises what `check`
+        raises, and the exception that ended consuming."""
+        await reach_broker(self.kafka)
+        await asyncio.to_thread(ensure_topics, self.kafka, ACCESS[self.service])
+        while check is not None:
+            try:
+                await check()
+                break
+            except BrokerUnreachable:  # it answered a moment ago, so it is only busy
+                await asyncio.sleep(1)
+                await reach_broker(self.kafka)
+        await self.broker.start()
+        self.connected.set()
+        watching = asyncio.create_task(watch_connection(self.kafka))
+        try:
+            await self.failed
+        except PERMISSION_ERRORS as error:
+            raise explain_error(self.kafka, error) from error
+        finally:
+            watching.cancel()
+
+    def problems(self, subscriber: Any) -> list[str]:
+        """Why `subscriber` consumes nothing; empty where it has partitions."""
+        if self.connected.is_set() and subscriber.consumer and subscriber.consumer.assignment():
+            return []
+        return ["no partitions yet: Kafka is away or another instance has all"]
+
+
+async def run_service(
+    config: DatabaseConfig,
+    api: ASGIApp,
+    address: tuple[str, int],
+    tasks: Mapping[str, Task],
+    connection: KafkaConnection | None,
+    startup_tasks: Mapping[str, Task] | None = None,
+) -> None:
+    """Serves `api` at `address` and runs the `tasks`, until SIGTERM or SIGINT, or until a task ends.
+
+    `startup_tasks` may end without stopping the service. `connection` is None where the service has no
+    KafkaConnection. Raises DatabaseUnusable, and the exception with which a task ended.
+    """
+    stop_requested = asyncio.Event()
+    on_stop_signal(lambda _: stop_requested.set())
+    running = {"http": asyncio.create_task(serve_http(wrap_api(config.name, api), address))}
+    running |= {name: asyncio.create_task(task) for name, task in tasks.items()}
+    running |= {
+        name: asyncio.create_task(_run_then_wait(task)) for name, task in (startup_tasks or {}).items()
+    }
+    stop = asyncio.create_task(stop_requested.wait())
+    log.info(f"{config.name}.started", port=address[1])
+    try:
+        await asyncio.wait({*running.values(), stop}, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        ended = {name: task for name, task in running.items() if task.done()}
+        for task in (*running.values(), stop):
+            task.cancel()
+        await asyncio.wait({*running.values(), stop}, timeout=_STOP_S)
+        if connection is not None:
+            await connection.broker.stop()
+    for name, task in ended.items():
+        _log_and_raise(config, name, task.exception())
+    log.info(f"{config.name}.stopped")
+
+
+async def serve_http(app: ASGIApp, address: tuple[str, int]) -> None:
+    """Serves `app` until it is cancelled; then it finishes the requests under way."""
+    host, port = address
+    config = uvicorn.Config(
+        app,
+        host=host,
+        port=port,
+        log_config=None,
+        access_log=False,
+        lifespan="off",
+        server_header=False,
+        timeout_graceful_shutdown=_FINISH_S,
+    )
+    server = Server(config)
+    serving = asyncio.create_task(server.serve())
+    try:
+        await asyncio.shield(serving)
+    finally:
+        server.should_exit = True
+        await asyncio.wait({serving})
+
+
+async def _run_then_wait(task: Task) -> None:
+    await task
+    await asyncio.Event().wait()
+
+
+def _log_and_raise(config: DatabaseConfig, task: str, error: BaseException | None) -> None:
+    log.error(f"{config.name}.stopped", task=task, error=str(error), kind=type(error).__name__)
+    if error is not None:
+        with translate_database_errors(config):
+            raise error

@@ -1,0 +1,1 @@
+"""The terms of service: their model, versions, rules, wording and drafts."""

@@ -1,0 +1,37 @@
+"""The period in a credit's id: a month ("2027-05"), a quarter ("2027-Q2"), or the instant at which an outage
+began."""
+
+from __future__ import annotations
+
+import re
+from datetime import date
+
+from shared.calendar import add_months, local_date
+from shared.terms.versions import TermsVersions
+from shared.time import parse_instant
+
+_MONTH_OR_QUARTER = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})-(?:(0[1-9]|1[0-2])|Q([1-4]))")
+
+
+def period_dates(period: str) -> tuple[date, date] | None:
+    """The first date of a month or quarter, and the first one after it; None for any other period."""
+    if (match := _MONTH_OR_QUARTER.fullmatch(period)) is None:
+        return None
+    year, month, quarter = match.groups()
+    first = date(int(year), int(month) if month else 3 * int(quarter) - 2, 1)
+    return first, add_months(first, 1 if month else 3)
+
+
+def is_quarter(period: str) -> bool:
+    return period[4:6] == "-Q" and period_dates(period) is not None
+
+
+def is_credit_promised(terms: TermsVersions, period: str, starts_on: date) -> bool:
+    """Whether the vendor stands by the terms that judge this period of a subscription. The version that a
+    credit names cannot tell: backdated terms that pay the same amount bring no revision."""
+    dates = period_dates(period)
+    try:
+        day = dates[0] if dates else local_date(parse_instant(period), terms.zone)
+    except ValueError:  # no period of ours, so no terms judge it
+        return True
+    return terms.is_promised_on(max(day, starts_on))

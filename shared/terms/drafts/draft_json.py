@@ -1,0 +1,120 @@
+"""A draft as JSON, in a request or on a line for `garant publish`: read strictly, with every mistake."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Any
+
+import msgspec
+from msgspec import inspect
+
+from shared.events import TermsPublished, TermsPublishedV2, terms_event
+from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
+from shared.terms.drafts.findings import Finding
+from shared.terms.drafts.not_covered import explain_key
+from shared.terms.model import Plan
+from shared.user_input.unknown_keys import KeyPath
+from shared.user_input.yaml_document import format_path
+
+
+class Draft(TermsPublishedV2, frozen=True, tag=TermsPublishedV2.__name__):
+    """The fields of a file or a request. Unlike the event, it takes only true or false for an answer."""
+
+    built_in_applied: bool = True
+
+    def as_event(self) -> TermsPublished:
+        """The event of the type that these terms need."""
+        return terms_event(self.version, self.effective_on, self.major, self.terms, self.built_in_applied)
+
+
+class Mistake(msgspec.Struct, frozen=True):
+    """`path` leads from the top of the draft. A contradiction has its `finding`, to word it otherwise."""
+
+    path: KeyPath
+    reason: str
+    finding: Finding | None = None
+    is_unknown_key: bool = False
+
+    def __str__(self) -> str:
+        return f"{format_path(self.path)}: {self.reason}" if self.path else self.reason
+
+
+class DraftInvalid(ValueError):
+    """The draft must not be published."""
+
+    def __init__(self, mistakes: list[Mistake]) -> None:
+        super().__init__("; ".join(map(str, mistakes)))
+        self.mistakes = mistakes
+
+
+def read_draft(fields: Mapping[str, Any]) -> TermsPublished:
+    """The event for `version`, `effective_on`, `major` and `terms`, of the type that these terms need. Raises
+    DraftInvalid for an unknown key, a wrong value or a contradiction."""
+    fields = {**fields, "type": TermsPublishedV2.__name__}
+    mistakes = list(_find_unknown_keys(fields, _type_of_draft(), ()))
+    if isinstance(terms := fields.get("terms"), Mapping):
+        mistakes += map(_as_mistake, find_field_contradictions(terms))
+    if mistakes:
+        raise DraftInvalid(mistakes)
+    try:
+        draft: Draft = _decode(fields, Draft)
+    except ValueError as error:
+        raise DraftInvalid([_locate(error, fields)]) from None
+    if found := find_contradictions(draft.terms):
+        raise DraftInvalid(list(map(_as_mistake, found)))
+    return draft.as_event()
+
+
+def _as_mistake(finding: Finding) -> Mistake:
+    return Mistake(finding.draft_path, finding.message, finding)
+
+
+def _decode(fields: Any, kind: Any) -> Any:
+    return msgspec.json.decode(msgspec.json.encode(fields), type=kind)
+
+
+def _locate(error: ValueError, fields: Mapping[str, Any]) -> Mistake:
+    reason, _, place = str(error).partition(" - at ")
+    path = _read_path(place)
+    if "plans[...]" in place:  # msgspec does not say which
+        for name, plan in fields["terms"]["plans"].items():
+            try:
+                _decode(plan, Plan)
+            except ValueError as own:
+                reason, _, place = str(own).partition(" - at ")
+                return Mistake(("terms", "plans", name, *_read_path(place)), reason)
+    return Mistake(path, reason)
+
+
+def _read_path(place: str) -> KeyPath:
+    return tuple(int(one) if one.isdigit() else one for one in re.findall(r"[\w-]+", place.partition("$")[2]))
+
+
+@cache
+def _type_of_draft() -> inspect.Type:
+    return inspect.type_info(Draft)
+
+
+def _find_unknown_keys(written: Any, kind: inspect.Type, at: KeyPath) -> Iterator[Mistake]:
+    """Decoding would name only the first, and without advice."""
+    if isinstance(kind, inspect.UnionType):
+        for one in kind.types:
+            yield from _find_unknown_keys(written, one, at)
+    elif isinstance(kind, inspect.VarTupleType) and isinstance(written, list | tuple):
+        for index, value in enumerate(written):
+            yield from _find_unknown_keys(value, kind.item_type, (*at, index))
+    elif isinstance(kind, inspect.DictType) and isinstance(written, Mapping):
+        for key, value in written.items():
+            yield from _find_unknown_keys(value, kind.value_type, (*at, key))
+    elif isinstance(kind, inspect.StructType) and isinstance(written, Mapping):
+        if kind.tag_field and written.get(kind.tag_field) != kind.tag:
+            return
+        fields = {field.encode_name: field.type for field in kind.fields}
+        for key, value in written.items():
+            if key in fields:
+                yield from _find_unknown_keys(value, fields[key], (*at, key))
+            elif key != kind.tag_field:
+                known = [*fields, *filter(None, [kind.tag_field])]
+                yield Mistake((*at, key), explain_key(key, known), is_unknown_key=True)

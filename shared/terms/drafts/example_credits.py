@@ -1,0 +1,68 @@
+"""What one outage earns at a round price, for the figures in warnings.
+
+The SLA projection's rules decide what is credited. Only the price is applied here, for the plainest case: one
+outage from midnight, in a month of 30 days or in the quarter that ends with it, at a price that does not
+change. A test compares the amounts with the projection's.
+"""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from fractions import Fraction
+
+from shared.money import round_half_up
+from shared.terms import rules as promise_rules
+from shared.terms.model import Exact, OutageTerms, PerDay, StartedDay, Tier, UptimeTerms
+from shared.time import DAY, MINUTE
+
+PRICE = 3_000
+"""Of a month, so that the daily rate is 100."""
+_DAILY_RATE = Fraction(PRICE, 30)
+
+
+def period_days(uptime: UptimeTerms) -> int:
+    """The days of June, or of April to June."""
+    return 91 if uptime.period == "quarter" else 30
+
+
+def down_minutes(uptime: UptimeTerms, percent: Decimal) -> Fraction:
+    """The downtime in the period at which the uptime is `percent`."""
+    return promise_rules.allowed_downtime(period_days(uptime) * DAY, percent) / MINUTE
+
+
+def shortest_long_outage(uptime: UptimeTerms, outage: OutageTerms) -> int:
+    """The fewest whole minutes for which an outage earns a credit of its own."""
+    step = uptime.step_minutes or 1
+    return max((outage.longer_than_hours * 60 // step + 1) * step, uptime.min_outage_minutes)
+
+
+def tier_credit(uptime: UptimeTerms, tier: Tier) -> Decimal:
+    """What a period that has reached `tier` earns."""
+    fee = PRICE * (3 if uptime.period == "quarter" else 1)
+    return _money(
+        fee * Fraction(tier.percent_of_fee or 0) / 100 + _DAILY_RATE * Fraction(tier.hours_of_fee or 0) / 24
+    )
+
+
+def outage_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: int) -> Decimal:
+    """All that an outage of `minutes`, at most 30 days, earns where it is the only one."""
+    down_ms, measured_ms = promise_rules.counted_length(minutes * MINUTE, uptime), period_days(uptime) * DAY
+    days = promise_rules.started_days(down_ms)
+    rule = uptime.credit
+    if outage is not None and promise_rules.is_long_outage(down_ms, outage):
+        rule = outage.credit
+    elif promise_rules.reaches_uptime(measured_ms, down_ms, uptime.target_percent):
+        return _money(Fraction(0))
+    if isinstance(rule, StartedDay):
+        return _money(_DAILY_RATE * days)
+    if isinstance(rule, Exact):
+        return _money(_DAILY_RATE * Fraction(down_ms, DAY) * Fraction(rule.times))
+    if isinstance(rule, PerDay):
+        dates = days if down_ms > rule.longer_than_minutes * MINUTE else 0
+        return _money(_DAILY_RATE * dates * Fraction(rule.hours_of_fee) / 24)
+    lowest = promise_rules.lowest_tier(rule, measured_ms, down_ms)
+    return tier_credit(uptime, lowest) if lowest else _money(Fraction(0))
+
+
+def _money(exact: Fraction) -> Decimal:
+    return Decimal(round_half_up(exact * 100)).scaleb(-2)

@@ -1,0 +1,127 @@
+"""What is wrong or surprising in terms, in a form that can be worded in any language, and its English."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from decimal import Decimal
+from typing import Any
+
+from msgspec import UNSET, Struct
+from msgspec.structs import replace
+
+from shared.terms.drafts.quota_currency import QUOTA_WARNING
+from shared.terms.model import Terms
+from shared.user_input.terms_values import format_decimal
+from shared.user_input.unknown_keys import KeyPath
+
+CONTRADICTIONS = {
+    "outage_without_uptime": "needs an uptime promise; add `uptime`, or write `outage: null`",
+    "plan_outage_without_uptime": "is null, but the plan has the base's `outage`, which needs an uptime "
+    "promise; write `outage: null` in this plan too",
+    "always_open_in_business_days": "{allowance} is in business days, but always_open has {severity}, which "
+    "runs around the clock; give it in hours, or take {severity} out of always_open",
+    "tier_with_both_amounts": "has both percent_of_fee and hours_of_fee; keep one",
+    "tier_without_amount": "needs percent_of_fee or hours_of_fee",
+    "tiers_with_same_threshold": "an earlier tier is below {below_percent} % too, and only that one would "
+    "count; keep one of them",
+    "maintenance_not_excluded": "is about excluded maintenance, but `excluded` is false; write `excluded: "
+    "true`, or remove it",
+    "unknown_zone": "{zone!r} is not a time zone; use a name like Europe/Zurich",
+    "misspelled_zone": "{zone!r} is not a time zone; did you mean {suggestion}?",
+    "support_hardly_open": "with {weekly_minutes} minutes of support a week, a first response could take "
+    "more than ten years; extend the support hours",
+    "plan_name_not_plain": "has spaces around it, or characters that cannot be seen; remove them",
+    "plan_names_alike": "is too much like plan {other!r} to tell them apart; rename one",
+}
+"""Why terms are refused, by code. The names in braces are those of the finding's `values`."""
+TRAPS = {
+    "longer_outage_pays_less": "at a price of {price} a month, an outage of {hours} h {minutes} min earns "
+    "{before}, and one that lasts a minute more only {after}, because `outage` credits it instead of "
+    "`uptime`. If your page has one rule for all downtime, write `outage: null`",
+    "tier_above_target": "a credit needs the target of {target_percent} % missed, so the tier below "
+    "{below_percent} % pays nothing for an uptime from {target_percent} % to {below_percent} %",
+    "tier_never_pays": "a credit needs the target of {target_percent} % missed, and then the tier below "
+    "{instead_percent} % counts, so the tier below {below_percent} % never pays",
+    "gap_below_target": "an uptime from {below_percent} % to just under {target_percent} % misses the target "
+    "but earns nothing: from {from_minutes} to {to_minutes} minutes of downtime in {days} days",
+    "lower_tier_pays_less": "at a price of {price} a month, the tier below {below_percent} % pays {after}, "
+    "less than the {before} for the better uptime below {higher_percent} %. Only the lowest tier that was "
+    "reached counts; tiers do not add up",
+    "credit_of_nothing": "is 0, so this credit is always nothing",
+    "target_never_missed": "a target of 0 % is never missed; for no promise, write `uptime: null`",
+    "per_day_never_pays": "every outage of more than {longer_than_minutes} minutes is also longer than the "
+    "{longer_than_hours} hours of `outage`, which credits it instead, so this rule never pays",
+    "short_outages_hide_target": "outages of less than {minutes} minutes do not count, although "
+    "{target_percent} % allows only {allowed_minutes} minutes of downtime in {days} days",
+    "limit_of_nothing": "with a limit of 0 hours, downtime during maintenance always counts",
+    "limit_never_reached": "no {per} has more than {hours} hours, so this limit is never reached",
+    "claim_ends_before_close": "a period closes, and its credit is granted, {close_after_hours} hours after "
+    "its end. The {within_days} days for a claim are over by then",
+    "forfeited_with_yearly_terms": "a credit is deducted from the next invoice. A customer who pays yearly "
+    "gets none after the last year has begun, and so loses every credit of that year",
+    "twelfth_unused": "changes only tiers with percent_of_fee, and there are none",
+    "credits_unused": "changes nothing, because no credit is promised",
+    "plan_same_as_base": "promises the same as the base. A section that a plan leaves out is that of the "
+    "base; null is no promise",
+    "plan_bridge_ignored": "is ignored: plans share targets, so the base's {bridge_hours} hours apply",
+    "allowance_of_nothing": "a response is due at once, so every such ticket misses its deadline",
+    "worse_ticket_waits_longer": "a {severity} ticket may wait {allowance}, longer than the "
+    "{milder_allowance} of a {milder} one",
+    "business_day_differs": "1bd is {business_day_minutes} minutes of open time, but the closest that a day "
+    "of the week has is {day_minutes}, so 1bd is not the same time on the next business day",
+    "zone_without_summer_time": "{zone} is always {offset} hours from UTC, in summer too; for local time, "
+    "name a city, like America/New_York",
+    "built_in_terms_apply_before": "until these first terms begin on {effective_on}, the built-in terms "
+    "apply, with their credits for an uptime below {target_percent} %, response times and support quota. "
+    "If these are your terms already, let them begin with your oldest subscription, or earlier",
+    "nothing_promised_before": "nothing is promised before {effective_on}: a month or quota year that begins "
+    "earlier has no uptime target or quota until it ends, and an earlier ticket has no deadline. To cover "
+    "those months and years, let these terms begin on {since} or earlier",
+    "quota_in_other_currency": "subscriptions in {currency}: {count}, such as {subscription}. "
+    + QUOTA_WARNING,
+    "begins_inside_quarter": "a quarter is judged by the terms of its first day in service, so for running "
+    "subscriptions the quarterly target applies from {first_quarter_on}",
+}
+"""What publishing warns of. It also warns of `tiers_with_same_threshold` where that is not refused."""
+
+
+class Finding(Struct, frozen=True):
+    """`code` is a key of CONTRADICTIONS or TRAPS. `path` leads from the top of the terms to the field, like
+    ("plans", "gold", "uptime", "credit", "tiers", 0); that of the date is ("effective_on",). `values` are
+    text, whole numbers, Decimals and dates. `plan` is the plan that it is about: the path is that of the base
+    where the plan has the field from there."""
+
+    code: str
+    path: KeyPath
+    values: dict[str, Any] = {}
+    plan: str | None = None
+
+    @property
+    def draft_path(self) -> KeyPath:
+        """The path from the top of a file of terms, or of a request."""
+        return self.path if self.path == ("effective_on",) else ("terms", *self.path)
+
+    @property
+    def message(self) -> str:
+        """In English, to follow the path."""
+        values = {
+            name: format_decimal(value) if isinstance(value, Decimal) and name not in MONEY else value
+            for name, value in self.values.items()
+        }
+        text = (CONTRADICTIONS.get(self.code) or TRAPS[self.code]).format(**values)
+        return text if self.plan is None or self.path[0] == "plans" else f"in plan {self.plan!r}, {text}"
+
+
+MONEY = ("price", "before", "after")
+"""The values that are amounts of money, in no particular currency."""
+
+
+def find_in_all_plans(terms: Terms, find: Callable[[Terms], Iterable[Finding]]) -> Iterator[Finding]:
+    """What `find` finds in the base, and what else it finds in each plan."""
+    in_base = list(find(terms))
+    yield from in_base
+    for name, plan in terms.plans.items():
+        for one in find(terms.for_plan(name)):
+            if one not in in_base:
+                is_own = getattr(plan, str(one.path[0]), UNSET) is not UNSET
+                yield replace(one, path=("plans", name, *one.path) if is_own else one.path, plan=name)

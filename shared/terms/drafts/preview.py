@@ -1,0 +1,225 @@
+"""What publishing terms would change, and who would be emailed. The console and the command both show it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import date
+from typing import Any
+
+import msgspec
+from msgspec import UNSET, Struct, structs
+
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.errors import OperatorError
+from shared.events import TermsPublished
+from shared.terms.drafts.findings import Finding
+from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
+from shared.terms.model import BUILT_IN, Allowances, Interval, Plan, Terms
+from shared.terms.versions import no_terms
+from shared.user_input.holiday_lines import date_and_hours
+
+_TIMEOUT_S = 10
+_COMPARED_WHOLE = ("credit", "limit", "claim")
+
+
+class Row(Struct, frozen=True):
+    """A field of the terms, such as "uptime.target_percent", with its old and its new value, in the base or
+    in a `plan`. Optional fields that neither version uses have no row.
+
+    A section that is null in either version has a row of its own, such as "outage", which says whether it is
+    promised; its fields are UNSET where it is not. The row "plan" says that a plan is added or dropped.
+    """
+
+    path: str
+    old: Any
+    new: Any
+    plan: str | None = None
+
+    @property
+    def is_changed(self) -> bool:
+        if self.path.startswith("support.first_response."):
+            return _in_minutes(self.old) != _in_minutes(self.new)
+        if self.path == "support.always_open" and UNSET not in (self.old, self.new):
+            return set(self.old) != set(self.new)
+        return bool(self.old != self.new)
+
+
+def _in_minutes(allowance: object) -> object:
+    """Files read 120m as 2h, and forms and the API keep it; it is the same promise."""
+    if isinstance(allowance, str) and allowance[-1] in "mh":
+        return int(allowance[:-1]) * (60 if allowance[-1] == "h" else 1)
+    return allowance
+
+
+class HolidayChange(Struct, frozen=True):
+    """The old and the new hours of a date: none on a holiday, None on an ordinary day."""
+
+    day: date
+    old: tuple[Interval, ...] | None
+    new: tuple[Interval, ...] | None
+    plan: str | None = None
+
+
+class Customer(Struct, frozen=True):
+    """An account with an active subscription, and the addresses of its contacts who are notified."""
+
+    account: str
+    addresses: tuple[str, ...]
+
+
+class Preview(Struct, frozen=True):
+    """`old` and `following` are versions as the status API lists them: the one that would apply on the new
+    terms' first day without them, and the next one that is published already. `customers` are those who are
+    emailed; None where billing or support could not tell."""
+
+    old: dict[str, Any]
+    following: dict[str, Any] | None
+    replaces_old: bool
+    is_retroactive: bool
+    rows: list[Row]
+    holidays: list[HolidayChange]
+    years_without_holidays: list[int]
+    """The years from the first day until today's, or the first day's, for which the list has no date."""
+    customers: list[Customer] | None
+    warnings: list[Finding] = []
+    is_first: bool = False
+
+    @property
+    def changes(self) -> int:
+        """How many fields and holidays differ. A section that is gone counts once."""
+        return sum(row.is_changed and row.new is not UNSET for row in self.rows) + len(self.holidays)
+
+    @property
+    def emails(self) -> int:
+        """How many emails are sent at once."""
+        return sum(len(one.addresses) for one in self.customers or ())
+
+
+def preview_terms(
+    draft: TermsPublished, today: date, status: ServiceClient, billing: ServiceClient, support: ServiceClient
+) -> Preview:
+    """Compares a draft with the published terms. Raises RequestRefused where the status service is away."""
+    day = str(draft.effective_on)
+    versions = [one for one in status.get("/terms") if one["state"] != "replaced"]  # the latest first
+    built_in = {"version": "built-in", "effective_on": None, "terms": msgspec.to_builtins(BUILT_IN)}
+    old = next((one for one in versions if (one["effective_on"] or "") <= day), built_in)
+    is_first = all(one["effective_on"] is None for one in versions)
+    if is_first and not draft.built_in_applied:
+        nothing = no_terms(draft.terms.zone)
+        old = old | {"version": nothing.version, "terms": msgspec.to_builtins(nothing.terms)}
+    old_terms = msgspec.convert(old["terms"], Terms)
+    rows, holidays = compare_terms(old_terms, draft.terms)
+    has_quota = any(one.quota for one in draft.terms.of_all_plans())
+    subscriptions = _list_subscriptions(billing) if draft.major or is_first or has_quota else None
+    since = min([today, *(date.fromisoformat(one["starts_on"]) for one in subscriptions or ())])
+    years = range(max(draft.effective_on.year, today.year - 10), max(draft.effective_on, today).year + 1)
+    return Preview(
+        old=old,
+        following=next((one for one in versions[::-1] if (one["effective_on"] or "") > day), None),
+        replaces_old=old["effective_on"] == day,
+        is_retroactive=draft.effective_on <= today,
+        rows=rows,
+        holidays=holidays,
+        years_without_holidays=_years_without_holidays(draft.terms, years),
+        customers=_find_customers(today, subscriptions, support) if draft.major else [],
+        warnings=find_traps(draft.terms)
+        + find_currency_traps(draft.terms, max(today, draft.effective_on), subscriptions or ())
+        + find_date_traps(
+            draft.terms, draft.effective_on, since if is_first else None, draft.built_in_applied
+        ),
+        is_first=is_first,
+    )
+
+
+def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange]]:
+    """The fields of the base, then of each plan those of the sections that it has of its own in either
+    version; and the holidays that differ. A plan that a version does not have is its base."""
+    rows, holidays = [Row("zone", old.zone, new.zone)], list[HolidayChange]()
+    for plan in (None, *(new.plans | old.plans)):
+        before, after = old.for_plan(plan), new.for_plan(plan)
+        own = [one.plans[plan] for one in (old, new) if plan in one.plans]
+        if len(own) == 1:
+            rows.append(Row("plan", plan in old.plans, plan in new.plans, plan))
+        for name in Plan.__struct_fields__:
+            if plan is None or any(getattr(one, name) is not UNSET for one in own):
+                rows += _compare_section(name, getattr(before, name), getattr(after, name), plan)
+                if name == "support":
+                    holidays += _compare_holidays(before, after, plan)
+    return rows, holidays
+
+
+def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
+    """Raises RequestRefused with the reason for which the status service would refuse to publish a draft."""
+    try:
+        status.post("/terms/check", request_body(draft))
+    except RequestRefused as refusal:
+        if refusal.status not in (404, 405):  # an older service checks only when it publishes
+            raise
+
+
+def request_body(draft: TermsPublished) -> dict[str, Any]:
+    """A draft as the status API takes it."""
+    return {name: value for name, value in msgspec.to_builtins(draft).items() if name != "type"}
+
+
+def _compare_section(name: str, old: Struct | None, new: Struct | None, plan: str | None) -> Iterator[Row]:
+    if old is None or new is None:
+        yield Row(name, old is not None, new is not None, plan)
+    if old is not None or new is not None:
+        yield from _compare_fields(old or UNSET, new or UNSET, f"{name}.", plan)
+
+
+def _compare_fields(old: Any, new: Any, prefix: str, plan: str | None) -> Iterator[Row]:
+    for field in structs.fields(old or new):
+        path = prefix + field.encode_name
+        before, after = (getattr(one, field.name, UNSET) for one in (old, new))
+        is_unused = (old or new).__struct_config__.omit_defaults and {before, after} <= {field.default, UNSET}
+        if isinstance(before or after, Struct) and field.name not in _COMPARED_WHOLE:
+            yield from _compare_fields(before, after, f"{path}.", plan)
+        elif field.name != "holidays" and not is_unused:
+            yield Row(path, before, after, plan)
+
+
+def _compare_holidays(old: Terms, new: Terms, plan: str | None) -> Iterator[HolidayChange]:
+    if new.support is not None:
+        before = dict(map(date_and_hours, old.support.holidays if old.support else ()))
+        after = dict(map(date_and_hours, new.support.holidays))
+        for day in sorted(before | after):
+            if before.get(day) != after.get(day):
+                yield HolidayChange(day, before.get(day), after.get(day), plan)
+
+
+def _years_without_holidays(terms: Terms, years: range) -> list[int]:
+    """Holidays do not matter without support, nor where all four severities run around the clock."""
+    missing = set[int]()
+    for one in terms.of_all_plans():
+        if one.support is not None and len(set(one.support.always_open)) < len(Allowances.__struct_fields__):
+            missing |= set(years) - {date_and_hours(holiday)[0].year for holiday in one.support.holidays}
+    return sorted(missing)
+
+
+def _list_subscriptions(billing: ServiceClient) -> list[dict[str, Any]] | None:
+    try:
+        return billing._replace(timeout_s=_TIMEOUT_S).get_all("/subscriptions")
+    except OperatorError:  # publishing needs neither billing nor support, nor their tokens
+        return None
+
+
+def _find_customers(
+    today: date, subscriptions: list[dict[str, Any]] | None, support: ServiceClient
+) -> list[Customer] | None:
+    if subscriptions is None:
+        return None
+    try:
+        contacts = support._replace(timeout_s=_TIMEOUT_S).get("/contacts")
+    except OperatorError:
+        return None
+    addresses: dict[str, list[str]] = {
+        one["account"]: []
+        for one in subscriptions
+        if one["starts_on"] <= str(today) < (one["ends_on"] or "9")
+    }
+    for contact in contacts:
+        if contact["account"] in addresses and contact["notifications"]:
+            addresses[contact["account"]] += contact["addresses"][:1]
+    return [Customer(account, tuple(addresses[account])) for account in sorted(addresses)]

@@ -1,0 +1,62 @@
+"""Finds support quotas that were written for another currency than a subscription's.
+
+`chf_per_hour` is the only amount in the terms. It has no currency, so 1,000 yen buy as much as 1,000 francs.
+"""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import Any
+
+from msgspec import Struct
+
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.money import UNITS_PER_EURO
+from shared.terms.model import QuotaTerms
+
+_MIN_EUROS, _MAX_EUROS = 200, 50_000
+"""The annual fee for an hour of support is plausible between these."""
+
+QUOTA_WARNING = (
+    "{currency} {annual_price} a year includes {hours} support hours, because the terms give one for each "
+    "{per_hour} in any currency. If that is not intended, use terms or a plan with a quota that suits "
+    "{currency}. A subscription year keeps the quota rule of its first day"
+)
+
+
+class QuotaMismatch(Struct, frozen=True):
+    """The `hours` that an annual price includes, where `per_hour` is implausible in its currency."""
+
+    currency: str
+    annual_price: str
+    per_hour: str
+    hours: int
+
+
+def find_quota_mismatch(
+    quota: QuotaTerms | None, price: str, currency: str, term: str
+) -> QuotaMismatch | None:
+    """None without a quota, or where it suits the currency. `price` is per `term`: "month" or "year"."""
+    annual = Decimal(price) * (12 if term == "month" else 1)
+    if quota is None or not annual:
+        return None
+    units, per_hour = UNITS_PER_EURO.get(currency, 1), quota.chf_per_hour
+    # A low figure in francs or euros is generosity: there is no larger unit for which it could be meant.
+    if (units == 1 or per_hour > _MIN_EUROS * units) and per_hour < _MAX_EUROS * units:
+        return None
+    return QuotaMismatch(currency, f"{annual:.2f}", f"{per_hour.normalize():f}", int(annual // per_hour))
+
+
+def fetch_quota_mismatch(
+    billing: ServiceClient, subscription: dict[str, Any], on: str
+) -> dict[str, Any] | None:
+    """The fields of the `QuotaMismatch` that a subscription, in the form of billing's API, has from the date
+    `on`. Raises RequestRefused and TokenMissing."""
+    query = {name: subscription.get(name) for name in ("price", "currency", "term", "starts_on", "plan")}
+    try:
+        mismatch: dict[str, Any] | None = billing.get("/quota-mismatch", **query, on=on)
+    except RequestRefused as refusal:
+        if refusal.status not in (404, 422):  # an older billing, or values that saving will refuse
+            raise
+        return None
+    return mismatch

@@ -1,0 +1,336 @@
+"""Reads a file of terms, in JSON or YAML, and reports all of its mistakes with their lines."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from types import NoneType
+from typing import Any, get_args
+
+import msgspec
+import yaml
+from msgspec import UNSET, Struct, UnsetType, structs
+
+from shared.events import TermsPublished
+from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
+from shared.terms.drafts.draft_json import Draft
+from shared.terms.drafts.field_forms import IF_EMPTY, LIMIT, NOTHING, NULLS, OPEN_TIME, READERS, SEVERITIES
+from shared.terms.drafts.not_covered import explain_key
+from shared.terms.model import (
+    WEEKDAYS,
+    CreditTerms,
+    HolidayHours,
+    Interval,
+    Plan,
+    PlanName,
+    SupportTerms,
+    Tier,
+    Tiers,
+)
+from shared.user_input import terms_values as values
+from shared.user_input.dates import DateOrder
+from shared.user_input.errors import UnreadableValue
+from shared.user_input.holiday_lines import Holiday, find_order, read_holiday
+from shared.user_input.unknown_keys import KeyPath
+from shared.user_input.words import fold_text, read_choice
+from shared.user_input.yaml_document import TAG, Document, as_written, find_line, parse_document
+from shared.user_input.yaml_text import read_file
+
+_VALUES_MOST = 150_000
+"""More than 100 plans with 1,000 holidays each have."""
+_LONGEST = 1_000
+
+
+def read_terms_file(file: Path, **defaults: object) -> TermsPublished:
+    """Reads a file like that of `garant terms template`. `defaults` are for fields that it leaves out. Raises
+    ConfigurationInvalid."""
+    return read_terms_document(file, **defaults)[0]
+
+
+def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished, Document]:
+    """Like `read_terms_file`, with the document, which knows the line of each field."""
+    document = parse_document(
+        read_file(file), str(file), "version, effective_on, major and terms", _VALUES_MOST
+    )
+    fields = TermsPublished.__struct_fields__
+    written = {
+        key: one
+        for key, one in _as_typed(document.root).items()
+        if not document.only_holds_anchors(key, fields) or _is_misplaced_section(document, key, one)
+    }
+    written = as_written(defaults) | written
+    reader = _Reader(document)
+    draft = reader.read_struct(written, (Draft, TermsPublished), ())
+    if draft is not UNSET:
+        found = find_contradictions(draft.terms)
+    else:
+        terms = reader.as_far_as_read(written.get("terms"), ("terms",))
+        found = find_field_contradictions(terms) if isinstance(terms, dict) else []
+    for one in found:
+        document.refuse(one.draft_path, one.message)
+    for at, reason in () if found else reader.conflicts:
+        document.refuse(at, reason)
+    document.check()
+    return draft.as_event(), document
+
+
+def _is_misplaced_section(document: Document, key: str, written: Any) -> bool:
+    """Optional sections that stand beside `terms` instead of in it must not pass for holders of anchors."""
+    if key not in ("plans", "credits") or not isinstance(written, dict):
+        return False
+    kind, parts = (Plan, list(written.values())) if key == "plans" else (CreditTerms, [written])
+    has_fields = any(isinstance(one, dict) and one.keys() & set(kind.__struct_fields__) for one in parts)
+    return has_fields and find_line(document.root, ("terms", key))[1] != ["terms", key]
+
+
+class _Null(str):
+    """A null that was written out. Where null has no meaning of its own, it is as good as no value."""
+
+    __slots__ = ()
+
+
+def _as_typed(node: yaml.Node) -> Any:
+    if isinstance(node, yaml.MappingNode):
+        typed = {key.value: _as_typed(value) for key, value in node.value}
+        return typed | {key.value: one.value for key, one in node.value if _is_quoted_version(key, one)}
+    if isinstance(node, yaml.SequenceNode):
+        return [_as_typed(value) for value in node.value]
+    if node.tag == f"{TAG}null":
+        return _Null() if node.value else ""
+    return node.value.replace("_", "") if re.fullmatch(r"\d{1,3}(_\d{3})+", node.value) else node.value
+
+
+def _is_quoted_version(key: yaml.Node, value: yaml.Node) -> bool:
+    return key.value == "version" and isinstance(value, yaml.ScalarNode) and bool(value.style)
+
+
+def _says(written: Any, words: tuple[str, ...]) -> bool:
+    """Whether it is null, or one of the `words`."""
+    return isinstance(written, _Null) or (isinstance(written, str) and fold_text(written) in words)
+
+
+class _Reader:
+    """Each method returns UNSET where it has noted a mistake, so that the rest is still read."""
+
+    def __init__(self, document: Document) -> None:
+        self._document = document
+        self._read: dict[KeyPath, Any] = {}
+        self.conflicts: list[tuple[KeyPath, str]] = []
+        """Why fields that are right by themselves do not go together. Contradictions say it better."""
+
+    def as_far_as_read(self, written: Any, at: KeyPath) -> Any:
+        """What is `written`, as in JSON; a value that could not be read is UNSET."""
+        if self._read.get(at, UNSET) is not UNSET:
+            return msgspec.to_builtins(self._read[at])
+        if isinstance(written, dict):
+            return {key: self.as_far_as_read(one, (*at, key)) for key, one in written.items()}
+        if isinstance(written, list):
+            return [self.as_far_as_read(one, (*at, index)) for index, one in enumerate(written)]
+        return UNSET
+
+    def read_struct(self, written: Any, kinds: tuple[type[Struct], ...], at: KeyPath) -> Any:
+        """One of `kinds`; where there are several, such as rules for credits, its tag says which."""
+        kind, tag_field = kinds[0], kinds[0].__struct_config__.tag_field
+        if tag_field and isinstance(written, str):
+            written = {tag_field: written}
+        if not isinstance(written, dict):
+            keys = [tag_field] if tag_field else kind.__struct_encode_fields__
+            return self._refuse(at, f"must be a mapping with {', '.join(keys)}")
+        if tag_field:
+            tags = {str(one.__struct_config__.tag): one for one in kinds}
+            tag = written.get(tag_field, "" if at else kind.__struct_config__.tag)
+            tag = self._read_text(
+                tag, lambda text: read_choice(text, dict.fromkeys(tags, ())), (*at, tag_field)
+            )
+            if tag is UNSET:
+                return UNSET
+            kind = tags[tag] if at else kind  # the terms decide the event's type, whichever the file names
+        self._check_keys(written, [*kind.__struct_encode_fields__, *filter(None, [tag_field])], at)
+        found = {}
+        for field in structs.fields(kind):
+            place = (*at, field.encode_name)
+            if field.encode_name in written:
+                value = self._read_field(written[field.encode_name], field.type, place)
+                found[field.name] = self._read[place] = self._convert(value, field.type, place)
+            elif field.required:
+                advice = f"; {IF_EMPTY[field.name]}" if field.name in IF_EMPTY else ""
+                if not advice and at[:2] == ("terms", "plans") and len(at) == 4:
+                    advice = "; a plan's section replaces that of the base whole, so copy it from there"
+                found[field.name] = self._refuse(place, f"is missing{advice}")
+        if kind is SupportTerms:
+            self._check_open_time(written.get("first_response"), found.get("always_open") or (), at)
+        if any(one is UNSET for one in found.values()):
+            return UNSET
+        try:
+            return kind(**found)
+        except ValueError as error:
+            if named := next((name for name in found if str(error).startswith(f"{name} must ")), None):
+                return self._refuse((*at, named), str(error).removeprefix(f"{named} "))
+            if not at:
+                return self._refuse(("effective_on",), str(error))
+            self.conflicts.append((at, str(error)))
+            return UNSET
+
+    def _read_field(self, written: Any, kind: Any, at: KeyPath) -> Any:
+        name, kinds = str(at[-1]), get_args(kind) or (kind,)
+        if NoneType in kinds and _says(written, NULLS[name]):
+            return None
+        if name == "always_open" and _says(written, NOTHING):
+            return ()
+        if written == "" and name in IF_EMPTY:
+            inherits = ", or leave it out for that of the base" if UnsetType in kinds else ""
+            return self._refuse(at, f"is empty; {IF_EMPTY[name]}{inherits}")
+        if name in READERS:
+            return self._read_text(written, READERS[name], at)
+        if name in WEEKDAYS:
+            return self._read_hours(written, at)
+        if name == "holidays":
+            return self._read_holidays([] if _says(written, NOTHING) else written or [], at)
+        if name == "warn_percent" and isinstance(written, str):
+            return self._read_text(written, values.read_whole_percents, at) if written else ()
+        if name == "warn_percent":
+            return self._read_list(
+                written, lambda one, at: self._read_text(one, values.read_whole_percent, at), at
+            )
+        if name == "tiers":
+            return self._read_list(written, lambda one, at: self.read_struct(one, (Tier,), at), at)
+        if name == "always_open":
+            return self._read_severities(written, at)
+        if name == "plans":
+            return {} if written == [] or _says(written, ("", *NOTHING)) else self._read_plans(written, at)
+        return self._read_part(written, tuple(one for one in kinds if one not in (NoneType, UnsetType)), at)
+
+    def _read_part(self, written: Any, kinds: tuple[type[Struct], ...], at: KeyPath) -> Any:
+        """A section, or a part of one. Some have a short form."""
+        name = at[-1]
+        if Tiers in kinds and _says(written, NOTHING):
+            return Tiers(())
+        if name == "credits" and written == "" and not isinstance(written, _Null) and "plans" not in at:
+            written = {}  # the template has its fields as comments
+        if name == "credits" and _says(written, ("", *NOTHING)):
+            return self._refuse(
+                at,
+                "says how credits are given, not whether: write {} for automatic ones. For a promise without "
+                "credits, write `credit: none` under `uptime`",
+            )
+        if name == "claim" and isinstance(written, str):
+            written = {"within_days": written.removeprefix("within ")}
+        if name == "limit" and isinstance(written, str) and (found := LIMIT.fullmatch(written[:_LONGEST])):
+            written = found.groupdict()
+        return self.read_struct(written, kinds, at)
+
+    def _read_plans(self, written: Any, at: KeyPath) -> Any:
+        if not isinstance(written, dict):
+            return self._refuse(at, "must be a mapping with a key for the name of each plan")
+        plans = {}
+        for name, sections in written.items():
+            place = (*at, name)
+            if self._convert(name, PlanName, place) is UNSET:
+                plans[name] = UNSET
+            elif isinstance(sections, str):
+                advice = (
+                    "give the sections in which it differs from the base, like `uptime: null` for no promise"
+                )
+                plans[name] = self._refuse(place, f"has no sections; {advice}")
+            else:
+                plans[name] = self.read_struct(sections, (Plan,), place)
+        return UNSET if UNSET in plans.values() else plans
+
+    def _read_severities(self, written: Any, at: KeyPath) -> Any:
+        if _says(written, ("all",)):
+            return tuple(SEVERITIES)
+        if isinstance(written, str):
+            written = re.split(r" *, *| and ", written[:_LONGEST])
+        read = partial(read_choice, choices=SEVERITIES)
+        return self._read_list(written, lambda one, at: self._read_text(one, read, at), at)
+
+    def _check_open_time(self, rows: Any, always_open: tuple[str, ...], at: KeyPath) -> None:
+        for deployment, row in rows.items() if isinstance(rows, dict) else ():
+            for severity in always_open if isinstance(row, dict) else ():
+                if OPEN_TIME.search(str(row.get(severity))):
+                    reason = f"is in business hours, but always_open has {severity}; change one of them"
+                    self._refuse((*at, "first_response", deployment, severity), reason)
+
+    def _read_hours(self, written: Any, at: KeyPath) -> Any:
+        """From "08:00-17:00", from a pair of times, or from a list of either."""
+        if isinstance(written, str):
+            return self._read_text(written, values.read_business_hours, at) if written else ()
+        if not isinstance(written, list):
+            return self._refuse(at, "must be business hours, like 08:00-17:00")
+        if interval := _as_interval(written):
+            return (interval,) if interval[0] <= interval[1] else self._read_hours("-".join(written), at)
+        found = self._read_list(written, self._read_hours, at)
+        return found if found is UNSET else tuple(interval for some in found for interval in some)
+
+    def _read_holidays(self, written: Any, at: KeyPath) -> Any:
+        """From a list, from lines of text, or from a mapping of dates and names."""
+        order = find_order([str(written)])
+        if isinstance(written, dict):
+            found = [self._read_holiday({key: one}, order, (*at, key)) for key, one in written.items()]
+            return UNSET if UNSET in found else found
+        if isinstance(written, str):
+            written = [line for line in written.splitlines() if line.partition("#")[0].strip()]
+        return self._read_list(written, lambda one, at: self._read_holiday(one, order, at), at)
+
+    def _read_holiday(self, written: Any, order: DateOrder | None, at: KeyPath) -> Any:
+        def read_line(line: str) -> Holiday:
+            return read_holiday(line, order)
+
+        if not isinstance(written, dict):
+            return self._read_text(written, read_line, at)
+        if len(written) == 1 and "date" not in written:
+            [(key, value)] = written.items()
+            if isinstance(value, str):
+                is_date_first = re.search(r"\d\d", key)
+                return self._read_text(f"{key} {value}" if is_date_first else f"{value} {key}", read_line, at)
+            written = {**(value if isinstance(value, dict) else {"hours": value}), "date": key}
+        self._check_keys(written, ["date", "hours", "name"], at)
+        day = self._read_text(
+            written.get("date", ""), lambda text: values.read_day(text, order), (*at, "date")
+        )
+        hours = self._read_hours(written.get("hours", ""), (*at, "hours"))
+        if day is UNSET or hours is UNSET:
+            return UNSET
+        return HolidayHours(day, hours) if "hours" in written else day
+
+    def _read_list(self, written: Any, read: Callable[[Any, KeyPath], Any], at: KeyPath) -> Any:
+        if not isinstance(written, list):
+            return self._refuse(at, "must be a list")
+        found = [read(one, (*at, index)) for index, one in enumerate(written)]
+        return UNSET if UNSET in found else found
+
+    def _read_text(self, written: Any, read: Callable[[str], Any], at: KeyPath) -> Any:
+        if not isinstance(written, str):
+            return self._refuse(at, "must be a single value")
+        if not 0 < len(written) <= _LONGEST:
+            return self._refuse(at, f"is longer than {_LONGEST} characters" if written else "is missing")
+        try:
+            return read(written)
+        except UnreadableValue as error:
+            return self._refuse(at, str(error))
+
+    def _convert(self, value: Any, kind: Any, at: KeyPath) -> Any:
+        """Checks the bounds that the event has."""
+        try:
+            return value if value is UNSET else msgspec.convert(msgspec.to_builtins(value), kind)
+        except msgspec.ValidationError as error:
+            return self._refuse(at, str(error))
+
+    def _check_keys(self, written: dict[str, Any], known: list[str], at: KeyPath) -> None:
+        for key in written:
+            if key not in known:
+                self._refuse((*at, key), explain_key(key, known))
+
+    def _refuse(self, at: KeyPath, reason: str) -> Any:
+        self._document.refuse(at, reason, missing=reason.startswith("is missing"))
+        return UNSET
+
+
+def _as_interval(written: list[Any]) -> Interval | None:
+    try:
+        start, end = (values.read_time_of_day(str(one)[:_LONGEST]) for one in written)
+    except ValueError:
+        return None
+    return start, end

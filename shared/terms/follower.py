@@ -1,0 +1,147 @@
+"""Keeps a service's copy of `terms.events` up to date.
+
+Every instance reads the topic, without a consumer group: it is small, and a group could not begin without
+the permission to read it. While it cannot be read, the service works with the terms that it has.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+import structlog
+from aiokafka import TopicPartition
+from aiokafka.errors import KafkaError
+from sqlalchemy import Engine, Table
+
+from shared.database import read_transaction, write_transaction
+from shared.errors import OperatorError
+from shared.kafka.blocking_reader import read_topic
+from shared.kafka.permissions import PermissionMissing, explain_error, permission_missing
+from shared.kafka.topic_reader import RecordsMissing, RecordsUnreadable, follow_partitions, list_partitions
+from shared.runtime.service_runner import KafkaConnection
+from shared.settings import KafkaSettings
+from shared.terms.model import BUILT_IN
+from shared.terms.store import TermsRecord, read_accepted_terms, read_records, store_records
+from shared.topics import TERMS_EVENTS
+
+log = structlog.get_logger()
+
+_RETRY_S = 5.0
+_WAIT_MS = 8_000
+"""Terms are rare, and the broker answers as soon as it has any. To ask more often only costs time at rest."""
+
+
+def catch_up_with_terms(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
+    """Makes `table` a copy of the topic as it is now, whichever of them was restored. Changes nothing where
+    the broker does not give the whole topic, which `TermsFollower` reports. Raises BrokerUnreachable."""
+    try:
+        _copy_topic(kafka, engine, table)
+    except (PermissionMissing, RecordsMissing, RecordsUnreadable):
+        return
+
+
+def read_published_records(kafka: KafkaSettings) -> list[TermsRecord]:
+    """The records of the topic, in its order. Raises an OperatorError where they cannot all be read."""
+    return [
+        TermsRecord(one.offset, one.timestamp_ms, one.value or b"")
+        for one in read_topic(kafka, TERMS_EVENTS, {0: 0})
+    ]
+
+
+def _copy_topic(kafka: KafkaSettings, engine: Engine, table: Table) -> None:
+    stored = set(_read_stored(engine, table))  # first: what another instance stores meanwhile is not gone
+    published = set(read_published_records(kafka))
+    if published != stored:
+        _store(engine, table, published - stored, stored - published)
+
+
+class TermsFollower:
+    """Follows the topic for one service. `set_zone` is the time zone that its setting fixes, if any.
+
+    `zone` is the time zone that the service works in: that one, or else that of the terms. `on_read` is
+    called, in a thread, whenever the stored terms may have changed."""
+
+    def __init__(
+        self,
+        connection: KafkaConnection,
+        engine: Engine,
+        table: Table,
+        set_zone: str | None,
+        on_read: Callable[[], None] = lambda: None,
+    ) -> None:
+        self._connection, self._engine, self._table = connection, engine, table
+        self._set_zone, self._problem, self._on_read = set_zone, "", on_read
+        self._zone_of_terms: str | None = None
+        self._read_zone()
+
+    @property
+    def zone(self) -> str:
+        return self._set_zone or self._zone_of_terms or BUILT_IN.zone
+
+    def catch_up(self) -> None:
+        """Like `catch_up_with_terms`. It must have run before the service is connected."""
+        catch_up_with_terms(self._connection.kafka, self._engine, self._table)
+        self._note_terms()
+
+    async def run(self) -> None:
+        """Stores new records until it is cancelled. Raises the errors of the database."""
+        await self._connection.connected.wait()
+        kafka, service = self._connection.kafka, self._connection.service
+        while True:
+            try:
+                if self._problem:
+                    await asyncio.to_thread(_copy_topic, kafka, self._engine, self._table)
+                await self._follow()
+            except (KafkaError, OperatorError, OSError, TimeoutError) as error:
+                problem = str(explain_error(kafka, error)) or type(error).__name__
+                if problem != self._problem:
+                    meanwhile = f"{service} works with the terms that it knows, in {self.zone}"
+                    log.warning(f"{service}.terms.unread", error=problem, meanwhile=meanwhile)
+                self._problem = problem
+            await asyncio.sleep(_RETRY_S)
+
+    async def _follow(self) -> None:
+        kafka, service = self._connection.kafka, self._connection.service
+        topic = kafka.topic(TERMS_EVENTS)
+        async with follow_partitions(kafka, f"garant-{service}-terms", fetch_max_wait_ms=_WAIT_MS) as reader:
+            if not await list_partitions(reader.consumer, [topic]):
+                raise permission_missing(kafka, f"read {topic}, or there is no such topic")
+            stored = await asyncio.to_thread(_read_stored, self._engine, self._table)
+            reader.assign({TopicPartition(topic, 0): stored[-1].offset + 1 if stored else 0})
+            await asyncio.to_thread(self._note_terms)  # another instance may have stored the first terms
+            while True:
+                if batch := await reader.fetch(1_000 if self._problem else _WAIT_MS):
+                    new = {TermsRecord(one.offset, one.timestamp, one.value or b"") for one in batch}
+                    await asyncio.to_thread(_store, self._engine, self._table, new, set())
+                    await asyncio.to_thread(self._note_terms)
+                if self._problem:
+                    log.info(f"{service}.terms.read")
+                    self._problem = ""
+
+    def _note_terms(self) -> None:
+        self._read_zone()
+        self._on_read()
+
+    def _read_zone(self) -> None:
+        with read_transaction(self._engine) as transaction:
+            terms = read_accepted_terms(transaction, self._table)
+        zone, service = terms.zone if terms.accepted else None, self._connection.service
+        if zone not in (None, self._zone_of_terms) and self._set_zone not in (None, zone):
+            setting = f"GARANT_{service.upper()}_ZONE"
+            log.warning(
+                f"{service}.zone.differs",
+                problem=f"{setting} is {self._set_zone}, but months, credits and deadlines "
+                f"follow the terms, in {zone}. Unset {setting} to follow them, too.",
+            )
+        self._zone_of_terms = zone
+
+
+def _read_stored(engine: Engine, table: Table) -> list[TermsRecord]:
+    with read_transaction(engine) as connection:
+        return read_records(connection, table)
+
+
+def _store(engine: Engine, table: Table, new: set[TermsRecord], gone: set[TermsRecord]) -> None:
+    with write_transaction(engine) as connection:
+        store_records(connection, table, sorted(new), gone)

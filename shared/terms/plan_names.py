@@ -1,0 +1,26 @@
+"""Asks billing which plans a subscription can be given, and what they promise."""
+
+from __future__ import annotations
+
+from shared.contracts.client import RequestRefused, ServiceClient
+
+
+def fetch_plans(billing: ServiceClient) -> list[str]:
+    """The plans of the terms of today and of later dates. Raises RequestRefused and TokenMissing."""
+    try:
+        return [one["plan"] for one in billing.get("/plans")]
+    except RequestRefused as refusal:
+        if refusal.status == 404:  # billing is of a release without plans
+            return []
+        raise
+
+
+def promises_uptime(billing: ServiceClient, plan: str | None, day: str) -> bool:
+    """Whether a plan, or with None the base of the terms, promises uptime on a date. Raises like
+    `fetch_plans`."""
+    try:
+        return billing.get("/uptime-promise", plan=plan, on=day)["promised_percent"] is not None
+    except RequestRefused as refusal:
+        if refusal.status == 404:
+            return True
+        raise

@@ -1,0 +1,104 @@
+"""The rules of the SLA projection that code outside the SLA service needs, too.
+
+The projection itself decides by these functions, so changing one changes credits: see `RULES_VERSION`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import date
+from decimal import Decimal
+from fractions import Fraction
+from typing import Protocol
+
+from shared.calendar import quarter_of
+from shared.terms.model import Maintenance, OutageTerms, Tier, Tiers, UptimeTerms
+from shared.terms.versions import TermsVersion
+from shared.time import DAY, HOUR, MINUTE
+
+TermsOn = Callable[[date], TermsVersion]
+"""The terms in force on a date, for the plan that a subscription has then."""
+
+
+class PeriodTime(Protocol):
+    """The time of a month or a quarter (ms)."""
+
+    @property
+    def window_ms(self) -> int: ...
+
+    @property
+    def excluded_ms(self) -> int: ...
+
+    @property
+    def unmeasured_ms(self) -> int: ...
+
+
+def terms_of_quarter(terms_on: TermsOn, month: date, starts_on: date) -> TermsVersion | None:
+    """The terms of the month's quarter if that is judged as a whole, which its first day in service decides;
+    else None."""
+    version = terms_on(max(quarter_of(month), starts_on))
+    uptime = version.terms.uptime
+    return version if uptime is not None and uptime.period == "quarter" else None
+
+
+def terms_of_month(
+    terms_on: TermsOn, month: date, starts_on: date = date.min, has_quarters: bool = True
+) -> TermsVersion:
+    """The terms that judge a month: those of its first day in service, or of its quarter's. A caller who
+    knows that no terms judge by quarter saves a lookup with `has_quarters`."""
+    of_quarter = terms_of_quarter(terms_on, month, starts_on) if has_quarters else None
+    return of_quarter or terms_on(max(month, starts_on))
+
+
+def excludes_maintenance(rule: Maintenance, notice_ms: int) -> bool:
+    """Whether maintenance that was announced `notice_ms` before its start is excluded."""
+    return rule.excluded and notice_ms >= rule.notice_hours * HOUR
+
+
+def excluded_is_up(uptime: UptimeTerms | None) -> bool:
+    """Whether excluded maintenance is measured time, in which the service was up."""
+    return uptime is not None and uptime.maintenance.counts_as_up
+
+
+def left_out_ms(excluded_ms: int, uptime: UptimeTerms | None) -> int:
+    """How much of the excluded maintenance is left out of the measured time: none where it counts as up."""
+    return 0 if excluded_is_up(uptime) else excluded_ms
+
+
+def measured_time(period: PeriodTime, with_excluded: bool) -> int:
+    """The time (ms) that the period's uptime is a share of. `with_excluded`: see `excluded_is_up`."""
+    return period.window_ms - period.unmeasured_ms - (0 if with_excluded else period.excluded_ms)
+
+
+def allowed_downtime(measured_ms: int, percent: Decimal) -> Fraction:
+    """The downtime (ms) at which the uptime is exactly `percent`."""
+    return measured_ms * (100 - Fraction(percent)) / 100
+
+
+def reaches_uptime(measured_ms: int, down_ms: int, percent: Decimal) -> bool:
+    """Whether the uptime is at least `percent`, compared exactly."""
+    numerator, denominator = percent.as_integer_ratio()
+    return (measured_ms - down_ms) * 100 * denominator >= measured_ms * numerator
+
+
+def lowest_tier(rule: Tiers, measured_ms: int, down_ms: int) -> Tier | None:
+    """The lowest tier that the uptime has fallen to, if any."""
+    reached = [tier for tier in rule.tiers if not reaches_uptime(measured_ms, down_ms, tier.below_percent)]
+    return min(reached, key=lambda tier: tier.below_percent, default=None)
+
+
+def counted_length(down_ms: int, uptime: UptimeTerms) -> int:
+    """How much of an outage counts (ms): nothing below the minimum, else its whole steps."""
+    if down_ms < uptime.min_outage_minutes * MINUTE:
+        return 0
+    return down_ms - down_ms % (uptime.step_minutes * MINUTE or 1)
+
+
+def is_long_outage(down_ms: int, rule: OutageTerms | None) -> bool:
+    """Whether an outage earns a credit of its own."""
+    return rule is not None and down_ms > rule.longer_than_hours * HOUR
+
+
+def started_days(down_ms: int) -> int:
+    """How many periods of 24 hours have begun in `down_ms`."""
+    return -(-down_ms // DAY)

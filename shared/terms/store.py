@@ -1,0 +1,96 @@
+"""A copy of `terms.events` in a service's database, and the terms that are accepted by it.
+
+The records are kept as they are and judged when they are read, so a release that does not understand one
+loses nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import NamedTuple
+from weakref import WeakKeyDictionary
+
+from sqlalchemy import (
+    BigInteger,
+    Column,
+    Connection,
+    Engine,
+    LargeBinary,
+    MetaData,
+    Table,
+    delete,
+    func,
+    select,
+)
+
+from shared.database import lock_name, upsert_all
+from shared.events import TermsPublished
+from shared.events.codec import Undecodable, decode_event
+from shared.kafka.publish import MAX_EVENT_BYTES
+from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
+from shared.time import plausible_instant
+
+
+class TermsRecord(NamedTuple):
+    """A record of `terms.events`, and when the broker appended it (ms)."""
+
+    offset: int
+    appended_at: int
+    value: bytes
+
+
+def terms_records_table(metadata: MetaData) -> Table:
+    """The table `terms_records`, with a row for each TermsRecord."""
+    return Table(
+        "terms_records",
+        metadata,
+        Column("offset", BigInteger, primary_key=True, autoincrement=False),
+        Column("appended_at", BigInteger, nullable=False),
+        Column("value", LargeBinary, nullable=False),
+    )
+
+
+def judge_records(records: Iterable[TermsRecord]) -> TermsVersions:
+    """The terms that are accepted of `records`, which are in the topic's order."""
+    versions = TermsVersions()
+    for record in records:
+        if len(record.value) > MAX_EVENT_BYTES:  # it does not get into the journal
+            continue
+        with suppress(Undecodable, TermsRejected):  # the SLA service reports them
+            if isinstance(event := decode_event(record.value), TermsPublished):
+                publish_terms(versions, event, plausible_instant(record.appended_at))
+    return versions
+
+
+_judged: WeakKeyDictionary[Engine, tuple[tuple[int, ...], TermsVersions]] = WeakKeyDictionary()
+
+
+def read_accepted_terms(connection: Connection, table: Table) -> TermsVersions:
+    """The accepted terms as they are promised, which the caller must not change. It takes one small query
+    while the table stays the same."""
+    c = table.c
+    count, offsets, times = connection.execute(
+        select(func.count(), func.sum(c.offset), func.sum(c.appended_at))
+    ).one()
+    known = _judged.get(connection.engine)
+    if known is None or known[0] != (count, offsets or 0, times or 0):
+        records = read_records(connection, table)
+        mark = len(records), sum(one.offset for one in records), sum(one.appended_at for one in records)
+        known = _judged[connection.engine] = mark, judge_records(records).as_promised()
+    return known[1]
+
+
+def read_records(connection: Connection, table: Table) -> list[TermsRecord]:
+    """The stored records, in the topic's order."""
+    return [TermsRecord(*row) for row in connection.execute(select(table).order_by(table.c.offset))]
+
+
+def store_records(
+    connection: Connection, table: Table, records: Iterable[TermsRecord], gone: Iterable[TermsRecord] = ()
+) -> None:
+    """Stores `records`, after deleting those that are `gone` from the topic. A repeat changes nothing."""
+    lock_name(connection, table.name)
+    for one in gone:
+        connection.execute(delete(table).filter_by(offset=one.offset, appended_at=one.appended_at))
+    upsert_all(connection, table, [one._asdict() for one in records])

@@ -1,0 +1,51 @@
+"""What differs between two versions of the terms, in words."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import get_args
+
+from msgspec import Struct
+
+from shared.terms.wording.sections import Block, Paragraph, Section, SectionKey, Table
+
+_DETAILS = ("downtime", "maintenance", "credits")
+"""These go with the promises that they explain. To say that they no longer apply would mislead: that credit
+is no longer owed, or that downtime during maintenance no longer counts."""
+
+
+class SectionChange(Struct, frozen=True):
+    """The statements of a section that no longer hold, and those that are new. Either may be empty."""
+
+    title: str
+    before: list[str]
+    after: list[str]
+
+
+def compare_sections(before: Sequence[Section], after: Sequence[Section], colon: str) -> list[SectionChange]:
+    """The sections that differ, in the order of the page. `colon` stands between the cells of a row."""
+    titles = {section.key: section.title for section in (*before, *after)}
+    old, new = ({section.key: section.blocks for section in side} for side in (before, after))
+    changes = []
+    for key in get_args(SectionKey):
+        was, now = old.get(key, ()), new.get(key, ())
+        if was != now and (now or key not in _DETAILS):
+            changes.append(SectionChange(titles[key], _only_in(was, now, colon), _only_in(now, was, colon)))
+    return changes
+
+
+def _only_in(blocks: Sequence[Block], others: Sequence[Block], colon: str) -> list[str]:
+    counterparts = {block.key: block for block in others}
+    statements = []
+    for block in blocks:
+        if (other := counterparts.get(block.key)) == block:
+            continue
+        if isinstance(block, Paragraph):
+            statements.append(block.text)
+            continue
+        rows = block.labelled_rows()
+        if isinstance(other, Table) and [row[0] for row in other.rows] == [row[0] for row in block.rows]:
+            # Only where no row came or went does a row make sense without the others.
+            rows = [row for row in rows if row not in other.labelled_rows()]
+        statements += [block.caption, *(f"{label}{colon}{value}." for label, value in rows)]
+    return statements

@@ -1,0 +1,55 @@
+"""The terms of one plan in words.
+
+Every sentence says what the projections compute. What is not promised, or has no effect on the customer (when
+staff are warned of a deadline), is not mentioned: terms with the same words are the same to a customer.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from datetime import date
+
+from shared.locales.locale import Language
+from shared.terms.model import Terms
+from shared.terms.wording import credits, support, uptime
+from shared.terms.wording.locale import terms_locale
+from shared.terms.wording.sections import Block, Section, SectionKey
+from shared.user_input.words import fold_text
+
+
+def describe_terms(
+    terms: Terms, language: Language, plan: str | None = None, since: date = date.min
+) -> list[Section]:
+    """The sections that `plan` has (None, or an unknown one: the base), in the order of the SLA page.
+
+    `terms` is the whole document, because a gap in the measurements is judged by the base under every plan.
+    Holidays before `since` are left out.
+    """
+    locale, own = terms_locale(language), terms.for_plan(plan)
+    blocks: dict[SectionKey, Iterable[Block]] = {}
+    if own.uptime is not None:
+        blocks["uptime"] = uptime.describe_promise(locale, own.uptime, own.zone)
+        blocks["downtime"] = uptime.describe_downtime(locale, own.uptime, terms.bridge_hours)
+        blocks["maintenance"] = uptime.describe_maintenance(locale, own.uptime.maintenance)
+        blocks["uptime_credit"] = credits.describe_uptime_credit(locale, own.uptime, own.outage)
+        if own.outage is not None:
+            blocks["outage_credit"] = credits.describe_outage_credit(locale, own.outage)
+        if own.outage is not None or credits.has_credit(own.uptime):
+            blocks["credits"] = credits.describe_settlement(locale, own.credits, own.uptime, own.outage)
+    if own.support is not None:
+        blocks["support"] = support.describe_support(locale, own.support, own.support.zone or own.zone, since)
+    if own.quota is not None:
+        blocks["quota"] = support.describe_quota(locale, own.quota)
+    return [Section(key, locale.text(f"title_{key}"), tuple(its)) for key, its in blocks.items()]
+
+
+def shown_version(version: str, private_plans: Iterable[str]) -> str:
+    """The name of a version; "" where it tells of a plan that the reader must not know of: "2027-acme"."""
+    letters = _letters(version)
+    return "" if any(_letters(plan) in letters for plan in private_plans) else version
+
+
+def _letters(name: str) -> str:
+    """The same for "Müller AG" and "muller-ag"."""
+    return re.sub(r"[\W_]+", "", fold_text(name)) or name

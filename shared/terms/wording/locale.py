@@ -1,0 +1,69 @@
+"""How each language writes the figures of the terms. The words are in `translations/*.toml`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from decimal import Decimal
+from functools import cache
+from itertools import groupby
+
+from shared.locales.locale import Language, Locale, read_translations
+from shared.terms.model import WEEKDAYS, Allowance, Interval, Week
+from shared.terms.wording.sections import Paragraph
+
+
+class TermsLocale(Locale):
+    """A language, with the words of the terms."""
+
+    def __init__(self, language: Language) -> None:
+        super().__init__(language, read_translations("shared.terms.wording", "translations", language))
+        self.severity_names: dict[str, str] = self.translations["severity_names"]
+
+    def paragraph(self, key: str, variant: str = "", **values: object) -> Paragraph:
+        """The translation of `key`, or of `key_variant`, as the statement about `key`."""
+        return Paragraph(key, self.text(f"{key}_{variant}" if variant else key, **values))
+
+    def share(self, percent: Decimal | int) -> str:
+        """ "99,5 %"."""
+        return self.percent(self.number(percent))
+
+    def quantity(self, unit: str, n: Decimal | int) -> str:
+        """ "1,5 heure", "1’000 Stunden": the translation of `unit_one` or `unit_many`."""
+        one = n < 2 if self.language == "fr" else n == 1
+        return self.text(f"{unit}_one" if one else f"{unit}_many", n=self.number(n))
+
+    def minutes(self, n: int) -> str:
+        """ "5 minutes", "90 minutes", "9 hours", "8 hours and 30 minutes"."""
+        hours, rest = divmod(n, 60)
+        if not hours or (hours == 1 and rest):
+            return self.quantity("minutes", n)
+        return self.listing(
+            [self.quantity("hours", hours), *([self.quantity("minutes", rest)] if rest else [])]
+        )
+
+    def allowance(self, value: Allowance) -> str:
+        """ "30 minutes", "4 hours", "2 business days"."""
+        if value.endswith("bd"):
+            return self.quantity("business_days", int(value[:-2]))
+        return self.minutes(int(value[:-1]) * (60 if value.endswith("h") else 1))
+
+    def opening_hours(self, intervals: Sequence[Interval]) -> str:
+        """ "08:00–12:00 and 13:00–17:00"; "" where there are none."""
+        return self.listing([f"{start}–{end}" for start, end in sorted(intervals) if start != end])
+
+    def week(self, week: Week) -> Iterator[tuple[str, str]]:
+        """("de lundi à vendredi", "08:00–17:00"): the open days, those with the same hours together."""
+        hours = [self.opening_hours(getattr(week, day)) for day in WEEKDAYS]
+        # A week from Sunday to Thursday is one run of days, not two.
+        changes = [day for day in range(7) if hours[day] != hours[day - 1]]
+        first = changes[-1] if changes and hours[0] and hours[0] == hours[-1] else 0
+        for text, days in groupby([*range(first, 7), *range(first)], hours.__getitem__):
+            name, *others = [self.translations["weekdays"][day] for day in days]
+            if text:
+                yield self.text("through").format(name, others[-1]) if others else name, text
+
+
+@cache
+def terms_locale(language: Language) -> TermsLocale:
+    """The language, with the words of the terms."""
+    return TermsLocale(language)

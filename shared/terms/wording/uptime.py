@@ -1,0 +1,45 @@
+"""The uptime promise in words: its target, what counts as downtime, and maintenance."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from shared.terms.model import Maintenance, UptimeTerms
+from shared.terms.wording.locale import TermsLocale
+from shared.terms.wording.sections import Block
+
+
+def describe_promise(locale: TermsLocale, uptime: UptimeTerms, zone: str) -> Iterator[Block]:
+    """The target, the period in which it holds, and when that is judged."""
+    yield locale.paragraph("target", uptime.period, percent=locale.share(uptime.target_percent))
+    yield locale.paragraph("definition")
+    yield locale.paragraph("zone", zone=zone)
+    period, hours = locale.text(f"of_{uptime.period}"), uptime.close_after_hours
+    yield locale.paragraph(
+        "close", "" if hours else "at_once", hours=locale.minutes(hours * 60), period=period
+    )
+
+
+def describe_downtime(locale: TermsLocale, uptime: UptimeTerms, bridge_hours: int) -> Iterator[Block]:
+    """What an outage is, and how much of it counts."""
+    yield locale.paragraph("outage")
+    bridge = locale.minutes(bridge_hours * 60)
+    yield locale.paragraph("unmeasured", "bridged" if bridge_hours else "", hours=bridge)
+    if uptime.min_outage_minutes:
+        yield locale.paragraph("minimum", length=locale.minutes(uptime.min_outage_minutes))
+    if uptime.step_minutes:
+        variant = "minute" if uptime.step_minutes == 1 else ""
+        yield locale.paragraph("step", variant, length=locale.minutes(uptime.step_minutes))
+
+
+def describe_maintenance(locale: TermsLocale, maintenance: Maintenance) -> Iterator[Block]:
+    """Whether, and how far, downtime during maintenance is excluded."""
+    if not maintenance.excluded:
+        yield locale.paragraph("maintenance", "counts")
+        return
+    notice = locale.minutes(maintenance.notice_hours * 60)
+    yield locale.paragraph("maintenance", "notice" if maintenance.notice_hours else "announced", hours=notice)
+    yield locale.paragraph("excluded", "as_up" if maintenance.counts_as_up else "left_out")
+    if (limit := maintenance.limit) is not None:
+        per = locale.text(f"per_{limit.per}")
+        yield locale.paragraph("limit", hours=locale.minutes(limit.hours * 60), per=per)

@@ -1,0 +1,34 @@
+"""Who did something: the member of staff for whom a program, such as the console, calls a service.
+
+The header `Garant-Author` names that person by staff id. `shared/web/api.py` reads it, and a table with an
+`author_column` stores it in every row that the request inserts.
+"""
+
+from __future__ import annotations
+
+from contextvars import ContextVar
+from typing import Any
+
+from sqlalchemy import Column, String
+
+_AUTHOR_LENGTH = 200
+CONTACT_PREFIX = "contact/"
+"""What the author begins with where a customer's contact did something in the portal; their id follows."""
+
+_author: ContextVar[str | None] = ContextVar("author", default=None)
+
+
+def current_author() -> str | None:
+    """The staff id of whoever sent the request that is being handled; None for a program of its own, or where
+    nobody asked."""
+    return _author.get()
+
+
+def set_author(author: str | None) -> None:
+    """Notes who sent this request. It holds in the threads that handle the request, and nowhere else."""
+    _author.set(author and author[:_AUTHOR_LENGTH])
+
+
+def author_column() -> Column[Any]:
+    """A column with the staff id of whoever inserted the row."""
+    return Column("author", String(_AUTHOR_LENGTH), default=current_author)

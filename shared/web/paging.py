@@ -1,0 +1,77 @@
+"""Lists that come in pages.
+
+A route takes `limit` and `after`, and returns a plain list, to the end of which new rows are added. Where
+there is more, the header `Link` holds the address of the next page, relative to that of the request (RFC
+8288).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Annotated, Any, TypeVar
+from urllib.parse import urlencode
+
+from fastapi import Depends, Request, Response
+from pydantic import BaseModel, ConfigDict, Field
+
+from shared.web.api import Text
+
+T = TypeVar("T")
+
+
+class _Page(BaseModel):
+    """The query of a list. An unknown parameter is an error: ignored, it would return the whole list."""
+
+    model_config = ConfigDict(extra="forbid")
+
+    limit: int = Field(
+        100, ge=1, le=1_000, description="How many at most; the header `Link` leads to the next page"
+    )
+
+
+class PageById(_Page):
+    """A page of a list that is ordered by ids."""
+
+    after: Text = Field(default="", description="Only what comes after this id")
+
+
+class PageByNumber(_Page):
+    """A page of a list that is ordered by numbers."""
+
+    after: int = Field(default=0, ge=0, lt=2**63, description="Only what comes after this number")
+
+
+PAGED: dict[int | str, dict[str, Any]] = {
+    200: {
+        "headers": {
+            "Link": {
+                "description": 'Where there is more: `<?after=...>; rel="next"`, relative to the request',
+                "schema": {"type": "string"},
+            }
+        }
+    }
+}
+"""The `responses` of a route that returns pages."""
+
+
+class _PageCutter:
+    """Cuts a list at the end of a page, and sets the header that leads to the next page."""
+
+    def __init__(self, request: Request, response: Response) -> None:
+        self._request, self._response = request, response
+
+    def __call__(self, rows: Sequence[T], page: _Page, key: Callable[[T], object]) -> Sequence[T]:
+        """Returns the first `page.limit` rows. `key` returns a row's id or number, which the next page comes
+        `after`."""
+        if len(rows) > page.limit:
+            query = {**self._request.query_params, "after": str(key(rows[page.limit - 1]))}
+            self._response.headers["Link"] = f'<?{urlencode(query)}>; rel="next"'
+        return rows[: page.limit]
+
+
+async def _new_cutter(request: Request, response: Response) -> _PageCutter:
+    """FastAPI would call the class itself in another thread."""
+    return _PageCutter(request, response)
+
+
+CutPage = Annotated[_PageCutter, Depends(_new_cutter)]

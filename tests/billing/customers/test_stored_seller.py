@@ -1,0 +1,155 @@
+"""The seller in billing's database, and what is said of the invoices that wait for it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from fastapi.testclient import TestClient
+from msgspec import structs
+
+from services.billing import overview
+from services.billing.api import build_api
+from services.billing.app import issue_and_update_gauges
+from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.store import read_document
+from tests.billing.helper import ON_BOTH, RULES, Billing, credit
+from tests.billing.seller import close_month, move_to, rules_with_seller
+from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
+
+REQUIRED = structs.replace(RULES, requires_seller=True)
+IBAN = "CH93 0076 2011 6238 5295 7"
+PLACE = {"name": "Beispiel AG", "postal_code": "8001", "town": "Zürich"}
+SELLER = {**PLACE, "vat_number": "CHE-107.787.577 MWST", "accounts": {"CHF": IBAN}}
+
+
+def client(billing: Billing, rules: InvoicingRules = REQUIRED) -> TestClient:
+    api = build_api(billing.engine, rules, TOKEN, billing.clock, list, list)
+    return TestClient(api, headers={"Authorization": f"Bearer {TOKEN}"})
+
+
+def issue(billing: Billing) -> list[str]:
+    return issue_and_update_gauges(billing.engine, REQUIRED, billing.clock)
+
+
+def blocked(http: TestClient) -> list[tuple[str, int, str | None]]:
+    return [
+        (one["reason"], one["invoices"], one["account"]) for one in http.get("/overview").json()["blocked"]
+    ]
+
+
+@ON_BOTH
+def test_invoices_wait_for_the_seller_and_then_follow_as_previewed(billing: Billing) -> None:
+    billing.start("S-1")  # two years are due
+    billing.start("S-2", account="A-2", starts_on="2026-01-01")
+    billing.start("S-3", currency="EUR", starts_on="2026-01-01")
+    move_to(billing, "CH", email="a@muster.example")
+    http = client(billing)
+    assert issue(billing) == []
+    assert blocked(http) == [("no-seller", 3, None)]
+
+    follows = http.post("/seller/preview", json=SELLER).json()
+    assert follows == {"invoices": 2, "credit_notes": 0, "emails": 2, "blocked": 2}
+    assert http.get("/seller").json()["source"] is None
+    assert http.put("/seller", json=SELLER, headers={"Garant-Author": "vera"}).json()["author"] == "vera"
+    first, _ = [*issue(billing), *issue(billing), *issue(billing)]
+    assert blocked(http) == [("no-address", 1, "A-2"), ("no-iban", 1, "A-1")]
+
+    issued = billing.read(read_document, first)
+    assert (issued.seller.address.name, issued.total) == ("Beispiel AG", 129_720)
+    assert http.put("/seller", json=SELLER | {"name": "Neu AG"}).json()["seller"]["name"] == "Neu AG"
+    assert billing.read(read_document, first) == issued
+
+
+def test_credit_that_is_left_at_the_end_is_previewed_and_gets_its_credit_note(billing: Billing) -> None:
+    billing.start()
+    billing.issue("2025-01-01")
+    billing.cancel("2026-01-01")
+    billing.book(credit("10.00"))
+    close_month(billing, "2025-12")
+    move_to(billing, "CH")
+    http = client(billing)
+    assert issue(billing) == []
+    follows = http.post("/seller/preview", json=SELLER).json()
+    assert follows == {"invoices": 0, "credit_notes": 1, "emails": 0, "blocked": 0}
+    http.put("/seller", json=SELLER)
+    assert [billing.read(read_document, one).kind for one in issue(billing)] == ["credit-note"]
+
+
+@pytest.mark.parametrize(
+    ("wrong", "field"),
+    [
+        ({"accounts": {"CHF": IBAN.replace("5295", "5296")}}, "CHF"),
+        ({"accounts": {"CHF": IBAN, "EUR": "DE89 3704 0044 0532 0130 00"}}, "EUR"),
+        ({"vat_number": "CHE-107.787.578"}, "vat_number"),
+        ({"country": "Schweiz"}, "country"),
+        ({"country": "SW"}, "country"),
+    ],
+)
+def test_a_seller_with_a_mistake_is_not_stored(
+    billing: Billing, wrong: dict[str, object], field: str
+) -> None:
+    http = client(billing)
+    answer = http.put("/seller", json=SELLER | wrong)
+    assert (answer.status_code, answer.json()["detail"][0]["loc"][-1]) == (422, field)
+    assert http.get("/seller").json()["seller"] is None
+
+
+@pytest.mark.slow
+def test_the_file_wins_and_says_so(billing: Billing, tmp_path: Path) -> None:
+    client(billing).put("/seller", json=SELLER | {"name": "Stored AG"})
+    http = client(billing, rules_with_seller(tmp_path))
+    found = http.get("/seller").json()
+    assert found["source"] == "file"
+    assert found["seller"]["name"] != "Stored AG"
+    refused = http.put("/seller", json=SELLER)
+    assert refused.status_code == 409
+    assert "GARANT_BILLING_SELLER_FILE" in refused.text
+
+
+def test_the_command_takes_options_or_a_file(billing: Billing, tmp_path: Path) -> None:
+    options = ("--name", "Beispiel AG", "--postal-code", "8001", "--town", "Zürich", "--iban", IBAN)
+    with serve_api(build_api(billing.engine, REQUIRED, TOKEN, billing.clock, list, list), "billing"):
+        assert "Also give --vat-number" in run("seller set", *options).output
+        assert "nothing is stored" in garant("seller set --dry-run", *options, "--vat-number", "")
+        assert "no seller yet" in run("seller show").output
+        sample = tmp_path / "sample.pdf"
+        assert "no seller yet" in run("invoice preview", str(sample)).output
+        garant("seller set", *options, "--vat-number", "", "--country", "Schweiz")
+        garant("invoice preview", str(sample))
+        assert sample.read_bytes().startswith(b"%PDF")
+        garant("seller set --town Bern --iban", f"eur={IBAN}")
+        seller = garant_json("seller show")["seller"]
+        assert (seller["name"], seller["town"], seller["country"]) == ("Beispiel AG", "Bern", "CH")
+        assert list(seller["accounts"]) == ["CHF", "EUR"]
+        assert "not an IBAN" in refusal("seller set --iban CH00")
+        rules_with_seller(
+            tmp_path,
+            f"name: A\npostal_code: 0800\ntown: B\nvat_number: ''\naccounts: {{CHF: {IBAN}}}\n"
+            "reference_prefix: 012345\nphone: +41310000000\n",
+        )
+        garant("seller set", str(tmp_path / "seller.yaml"))
+        shown = garant("seller show")
+        assert all(text in shown for text in ("0800", "012345", "+41310000000"))
+        assert "EUR" not in shown
+
+
+def test_the_overview_counts_what_runs_today_and_is_kept_only_where_there_is_much(
+    billing: Billing, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    http = client(billing)
+    for subscription in ("S-1", "S-2", "S-3"):
+        billing.start(subscription)
+    billing.cancel("2025-06-01", "S-3")
+    billing.start("S-4", starts_on="2026-02-01")
+    assert http.get("/overview").json()["targets"] == [
+        {"target": "T-1", "subscriptions": 2, "account": "A-1"}
+    ]
+
+    monkeypatch.setattr(overview, "MANY_SUBSCRIPTIONS", 4)
+    billing.start("S-5")
+    assert http.get("/overview").json()["subscriptions"] == 5
+    billing.start("S-6")
+    assert http.get("/overview").json()["subscriptions"] == 5
+    billing.clock.now += overview.KEPT_MS
+    assert http.get("/overview").json()["subscriptions"] == 6

@@ -1,0 +1,171 @@
+"""A statement has the status service's figures and the ledger's credits, or says why it cannot."""
+
+import json
+
+import pytest
+from msgspec import structs
+
+from services.billing.invoices.documents.printable import _characters
+from services.billing.invoices.documents.typesetting import typeset
+from services.billing.statements import pdf
+from services.billing.statements.sources import Sources
+from services.billing.statements.wording import statement_locale
+from shared.contracts.support.client import SupportClient
+from shared.locales.locale import LANGUAGES
+from shared.money import parse_amount
+from tests.billing.helper import RULES, credit
+from tests.billing.invoice_kinds import SELLER
+from tests.billing.invoices.test_invoice_documents import put, text_of
+from tests.billing.statement_services import closed_port, statement_services
+from tests.commands.helper import garant, refusal, run, serve_api
+from tests.sla.story import corrected, instant, lasting, started
+from tests.sla.support_story import answered, logged, opened
+from tests.support.helper import add_customers, open_ticket
+
+STATEMENTS = "/accounts/A-1/statements"
+NOVEMBER = f"{STATEMENTS}/2026-11"
+OUTAGE = ("2026-11-20 08:00", "2026-11-20 13:00")
+
+
+@pytest.fixture
+def services(billing, tmp_path_factory):
+    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
+        services.subscribe(started())
+        yield services
+
+
+def close_november(services, *outages):
+    services.story.observe("2026-11-01 00:00", "2026-12-01 00:00", *outages)
+    services.pass_time("2026-12-01 07:00")
+
+
+def read(http, path=NOVEMBER, language="en"):
+    answer = http.get(f"{path}/pdf", params={"language": language} if language else {})
+    assert answer.status_code == 200, answer.text
+    return text_of(answer.content)
+
+
+def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp_path):
+    add_customers(services.support, billing.clock)
+    ticket = open_ticket(services.support_http, subject="#Login *fails* 服务器 Привет")
+    assert services.support_http.post(f"/tickets/{ticket}/notes", json={"text": "SECRET"}).is_success
+    services.story.record(
+        opened("2026-11-02 10:00", ticket=ticket),
+        answered("2026-11-02 10:20", ticket),
+        logged(35, "2026-11-02 12:00", ticket=ticket),
+        corrected("2026-11-20 12:00", "2026-11-20 13:00", "up", at="2026-11-01 00:00"),
+    )
+    close_november(services, OUTAGE)
+    put(billing, language="de", name="Αθήνα 上海", postal_code="", town="")
+    (tmp_path / "seller.yaml").write_text(SELLER)
+    http = services.client(structs.replace(RULES, seller_file=tmp_path / "seller.yaml"))
+
+    text = read(http)
+
+    for part in (
+        "Beispiel Software AG",
+        "Αθήνα ShangHai",
+        "Statement for November 2026",
+        "99.444% 99.5% 4 h Missed",
+        "CHF 3.29 Approved, not yet deducted",
+        "20 Nov 2026, 08:00 * 20 Nov 2026, 12:00 app 4 h 4 h",
+        "First responses on time: 1 of 1.",
+        f"2 Nov 2026 {ticket} #Login *fails* □□□ Привет 35",
+        "Used in the subscription year: 35 min of 1 h. Remaining: 25 min.",
+        "□ stands for",
+    ):
+        assert part in text
+    assert "SECRET" not in text + http.get(NOVEMBER).text
+    assert "Monatsbericht November 2026" in read(http, language=None)
+    assert "Provisional statement for December 2026" in read(http, f"{STATEMENTS}/2026-12")
+
+
+def test_what_became_of_each_credit_adds_up_and_nothing_held_is_promised(services, billing):
+    close_november(services)
+    billing.book(credit("10.00", period="2026-11"))
+    (invoice,) = billing.issue("2026-11-01")
+    billing.book(credit("-4.00", total="6.00", revision=2, period="2026-11"))
+    outage = {"cause": "outage", "period": "2026-11-05T08:00:00.000Z"}
+    billing.book(credit("12000.00", **outage))
+    billing.book(credit("7.00", period="2026-Q4", claim={"until": "2027-01-30"}))
+    billing.book(credit("8.00", period="2026-09", claim={"until": "2026-10-30"}))
+
+    november, december = (services.http.get(f"{STATEMENTS}/2026-{n}").json()["credits"] for n in (11, 12))
+
+    assert {
+        one["period"]: [(part["outcome"], part["amount"]) for part in one["parts"]] for one in november
+    } == {
+        "2026-11": [("deducted", "10.00"), ("to-take-back", "-4.00")],
+        outage["period"]: [("under-review", "12000.00")],
+        "2026-Q4": [("claimable", "7.00")],
+    }
+    assert [one["is_of_month"] for one in december] == [True, False, False, False]
+    for one in december:
+        assert sum(parse_amount(part["amount"]) for part in one["parts"]) == parse_amount(one["total"])
+    text = read(services.http, f"{STATEMENTS}/2026-12")
+    assert f"Deducted (document {invoice.number}): CHF 10.00" in text
+    assert "CHF 12,000.00 not yet approved Under review" in text
+    assert "To be claimed by 30 January 2027" in text
+    assert "Not claimed; the last day was 30 October 2026" in text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("behind", "named"), [("status", "The status service"), ("billing", "Billing")])
+def test_there_is_none_while_one_service_is_behind_the_other(services, behind, named):
+    close_november(services, OUTAGE)
+    services.story.record(corrected("2026-11-25 00:00", "2026-11-26 00:00", "down"))
+    services.catch_up(**{behind: False})
+
+    answer = services.http.get(f"{NOVEMBER}/pdf")
+
+    assert answer.status_code == 503
+    assert answer.json()["detail"].startswith(f"{named} does not have the latest about S-1")
+    services.catch_up()
+    assert "revised after the month was closed" in read(services.http)
+
+
+def test_it_needs_status_and_says_when_it_goes_without_support(services):
+    services.story.record(opened("2026-11-02 10:00"))
+    close_november(services)
+    with closed_port() as nowhere:
+        away = SupportClient(nowhere, lambda: "any", "GARANT_BILLING_SUPPORT")
+        answer = services.client(sources=Sources(nowhere, lambda: "any", away)).get(NOVEMBER)
+        services.sources.support = away
+        assert "subjects of tickets were not available" in read(services.http)
+    assert answer.status_code == 503
+    assert "GARANT_BILLING_STATUS_URL" in answer.text
+
+
+def test_a_long_table_says_how_many_rows_it_leaves_out(services, monkeypatch):
+    monkeypatch.setattr(pdf, "MOST_ROWS", 22)
+    close_november(services, *(lasting(instant(f"2026-11-{day:02} 08:00"), 600_000) for day in range(1, 31)))
+
+    text = read(services.http)
+
+    assert "rows in its middle are left out (10)" in text
+    assert "1 Nov 2026, 08:10" in text
+    assert "30 Nov 2026, 08:10" in text
+
+
+def test_every_character_that_is_kept_can_be_printed():
+    text = pdf._printable(" ".join(sorted(_characters())))
+    page = {"title": "", "language": "en", "page_of": "", "notice": "", "seller": None}
+    page |= {"customer": [], "facts": [], "sections": [], "notes": [text]}
+    assert "Ж" in text_of(typeset("statement.typ", {"page": json.dumps(page)}))
+
+
+def test_every_language_has_every_text():
+    assert len({frozenset(statement_locale(one).translations) for one in LANGUAGES}) == 1
+
+
+def test_the_command_writes_the_last_closed_month(services, tmp_path, monkeypatch, clean_environment):
+    monkeypatch.chdir(tmp_path)
+    services.catch_up()
+    with serve_api(services.http.app, "billing"):
+        assert "--month 2026-11 gives a provisional" in run("statement A-1").output
+        close_november(services)
+        assert garant("statement", "A-1").strip() == "written: statement-A-1-2026-11.pdf"
+        assert json.loads(garant("statement", "A-1", "--month", "2026-12", "--json"))["provisional"]
+        assert "the first is of 2026-11" in refusal("statement A-1 --month 2026-10")
+        assert "has no subscription" in refusal("statement B-1")
+    assert "Relevé mensuel" in text_of((tmp_path / "statement-A-1-2026-11.pdf").read_bytes())

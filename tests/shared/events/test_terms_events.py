@@ -1,0 +1,101 @@
+"""`TermsPublished` means what it always has, and `TermsPublishedV2` loses nothing."""
+
+from __future__ import annotations
+
+import json
+from datetime import date
+from decimal import Decimal
+
+import pytest
+from msgspec.structs import replace
+
+from shared.events import TermsPublished, TermsPublishedV2, terms_event
+from shared.events.codec import Undecodable, decode_event, encode
+from shared.terms.model import BUILT_IN, CreditTerms, Exact, OutageTerms, Plan
+from tests.sla.story import changed, started
+
+DAY = date(2027, 1, 1)
+
+
+def record(kind, change):
+    document = json.loads(encode(kind("v", DAY, False, BUILT_IN)))
+    change(document["terms"])
+    return json.dumps(document).encode()
+
+
+@pytest.mark.parametrize(
+    "terms",
+    [
+        replace(BUILT_IN, zone="UTC"),
+        replace(BUILT_IN, quota=None),
+        replace(BUILT_IN, plans={"gold": Plan()}),
+        replace(BUILT_IN, credits=CreditTerms(at_end="forfeited")),
+        replace(BUILT_IN, outage=OutageTerms(24, Exact(Decimal(2)))),
+    ],
+)
+def test_terms_with_anything_new_are_published_as_v2(terms):
+    event = terms_event("v", DAY, False, terms)
+    assert type(event) is TermsPublishedV2
+    assert decode_event(encode(event)) == event
+
+
+def test_new_fields_at_their_defaults_are_left_out():
+    def spell_out(terms):
+        terms["uptime"] |= {"period": "month", "step_minutes": 0}
+        terms["outage"]["credit"] = {"rule": "exact", "times": "1.0"}
+        terms |= {"plans": {}, "credits": {"fee": "days", "claim": None}}
+
+    event = terms_event("v", DAY, False, decode_event(record(TermsPublishedV2, spell_out)).terms)
+    expected = TermsPublished("v", DAY, False, replace(BUILT_IN, outage=OutageTerms(24, Exact())))
+    assert encode(event) == encode(expected)
+
+
+def test_the_first_form_ignores_the_new_fields_and_cannot_be_made_with_them():
+    data = record(TermsPublished, lambda terms: terms["uptime"].update(period="quarter", step_minutes="x"))
+    assert decode_event(data).terms == BUILT_IN
+    with pytest.raises(ValueError, match="use TermsPublishedV2"):
+        TermsPublished("v", DAY, False, replace(BUILT_IN, plans={"gold": Plan()}))
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        (lambda terms: terms.update(quota=None), "Expected `object`, got `null` - at `$.terms.quota`"),
+        (
+            lambda terms: terms["support"]["first_response"]["cloud"].update(down="30m"),
+            r"Expected `str` matching regex '^[0-9]{1,4}(h|bd)$(?!\\n)' - at "
+            "`$.terms.support.first_response.cloud.down`",
+        ),
+    ],
+)
+def test_the_first_form_is_refused_in_the_words_that_histories_have(change, reason):
+    with pytest.raises(Undecodable) as refusal:
+        decode_event(record(TermsPublished, change))
+    assert str(refusal.value) == reason
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        (lambda terms: terms.update(credits={"cap": "100"}), "unknown field `cap`"),
+        (lambda terms: terms.update(uptime=None), "outage needs uptime"),
+        (lambda terms: terms.update(plans={"free": {"uptime": None}}), "which plan free does not have"),
+        (lambda terms: terms["support"].update(always_open=["limited"]), "in business days"),
+        (
+            lambda terms: terms["uptime"].update(credit={"rule": "tiers", "tiers": [{"below_percent": "9"}]}),
+            "either percent_of_fee or hours_of_fee",
+        ),
+    ],
+)
+def test_the_second_form_refuses_what_it_could_not_keep(change, reason):
+    with pytest.raises(Undecodable, match=reason):
+        decode_event(record(TermsPublishedV2, change))
+
+
+@pytest.mark.parametrize(
+    ("written", "plan"), [("gold", "gold"), (7, "7"), (None, None), ("", None), ({}, None)]
+)
+def test_no_value_of_plan_makes_a_subscription_event_invalid(written, plan):
+    for event in (started(), changed("2027-01-01")):
+        assert b"plan" not in encode(event)
+        assert decode_event(json.dumps(json.loads(encode(event)) | {"plan": written}).encode()).plan == plan

@@ -1,0 +1,63 @@
+"""How pages write instants that are near, durations and money, in each language."""
+
+from __future__ import annotations
+
+from datetime import date
+
+import pytest
+
+from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.time import DAY, HOUR, MINUTE, parse_instant
+
+NOW = parse_instant("2026-11-24T12:00:00.000Z")
+LOCALES = {language: Locale(language, {}) for language in LANGUAGES}
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_every_language_has_the_same_keys(language: Language) -> None:
+    keys = read_translations("shared", "locales", language).keys()
+    assert keys == read_translations("shared", "locales", "en").keys()
+
+
+@pytest.mark.parametrize(
+    ("language", "distance_ms", "expected"),
+    [
+        ("en", 25 * MINUTE, "in 25 min"),
+        ("en", -(26 * HOUR + 5 * MINUTE), "26 h ago"),
+        ("de", -3 * DAY, "vor 3 Tagen"),
+        ("fr", 3 * DAY, "dans 3 jours"),
+        ("it", -HOUR - 10 * MINUTE, "1 h 10 min fa"),
+        ("de", 30_000, "jetzt"),
+    ],
+)
+def test_a_distance_says_which_way(language: Language, distance_ms: int, expected: str) -> None:
+    assert LOCALES[language].distance(NOW + distance_ms, NOW).replace("\xa0", " ") == expected
+
+
+@pytest.mark.parametrize(
+    ("at", "expected"),
+    [
+        ("2026-11-24T08:05:00.000Z", "09:05"),
+        ("2026-11-23T22:59:00.000Z", "gestern, 23:59"),
+        ("2026-11-24T23:00:00.000Z", "morgen, 00:00"),
+        ("2026-11-01T08:05:00.000Z", "1. Nov. 2026, 09:05"),
+    ],
+)
+def test_a_recent_instant_is_as_short_as_can_be_understood(at: str, expected: str) -> None:
+    written = LOCALES["de"].recent(parse_instant(at), NOW, "Europe/Zurich")
+    assert written.replace("\xa0", " ") == expected
+
+
+def test_money_is_written_as_in_switzerland() -> None:
+    assert LOCALES["de"].money("1234567.05", "CHF") == "CHF\xa01’234’567.05"
+    assert LOCALES["en"].money("-1234.50", "CHF") == "CHF\xa0−1,234.50"
+
+
+def test_italian_articles_are_elided_before_numbers_that_begin_with_a_vowel() -> None:
+    locale = Locale("it", {"days": "Il {day}, dal {day}", "share": "al {percent}"})
+    said = [locale.text("days", day=locale.day_of_year(date(2027, 3, day))) for day in (1, 8, 11, 18)]
+    said += [locale.markup("share", percent=locale.percent(one)) for one in ("80", "1,5", "100", "99.8")]
+    assert "; ".join(said).replace("\xa0", " ") == (
+        "Il 1º marzo, dal 1º marzo; L’8 marzo, dall’8 marzo; L’11 marzo, dall’11 marzo; "
+        "Il 18 marzo, dal 18 marzo; all’80 %; all’1,5 %; al 100 %; al 99.8 %"
+    )

@@ -1,0 +1,42 @@
+"""Packages that libraries can do without stay out of a service's memory."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from shared.runtime.optional_imports import hide_package
+
+_START_BILLING = """
+import sys
+from cli.main import app
+from shared.errors import OperatorError
+
+try:
+    app(["run", "billing"])
+except OperatorError:
+    print(*sys.modules)
+"""
+
+
+@pytest.mark.slow
+def test_billing_starts_without_the_packages_that_it_may_never_need():
+    wrong_port = {**os.environ, "GARANT_BILLING_PORT": "0"}  # ends it once everything is imported
+    loaded = subprocess.check_output(
+        [sys.executable, "-c", _START_BILLING], env=wrong_port, text=True
+    ).split()
+    assert "services.billing.app" in loaded
+    assert not {"rich", "pygments", "typst", "stripe", "pyarrow", "openpyxl", "requests"} & set(loaded)
+
+
+def test_a_package_is_hidden_only_inside_the_block(monkeypatch):
+    monkeypatch.delitem(sys.modules, "colorsys", raising=False)
+    with hide_package("colorsys"), pytest.raises(ImportError):
+        __import__("colorsys")
+    loaded = __import__("colorsys")
+    with hide_package("colorsys"):
+        assert __import__("colorsys") is loaded
+    assert sys.modules["colorsys"] is loaded

@@ -1,0 +1,45 @@
+"""The status service's routes for terms, over a journal that accepts at once what is published."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+
+from services.status.api import build_api
+from services.status.publishing.event_publisher import EventPublisher
+from services.status.settings import DATABASE
+from services.status.subscribers.webhook_addresses import AddressRules
+from services.status.terms.api import terms_routes
+from shared.database import wall_clock
+from shared.events import Source
+from shared.events.codec import encode, encode_entry
+from shared.settings import KafkaSettings
+from shared.topics import TERMS_EVENTS
+from tests.commands.helper import TOKEN, serve_api
+from tests.databases import migrated_database
+from tests.status.history.test_verdicts import new_projection
+
+
+@contextmanager
+def serve_terms(folder, subscriptions=None):
+    """Yields the list of the published events."""
+    projection, published = new_projection(), []
+    if subscriptions is not None:
+        projection.state.journal.subscriptions = subscriptions
+
+    class Publisher(EventPublisher):
+        async def publish(self, event):
+            offset, data = len(published), encode(event)
+            published.append(event)
+            projection.note_terms(offset, data)
+            projection.note_entry(
+                0, offset, encode_entry(wall_clock(), data, Source(TERMS_EVENTS.name, 0, offset))
+            )
+            projection.accept_terms(projection.judged_terms(1))
+
+    with migrated_database("sqlite", folder, DATABASE) as engine:
+        routes = terms_routes(engine, projection, Publisher(KafkaSettings(), wall_clock), wall_clock)
+        api = build_api(
+            engine, TOKEN, wall_clock, lambda: projection.config, AddressRules(), list, list, [routes]
+        )
+        with serve_api(api, "status"):
+            yield published

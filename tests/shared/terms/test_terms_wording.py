@@ -1,0 +1,201 @@
+"""The terms in words: every field that matters to a customer shows, in every language."""
+
+import copy
+import re
+from string import Formatter
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from shared.locales.locale import LANGUAGES, read_translations
+from shared.terms.model import BUILT_IN, Claim, CreditTerms, Terms
+from shared.terms.wording.changes import compare_sections
+from shared.terms.wording.describe import describe_terms
+
+TIERS = [{"below_percent": "99.5", "percent_of_fee": "10"}, {"below_percent": "95", "hours_of_fee": "1.5"}]
+PER_DAY = {"rule": "per-day", "longer_than_minutes": 5, "hours_of_fee": "10"}
+EVERYTHING = {
+    "uptime.maintenance": {"excluded": True, "notice_hours": 48, "limit": {"hours": 10, "per": "year"}},
+    "uptime.credit": {"rule": "tiers", "tiers": TIERS},
+    "outage.credit": {"rule": "exact"},
+    "support.holidays": ["2027-01-01", {"date": "2027-12-24", "hours": [["08:00", "12:00"]]}],
+    "credits": {"claim": {"within_days": 30}},
+}
+"""Terms in which every field has an effect."""
+CHANGES = {
+    "zone": ["Asia/Tokyo"],
+    "uptime.target_percent": ["99.500001"],
+    "uptime.close_after_hours": [0, 1],
+    "uptime.bridge_hours": [0, 1],
+    "uptime.period": ["quarter"],
+    "uptime.min_outage_minutes": [1, 61, 121],
+    "uptime.step_minutes": [1, 5],
+    "uptime.maintenance.excluded": [False],
+    "uptime.maintenance.notice_hours": [0, 1],
+    "uptime.maintenance.counts_as_up": [True],
+    "uptime.maintenance.limit": [None],
+    "uptime.maintenance.limit.hours": [0, 1],
+    "uptime.maintenance.limit.per": ["month", "quarter"],
+    "uptime.credit": [
+        {"rule": "started-day"},
+        {"rule": "exact"},
+        {"rule": "exact", "times": "10"},
+        PER_DAY,
+        PER_DAY | {"longer_than_minutes": 0},
+        PER_DAY | {"hours_of_fee": "1"},
+    ],
+    "uptime.credit.tiers": [[], TIERS[:1], TIERS[1:]],
+    "uptime.credit.tiers.0.below_percent": ["99"],
+    "uptime.credit.tiers.0.percent_of_fee": ["10.5"],
+    "uptime.credit.tiers.1.hours_of_fee": ["2"],
+    "outage": [None],
+    "outage.longer_than_hours": [0, 1],
+    "outage.credit": [{"rule": "started-day"}],
+    "outage.credit.times": ["2.5"],
+    "support": [None],
+    "support.zone": ["UTC"],
+    "support.always_open": [["down"]],
+    "support.business_day_minutes": [541],
+    "support.holidays": [[], ["2027-01-01"], ["2028-01-01"], ["2027-01-01", "2027-12-24"]],
+    "support.holidays.1.date": ["2027-12-31"],
+    "support.holidays.1.hours": [[["08:00", "13:00"]]],
+    **{
+        f"support.week.{day}": [[["08:00", "16:00"]]]
+        for day in ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
+    },
+    **{
+        f"support.first_response.{deployment}.{severity}": ["30m", "9h", "9bd"]
+        for deployment in ("cloud", "on-premises")
+        for severity in ("down", "serious", "moderate", "limited")
+    },
+    "quota": [None],
+    "quota.chf_per_hour": ["1000.5"],
+    "quota.warn_percent": [[], [80]],
+    "credits.fee": ["twelfth"],
+    "credits.claim": [None],
+    "credits.claim.within_days": [None, 0, 1],
+    "credits.at_end": ["forfeited"],
+}
+FOR_STAFF = {"at_risk_percent", "news_grace_minutes"}
+
+
+def terms_with(*changes):
+    document = msgspec.json.decode(msgspec.json.encode(BUILT_IN))
+    for path, value in (item for change in changes for item in change.items()):
+        *parents, last = (int(name) if name.isdigit() else name for name in path.split("."))
+        section = document
+        for name in parents:
+            section = section[name]
+        section[last] = copy.deepcopy(value)
+    return msgspec.convert(document, Terms)
+
+
+def words(terms, language="en", **more):
+    lines = [line for section in describe_terms(terms, language, **more) for line in section.lines()]
+    return "\n".join(lines).replace("\xa0", " ")
+
+
+def field_names(kind):
+    if isinstance(kind, msgspec.inspect.StructType):
+        return {name for field in kind.fields for name in (field.encode_name, *field_names(field.type))}
+    inner = getattr(kind, "types", None) or filter(None, [getattr(kind, "item_type", None)])
+    return {name for one in inner for name in field_names(one)}
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_a_change_of_any_field_changes_the_words(language):
+    seen = {words(terms_with(EVERYTHING), language): "no change"}
+    for path, values in CHANGES.items():
+        for value in values:
+            text = words(terms_with(EVERYTHING, {path: value}), language)
+            assert text not in seen, f"{path} = {value} reads like {seen[text]}"
+            assert not re.search("[{}]|None", text)
+            seen[text] = f"{path} = {value}"
+
+
+def test_no_field_is_forgotten():
+    changed = {name for path in CHANGES for name in path.split(".")} | PER_DAY.keys()
+    assert field_names(msgspec.inspect.type_info(Terms)) - changed == FOR_STAFF | {"plans"}
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_every_language_has_the_same_texts_with_the_same_values_in_them(language):
+    def fields(language):
+        texts = read_translations("shared.terms.wording", "translations", language)
+        return {
+            key: list(text)
+            if isinstance(text, dict)
+            else {name for _, name, _, _ in Formatter().parse(text) if name}
+            for key, text in texts.items()
+        }
+
+    assert fields(language) == fields("en")
+
+
+@pytest.mark.parametrize(
+    ("change", "keys"),
+    [
+        ({"uptime": None, "outage": None}, "support quota"),
+        ({"uptime": None, "outage": None, "support": None, "quota": None}, ""),
+        (
+            {"uptime.credit": {"rule": "tiers", "tiers": []}, "outage": None, "support": None, "quota": None},
+            "uptime downtime maintenance uptime_credit",
+        ),
+    ],
+)
+def test_nothing_is_said_of_what_is_not_promised(change, keys):
+    assert [section.key for section in describe_terms(terms_with(change), "en")] == keys.split()
+
+
+@pytest.mark.parametrize(
+    ("language", "change", "expected"),
+    [
+        ("en", {}, "For each outage of more than 24 hours, we credit you one day’s fee for every 24 hours"),
+        ("de", {}, "Liegt die Verfügbarkeit eines Monats unter 99,5 %, zählen wir"),
+        ("fr", EVERYTHING, "Inférieure à 95 %: Le prix de 1,5 heure\n"),
+        ("it", EVERYTHING, "Inferiore al 95 %: Il prezzo di 1,5 ore\n"),
+        ("en", {"outage.longer_than_hours": 0}, "For each outage, we"),
+        (
+            "en",
+            {"support.week.sun": [["08:00", "17:00"]], "support.week.fri": []},
+            "Sunday to Thursday: 08:00",
+        ),
+        (
+            "en",
+            {"support.week.sun": [["10:00", "12:00"]]},
+            "Monday to Friday: 08:00–17:00\nSunday: 10:00–12:00",
+        ),
+        ("de", {"support.holidays": ["2027-08-01", "2027-01-02"]}, "2027: 2. Januar, 1. August"),
+        (
+            "en",
+            {"uptime.credit": {"rule": "tiers", "tiers": [TIERS[0], TIERS[0] | {"percent_of_fee": "5"}]}},
+            "counts.\nBelow 99.5%: 10% of the monthly fee\nAny",
+        ),
+    ],
+)
+def test_sentences(language, change, expected):
+    assert expected in words(terms_with(change), language)
+
+
+def test_the_quota_is_in_the_currency_of_the_subscription():
+    assert "1,000 of the annual price, in the currency of your subscription" in words(BUILT_IN)
+    assert "CHF" not in words(BUILT_IN)
+
+
+def test_a_plan_has_its_own_sections_but_the_bridge_of_the_base():
+    uptime = msgspec.to_builtins(BUILT_IN.uptime) | {"target_percent": "99.9", "bridge_hours": 1}
+    terms = terms_with({"plans": {"gold": {"uptime": uptime}}})
+    assert words(terms, plan="gold") == words(BUILT_IN).replace("99.5", "99.9")
+    assert words(terms, plan="unknown") == words(terms) == words(BUILT_IN)
+
+
+def test_the_time_for_a_claim_runs_from_the_last_day_of_the_period():
+    terms = replace(BUILT_IN, credits=CreditTerms(claim=Claim(30)))
+    assert "days after the last day of the month" in words(terms)
+
+
+def test_details_of_a_promise_that_is_dropped_are_not_told_as_changes():
+    after = replace(BUILT_IN, uptime=None, outage=None)
+    changes = compare_sections(describe_terms(BUILT_IN, "en"), describe_terms(after, "en"), ": ")
+    assert [one.title for one in changes] == ["Uptime", "Credit for missed uptime", "Credit for an outage"]

@@ -1,0 +1,134 @@
+"""When pages are written: soon after a change, regularly without one, and never a step back."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from services.status.history.consumer import EventConsumer
+from services.status.history.projection import PageProjection
+from services.status.pages.page_folder import PageFolder
+from services.status.site import writer as page_writer
+from services.status.site.config import load
+from services.status.site.text_watcher import TextWatcher, WrittenTexts
+from services.status.site.writer import PageWriter
+from shared.database import wall_clock
+from shared.settings import KafkaSettings
+from shared.time import HOUR
+from tests.status import sites
+from tests.status.helper import incident, update
+from tests.waiting import until
+
+
+class Pages:
+    """The pages of a folder and all that they are made from, without a broker."""
+
+    def __init__(self, home: Path) -> None:
+        self.folder = home / "status"
+        self.folder.mkdir(exist_ok=True)
+        self.written = TextWatcher(home / "status.texts")
+        projection = PageProjection(load(None), wall_clock(), HOUR)
+        self.consumer = EventConsumer(KafkaSettings(), projection, home / "snapshot", 60.0, wall_clock)
+        self.writer = PageWriter(projection, self.consumer, self.written, self.folder, wall_clock)
+
+    def catch_up(self) -> None:
+        """All events and incidents are read."""
+        self.consumer.caught_up = True
+        self.written.replace(self.written.texts)
+        self.writer.request_write()
+
+    def front(self) -> str:
+        return (self.folder / "index.html").read_text()
+
+    @asynccontextmanager
+    async def writing(self) -> AsyncIterator[None]:
+        task = asyncio.create_task(self.writer.run(lambda: None))
+        yield
+        task.cancel()
+        await asyncio.wait({task})
+
+
+@pytest.fixture
+def pages(tmp_path: Path) -> Pages:
+    return Pages(tmp_path)
+
+
+async def test_earlier_pages_stay_until_all_events_are_read(pages: Pages) -> None:
+    (pages.folder / "index.html").write_text("earlier")
+    async with pages.writing():
+        pages.writer.request_write()
+        await asyncio.sleep(0.7)
+        assert (pages.front(), pages.writer.complete_site) == ("earlier", None)
+        pages.catch_up()
+        await until(lambda: pages.writer.complete_site)
+    assert pages.front() != "earlier"
+
+
+async def test_a_plan_that_is_no_longer_public_goes_although_no_event_can_be_read(pages):
+    PageFolder(pages.folder).write(sites.with_sla())
+    async with pages.writing():
+        await until(lambda: not list(pages.folder.glob("*/sla")))
+    assert pages.writer.site is None
+    assert not [path for path in pages.folder.rglob("*.*") if "gold" in f"{path}{path.read_text()}".lower()]
+
+
+async def test_an_empty_folder_gets_pages_although_no_event_can_be_read(
+    pages: Pages, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(page_writer, "PATIENCE_S", 0.2)
+    async with pages.writing():
+        await until((pages.folder / "index.html").exists)
+        await until(lambda: pages.writer.site is not None)
+    assert pages.writer.complete_site is None
+
+
+async def test_a_page_without_events_does_not_count_as_one_also_after_a_restart(
+    pages: Pages, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(page_writer, "PATIENCE_S", 0.0)
+    async with pages.writing():
+        await until((pages.folder / "index.html").exists)
+        assert not pages.writer.has_page
+        assert not Pages(pages.folder.parent).writer.has_page
+
+        pages.consumer.caught_up = True  # the database has never answered
+        pages.writer.request_write()
+        await until(lambda: pages.writer.has_page)
+    restarted, front = Pages(pages.folder.parent), pages.front()
+    async with restarted.writing():
+        restarted.written.replace(WrittenTexts((incident(update(at=int(wall_clock())), components=()),)))
+        await asyncio.sleep(0.1)
+        assert (restarted.writer.has_page, restarted.writer.site, pages.front()) == (True, None, front)
+
+
+async def test_pages_are_renewed_without_a_change_and_show_a_new_incident_at_once(
+    pages: Pages, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(page_writer, "WRITE_EVERY_S", 0.2)
+    pages.catch_up()
+    async with pages.writing():
+        first = await until(lambda: pages.writer.site)
+        renewed = await until(lambda: pages.writer.site is not first and pages.writer.site)
+        assert renewed.as_of > first.as_of
+        monkeypatch.setattr(page_writer, "WRITE_EVERY_S", 60.0)
+        pages.written.replace(WrittenTexts((incident(update(at=int(wall_clock())), components=()),)))
+        pages.writer.request_write()
+        await until(lambda: "Slow answers" in pages.front())
+
+
+async def test_a_folder_that_cannot_be_written_is_reported_and_tried_again(
+    pages: Pages, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(page_writer, "RETRY_S", 0.1)
+    (pages.folder / "en").write_text("a file where a folder has to be")
+    pages.catch_up()
+    async with pages.writing():
+        await until(lambda: pages.writer.failure)
+        assert pages.writer.complete_site is None
+        (pages.folder / "en").unlink()
+        await until(lambda: pages.writer.failure is None and pages.writer.complete_site)
+    assert (pages.folder / "en" / "index.html").exists()

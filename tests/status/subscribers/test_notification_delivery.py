@@ -1,0 +1,133 @@
+"""Notifications are handed over to the real API of support until it has them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from sqlalchemy import Engine, insert, select, update
+from structlog.testing import capture_logs
+
+from cli.local.ports import free_port
+from services.status.site.model import Condition
+from services.status.subscribers.dispatch import Dispatcher
+from services.status.subscribers.notification_delivery import deliver_notifications
+from services.status.subscribers.notifications import CONFIRM_WITHIN_MS
+from services.status.tables import notifications, subscribers, subscription_requests
+from services.support.notifications.status_page import MOST_BOUNCES
+from services.support.tables import outgoing_emails
+from shared.contracts.support.client import SupportClient
+from shared.database import write_transaction
+from shared.time import HOUR, Instant
+from tests.databases import SetClock
+from tests.status.helper import ANNA, BEAT, NOW, change, clock, component, rows, site, subscribe
+from tests.support.helper import TOKEN, serve_api, support_database
+from tests.waiting import until
+
+
+@pytest.fixture
+def support(tmp_path: Path) -> Iterator[Engine]:
+    """Support's database."""
+    with support_database("sqlite", tmp_path) as engine:
+        yield engine
+
+
+@asynccontextmanager
+async def delivering(engine: Engine, url: str, at: SetClock, token: str = TOKEN) -> AsyncIterator[None]:
+    client = SupportClient(url, lambda: token, "GARANT_STATUS_SUPPORT")
+    task = asyncio.create_task(deliver_notifications(engine, client, at, lambda: None))
+    try:
+        yield
+    finally:
+        task.cancel()
+        await asyncio.wait({task})
+
+
+def notify_two(engine: Engine) -> dict[str, str]:
+    """Queues an email to each of two subscribers; returns their ids by address."""
+    dispatcher = Dispatcher(engine, clock())
+    dispatcher.dispatch(site(component("api")))
+    ids = {address: subscribe(engine, address, None, NOW - HOUR) for address in (ANNA, BEAT)}
+    assert dispatcher.dispatch(site(component("api"), changes=[change(Condition.DOWN)])) == 1
+    return ids
+
+
+def recipients(support: Engine) -> list[str]:
+    """To whom support sends emails; who was erased is left out."""
+    return sorted(row.recipient for row in rows(support, outgoing_emails) if row.recipient)
+
+
+def store_outgoing(support: Engine, id: str, contact: str, state: str) -> None:
+    """An email that support sent, or is to send, to Anna."""
+    row: dict[str, Any] = {
+        "id": id,
+        "purpose": "status-change",
+        "contact": contact,
+        "recipient": ANNA,
+        "data": b"x",
+    }
+    with write_transaction(support) as connection:
+        row |= {"message_id": f"<{id}@x.example>", "state": state, "attempts": 1, "created_at": 0}
+        connection.execute(insert(outgoing_emails).values(**row))
+
+
+async def test_emails_wait_until_support_accepts_them(engine: Engine, support: Engine) -> None:
+    notify_two(engine)
+    with capture_logs() as logs:
+        async with delivering(engine, f"http://127.0.0.1:{free_port()}", clock()):
+            await until(lambda: "GARANT_STATUS_SUPPORT_URL" in str(logs))
+        with serve_api(support, clock()) as url:
+            async with delivering(engine, url, clock(), token="another"):  # noqa: S106
+                await until(lambda: "GARANT_STATUS_SUPPORT_TOKEN" in str(logs))
+            assert len(rows(engine, notifications)) == 2
+            async with delivering(engine, url, clock()):
+                await until(lambda: not rows(engine, notifications))
+    assert recipients(support) == [ANNA, BEAT]
+    assert ANNA not in str(logs)
+
+
+async def test_a_refused_notification_is_logged_with_the_reason_and_holds_up_no_other(
+    engine: Engine, support: Engine
+) -> None:
+    to_anna = notifications.c.recipient == notify_two(engine)[ANNA]
+    with write_transaction(engine) as connection:
+        body = connection.execute(select(notifications.c.body).where(to_anna)).scalar_one()
+        body["about"]["condition"] = "sideways"
+        connection.execute(update(notifications).where(to_anna).values(body=body))
+    with serve_api(support, clock()) as url, capture_logs() as logs:
+        async with delivering(engine, url, clock()):
+            await until(lambda: not rows(engine, notifications))
+    (refused,) = [one for one in logs if one["event"] == "status.notification.refused"]
+    assert "condition" in refused["reason"]
+    assert recipients(support) == [BEAT]
+
+
+async def test_a_subscriber_whose_emails_keep_bouncing_is_removed(engine: Engine, support: Engine) -> None:
+    contact = f"status-{notify_two(engine)[ANNA]}"
+    for number in range(MOST_BOUNCES):
+        store_outgoing(support, f"change/old{number}", contact, "bounced")
+    with serve_api(support, clock()) as url:
+        async with delivering(engine, url, clock()):
+            await until(lambda: [row.address for row in rows(engine, subscribers)] == [BEAT])
+            await until(lambda: ANNA not in recipients(support))
+
+
+async def test_an_unconfirmed_address_is_erased_here_and_in_support(engine: Engine, support: Engine) -> None:
+    """Also from an email that was on its way to support while the address was erased."""
+    late = clock(NOW + CONFIRM_WITHIN_MS)
+    with write_transaction(engine) as connection:
+        row = {"request": "a1", "token_digest": "x", "address": ANNA, "language": "fr", "requested_at": NOW}
+        connection.execute(insert(subscription_requests).values(**row))
+    with serve_api(support, late) as url:
+        async with delivering(engine, url, late):
+            await until(lambda: [row.id for row in rows(engine, notifications)] == ["erase/a1/1"])
+            assert rows(engine, subscription_requests) == []
+            store_outgoing(support, "confirm/a1", "status-a1", "waiting")
+            late.now = Instant(late() + HOUR)
+            await until(lambda: not rows(engine, notifications))
+    (email,) = rows(support, outgoing_emails)
+    assert (email.recipient, email.data) == (None, None)
