@@ -160,7 +160,7 @@ sla:
 billing:
   # -- At most as many as kafka.accountPartitions.
   replicas: 1
-  # -- Who sends the invoices: name, address and accounts (docs/how-to/billing.md). Empty: the seller that is entered in the console.
+  # -- Who sends the invoices: name, address and accounts (docs/reference/billing.md). Empty: the seller that is entered in the console.
   seller: {}
   settings: {}
   extraEnv: []

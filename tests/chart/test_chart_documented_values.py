@@ -31,4 +31,4 @@ def test_the_values_of_the_installation_guide_are_complete(tmp_path):
 
 
 def test_the_values_for_oauth_at_a_provider_are_accepted(tmp_path):
-    assert refusal("production", "-f", write_example("how-to/managed-kafka.md", tmp_path / "v")) == ""
+    assert refusal("production", "-f", write_example("reference/kafka.md", tmp_path / "v")) == ""

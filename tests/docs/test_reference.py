@@ -106,7 +106,7 @@ def test_every_setting_is_documented_with_its_default() -> None:
 
 
 def test_each_kind_of_difference_is_documented_in_the_same_order() -> None:
-    documented = re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs" / "how-to" / "verify.md").read_text(), re.M)
+    documented = re.findall(r"^\| `([a-z-]+)` \|", (REFERENCE / "verify.md").read_text(), re.M)
     assert documented == list(WHAT_TO_DO)
 
 

@@ -15,7 +15,7 @@ from shared.settings import KafkaSettings
 from shared.topics import DEAD_LETTERS, JOURNAL, SLA_STATE, TOPICS, UPTIME_STATE, Topic
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "how-to" / "secure-kafka.md"
+PAGE = ROOT / "docs" / "reference" / "kafka.md"
 
 
 def imported_topics(service: str) -> set[str]:

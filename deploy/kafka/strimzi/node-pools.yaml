@@ -1,5 +1,5 @@
 # Three controllers and three brokers, of which one may fail. Change storage and memory in an overlay
-# (docs/how-to/kafka-on-kubernetes.md).
+# (docs/how-to/kafka.md).
 ---
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaNodePool

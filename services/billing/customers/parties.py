@@ -243,7 +243,7 @@ class InvoicingRules(Struct, frozen=True):
 def read_seller(path: Path) -> Seller:
     """The seller's settings file. It is read again when it changes. Raises ConfigurationInvalid, with a line
     for each mistake."""
-    hint = link_docs(f"; see {SELLER_SETTING} in docs/how-to/billing.md")
+    hint = link_docs(f"; see {SELLER_SETTING} in docs/reference/billing.md")
     return _parse_seller(read_file(path, hint), str(path))
 
 
