@@ -115,6 +115,7 @@ check: $(STAMP) ## Check format, lint, types, import rules, texts, documents, an
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/mypy
+	$(BIN)/python -m tests.template_types
 	$(BIN)/pytest tests/test_import_rules.py tests/test_library_internals.py tests/test_dependencies.py \
 	  tests/upgrade/test_surface.py tests/upgrade/test_migrations.py tests/console/test_texts.py tests/docs
 	$(BIN)/pytest tests/sla/projections -m 'not hypothesis' --cov=services/sla/projections \

@@ -84,14 +84,20 @@ def _run(program: str, arguments: Sequence[str], environment: Mapping[str, str])
 
 @contextmanager
 def running(
-    environment: Mapping[str, str], program: str = GARANT, options: Sequence[str] = ()
+    environment: Mapping[str, str],
+    program: str = GARANT,
+    options: Sequence[str] = (),
+    *,
+    check_pages: bool = False,
 ) -> Iterator[Garant]:
-    """`garant up` while the block runs: everything is ready at its start, and stopped in order at its end."""
+    """`garant up` while the block runs: everything is ready at its start, and stopped in order at its end.
+    With `check_pages` a page fails if it gets other types than its template declares."""
+    command = [sys.executable, "-m", "tests.template_types.passed_values"] if check_pages else [program]
     home, run = Path(environment["GARANT_HOME"]), garant_in(environment, program)
     output = home.with_name(f"{home.name}.output")
     with output.open("wb") as file:
         up = subprocess.Popen(
-            [program, "up", *options],
+            [*command, "up", *options],
             env={**os.environ, **environment},
             stdout=file,
             stderr=subprocess.STDOUT,
@@ -118,6 +124,6 @@ def running_with_history(home: Path) -> Iterator[dict[str, str]]:
     with pytest.MonkeyPatch.context() as patch:
         for name, value in environment.items():
             patch.setenv(name, value)
-        with running(environment):
+        with running(environment, check_pages=True):
             eventually(lambda: log.exists() and "days of" in log.read_text())
             yield environment

@@ -18,6 +18,7 @@ from shared.contracts.client import send_request
 from tests.accessibility import find_violations
 from tests.faults.garant_processes import GarantProcess, process_starter
 from tests.garant_up import new_environment, running
+from tests.template_types.passed_values import render_checked_page
 from tests.waiting import eventually
 
 _ACCESSIBILITY_RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]
@@ -43,6 +44,11 @@ def pytest_runtest_makereport(item: pytest.Function) -> Generator[None, pytest.T
         pages = [value for value in item.funcargs.values() if isinstance(value, Page)]
         report.sections += [(page.url, page.locator("main").inner_text()) for page in pages]
     return report
+
+
+@pytest.fixture(autouse=True)
+def _check_declared_types(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("services.console.pages.context.render_page", render_checked_page)
 
 
 def is_ready(url: str) -> bool:
@@ -85,7 +91,7 @@ def shared_installation(
     environment = new_environment(tmp_path_factory.mktemp("up") / "home")
     environment["GARANT_BILLING_SELLER_FILE"] = str(DEMO_SELLER)
     with ExitStack() as stack:
-        stack.enter_context(running(environment))
+        stack.enter_context(running(environment, check_pages=True))
         yield environment, stack
 
 

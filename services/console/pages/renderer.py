@@ -15,7 +15,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 from services.console.pages.forms import Form
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
-from shared.time import parse_instant
+from shared.time import format_instant, parse_instant
 
 _PACKAGE = "services.console"
 
@@ -66,6 +66,7 @@ def render_page(template: str, context: PageRequest, values: dict[str, Any]) -> 
         "t": locale.text,
         "form": context.form,
         "ms": milliseconds,
+        "iso": lambda instant: instant if isinstance(instant, str) else format_instant(instant),
         "work_time": format_minutes,
         "exact": lambda instant: locale.instant(milliseconds(instant), context.zone),
         "credit_name": context.name_credit,

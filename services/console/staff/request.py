@@ -142,9 +142,9 @@ class RequestContext(PageContext):
             return self.locale.text("contact_in_portal", name=name)
         return self.colleagues.get(author, author) if author else self.locale.text("somebody")
 
-    def who_and_when(self, author: str | None, at: str) -> dict[str, str]:
+    def who_and_when(self, author: str | None, at: str | int) -> dict[str, str]:
         """The `name` and `time` in texts such as "{name} did that already, {time}."."""
-        time = self.locale.recent(parse_instant(at), self.now, self.zone)
+        time = self.locale.recent(parse_instant(at) if isinstance(at, str) else at, self.now, self.zone)
         return {"name": self.name_colleague(author), "time": time}
 
     def read_files(self, name: str) -> list[dict[str, str]]:
