@@ -12,6 +12,7 @@ from tests.cluster.installed import CHART, COMPONENTS, Installation
 from tests.cluster.kube import Failed, run
 from tests.cluster.other_charts import RELEASE, RELEASE_COMMIT, check_out_release
 from tests.cluster.table import Found
+from tests.upgrade.releases import ROOT, checksum_migrations
 
 LOAD = {"results": 100, "events": 10, "targets": 40}
 
@@ -46,9 +47,18 @@ def test_an_upgrade_from_the_last_release_keeps_everything(
     assert _running(upgraded) == {images}
 
 
-def test_a_rollback_keeps_everything(upgraded: Installation, released: Images) -> None:
-    _told_while(upgraded, "back", upgraded.helm.rollback)
-    assert _running(upgraded) == {released}
+def test_a_rollback_keeps_everything(
+    upgraded: Installation, images: Images, released: Images, sources: Path
+) -> None:
+    """A release refuses databases that later migrations have changed, and the upgraded pods work on."""
+
+    def be_refused() -> None:
+        with pytest.raises(Failed, match="a newer one has used it"):
+            upgraded.helm.rollback()
+
+    is_migrated = checksum_migrations(sources) != checksum_migrations(ROOT)
+    _told_while(upgraded, "back", be_refused if is_migrated else upgraded.helm.rollback)
+    assert _running(upgraded) == {images if is_migrated else released}
 
 
 def test_a_clone_without_the_release_is_told_how_to_get_it(tmp_path: Path) -> None:
