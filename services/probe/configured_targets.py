@@ -10,14 +10,12 @@ from pathlib import Path
 import msgspec
 import structlog
 from aiokafka import TopicPartition
-from aiokafka.errors import KafkaError
 from msgspec.structs import replace
 
 from services.probe.config import Configuration, Http, Target
-from shared.errors import OperatorError
 from shared.events import Check, CheckOptions, TargetConfigured
 from shared.events.codec import Undecodable, decode_target, encode
-from shared.kafka.permissions import explain_error
+from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import follow_partitions, list_partitions
 from shared.security.private_files import write_atomically
 from shared.settings import KafkaSettings
@@ -110,7 +108,11 @@ class TargetReader:
     ) -> None:
         self._kafka, self._path = kafka, path
         self._on_change, self._on_trial = on_change, on_trial
-        self._problem = ""
+        self._reconnector = Reconnector(
+            kafka,
+            _RETRY_S,
+            lambda why: log.warning("targets.kafka_away", reason=why, targets="stay as they are"),
+        )
         self._is_read = False
         self.targets: Mapping[str, TargetConfigured] = {}
         try:
@@ -123,15 +125,7 @@ class TargetReader:
 
     async def run(self) -> None:
         """Follows the topic until it is cancelled. While Kafka is away the targets stay as they are."""
-        while True:
-            try:
-                await self._follow()
-            except (KafkaError, OperatorError, OSError, TimeoutError) as error:
-                problem = str(explain_error(self._kafka, error)) or type(error).__name__
-                if problem != self._problem:
-                    log.warning("targets.kafka_away", reason=problem, targets="stay as they are")
-                self._problem = problem
-            await asyncio.sleep(_RETRY_S)
+        await self._reconnector.run(self._follow)
 
     async def _follow(self) -> None:
         name = self._kafka.topic(PROBE_TARGETS)
@@ -142,7 +136,8 @@ class TargetReader:
             first = await reader.consumer.beginning_offsets([partition])
             end = (await reader.consumer.end_offsets([partition]))[partition]
             reader.assign(first)
-            self._problem, known = "", dict[str, TargetConfigured]()
+            self._reconnector.recovered()
+            known: dict[str, TargetConfigured] = {}
             while True:
                 for record in await reader.fetch():
                     self._apply(

@@ -36,6 +36,7 @@ from services.status.maintenance.api import maintenance_routes
 from services.status.public.listening import listen
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.publishing.turns import PublishingTurns
+from services.status.runtime.cancellation import heed_cancellation
 from services.status.runtime.public_process import run_public_process, wait_for_port
 from services.status.runtime.short_collections import short_collections
 from services.status.runtime.side_tasks import despite_faults
@@ -67,7 +68,6 @@ from shared.database import (
     open_engine,
     wall_clock,
 )
-from shared.runtime.cancellation import heed_cancellation
 from shared.runtime.health import Heartbeat, PortTaken, check_port
 from shared.runtime.service_runner import Task, run_service
 from shared.security.private_files import make_private_folder

@@ -11,13 +11,12 @@ from collections.abc import Callable
 
 import structlog
 from aiokafka import TopicPartition
-from aiokafka.errors import KafkaError
 from sqlalchemy import Engine, Table
 
 from shared.database import read_transaction, write_transaction
-from shared.errors import OperatorError
 from shared.kafka.blocking_reader import read_topic
-from shared.kafka.permissions import PermissionMissing, explain_error, permission_missing
+from shared.kafka.permissions import PermissionMissing, permission_missing
+from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import RecordsMissing, RecordsUnreadable, follow_partitions, list_partitions
 from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
@@ -71,7 +70,8 @@ class TermsFollower:
         on_read: Callable[[], None] = lambda: None,
     ) -> None:
         self._connection, self._engine, self._table = connection, engine, table
-        self._set_zone, self._problem, self._on_read = set_zone, "", on_read
+        self._set_zone, self._on_read = set_zone, on_read
+        self._reconnector = Reconnector(connection.kafka, _RETRY_S, self._warn)
         self._zone_of_terms: str | None = None
         self._read_zone()
 
@@ -87,22 +87,17 @@ class TermsFollower:
     async def run(self) -> None:
         """Stores new records until it is cancelled. Raises the errors of the database."""
         await self._connection.connected.wait()
-        kafka, service = self._connection.kafka, self._connection.service
-        while True:
-            try:
-                if self._problem:
-                    await asyncio.to_thread(_copy_topic, kafka, self._engine, self._table)
-                await self._follow()
-            except (KafkaError, OperatorError, OSError, TimeoutError) as error:
-                problem = str(explain_error(kafka, error)) or type(error).__name__
-                if problem != self._problem:
-                    meanwhile = f"{service} works with the terms that it knows, in {self.zone}"
-                    log.warning(f"{service}.terms.unread", error=problem, meanwhile=meanwhile)
-                self._problem = problem
-            await asyncio.sleep(_RETRY_S)
+        await self._reconnector.run(self._follow)
+
+    def _warn(self, problem: str) -> None:
+        service = self._connection.service
+        meanwhile = f"{service} works with the terms that it knows, in {self.zone}"
+        log.warning(f"{service}.terms.unread", error=problem, meanwhile=meanwhile)
 
     async def _follow(self) -> None:
         kafka, service = self._connection.kafka, self._connection.service
+        if self._reconnector.problem:
+            await asyncio.to_thread(_copy_topic, kafka, self._engine, self._table)
         topic = kafka.topic(TERMS_EVENTS)
         async with follow_partitions(kafka, f"garant-{service}-terms", fetch_max_wait_ms=_WAIT_MS) as reader:
             if not await list_partitions(reader.consumer, [topic]):
@@ -111,13 +106,13 @@ class TermsFollower:
             reader.assign({TopicPartition(topic, 0): stored[-1].offset + 1 if stored else 0})
             await asyncio.to_thread(self._note_terms)  # another instance may have stored the first terms
             while True:
-                if batch := await reader.fetch(1_000 if self._problem else _WAIT_MS):
+                if batch := await reader.fetch(1_000 if self._reconnector.problem else _WAIT_MS):
                     new = {TermsRecord(one.offset, one.timestamp, one.value or b"") for one in batch}
                     await asyncio.to_thread(_store, self._engine, self._table, new, set())
                     await asyncio.to_thread(self._note_terms)
-                if self._problem:
+                if self._reconnector.problem:
                     log.info(f"{service}.terms.read")
-                    self._problem = ""
+                    self._reconnector.recovered()
 
     def _note_terms(self) -> None:
         self._read_zone()

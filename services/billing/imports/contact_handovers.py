@@ -10,13 +10,15 @@ import asyncio
 import json
 import secrets
 from collections.abc import Callable
+from functools import partial
 
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, select
 
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
-from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.handover import keep_handing_over
 from shared.database import Clock, read_transaction, write_transaction
 from shared.time import SECOND
 
@@ -64,14 +66,8 @@ async def hand_over_contacts(
 ) -> None:
     """Hands over what is left until it is cancelled or the database fails. Several instances may do so at
     once: support adds a contact only once."""
-    while True:
-        beat()
-        try:
-            if await hand_over_next(engine, support, clock):
-                continue
-        except SupportAway as error:
-            log.warning("billing.contacts.waiting", reason=str(error))
-        await asyncio.sleep(_CHECK_EVERY_S)
+    send = partial(hand_over_next, engine, support, clock)
+    await keep_handing_over("billing.contacts", send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
 
 async def hand_over_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:

@@ -21,7 +21,8 @@ from services.billing.invoices.store import read_document
 from services.billing.invoices.undelivered import follow_deliveries
 from services.billing.tables import credit_notes, invoice_emails, invoices
 from shared.contracts.client import quote_path
-from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.handover import keep_handing_over
 from shared.contracts.support.invoice_email import InvoiceEmail
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
@@ -44,22 +45,18 @@ async def send_invoice_emails(
 ) -> None:
     """Hands over emails, and asks what became of them, until it is cancelled or the database fails. While
     support is away, they wait. On PostgreSQL one instance at a time does it."""
-    problem, follow_at = "", 0.0
+    follow_at = 0.0
+
+    async def send() -> bool:
+        nonlocal follow_at
+        has_sent = await send_next(engine, support, clock)
+        if not has_sent and time.monotonic() >= follow_at:
+            await follow_deliveries(engine, support, clock)
+            follow_at = time.monotonic() + _FOLLOW_EVERY_S
+        return has_sent
+
     async with leadership(engine, SENDING, _CHECK_EVERY_S, beat):
-        while True:
-            beat()
-            try:
-                if await send_next(engine, support, clock):
-                    continue
-                if time.monotonic() >= follow_at:
-                    await follow_deliveries(engine, support, clock)
-                    follow_at = time.monotonic() + _FOLLOW_EVERY_S
-                problem = ""
-            except SupportAway as error:
-                if str(error) != problem:
-                    log.warning("billing.invoice-emails.waiting", reason=str(error))
-                problem = str(error)
-            await (asyncio.sleep(_RETRY_S) if problem else wait_for_emails())
+        await keep_handing_over("billing.invoice-emails", send, beat, wait_for_emails, _RETRY_S)
 
 
 async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> bool:

@@ -13,10 +13,10 @@ from collections.abc import AsyncIterator, Callable, Mapping
 
 import msgspec
 import structlog
-from aiokafka.errors import KafkaError
 from msgspec import Struct
 
 from shared.errors import OperatorError
+from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
 from shared.topics import (
@@ -124,15 +124,10 @@ class LiveUpdates:
                     browser.put_nowait(message)
 
     async def _read_topics(self) -> None:
-        away = False
-        while True:
-            try:
-                await self._consume()
-            except (KafkaError, OperatorError, OSError, TimeoutError) as error:
-                if not away:
-                    log.warning("console.kafka.away", error=str(error), next="pages are reloaded each minute")
-                away = True
-            await asyncio.sleep(_RETRY_S)
+        def warn(problem: str) -> None:
+            log.warning("console.kafka.away", error=problem, next="pages are reloaded each minute")
+
+        await Reconnector(self._kafka, _RETRY_S, warn).run(self._consume)
 
     async def _consume(self) -> None:
         subjects = {self._kafka.topic(topic): subject for topic, subject in SUBJECTS.items()}

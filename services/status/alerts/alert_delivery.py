@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 import structlog
@@ -19,6 +20,7 @@ from services.status.alerts.checkpoints import STALE_MS
 from services.status.tables import alerts
 from shared.alerts.messages import AlertReceipt
 from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.handover import keep_handing_over
 from shared.database import Clock, read_transaction, write_transaction
 from shared.time import SECOND
 
@@ -37,10 +39,8 @@ async def deliver_alerts(
     engine: Engine, support: SupportClient, clock: Clock, beat: Callable[[], None]
 ) -> None:
     """Delivers until it is cancelled or the database fails."""
-    while True:
-        beat()
-        await deliver_waiting(engine, support, clock)
-        await asyncio.sleep(_CHECK_EVERY_S)
+    send = partial(deliver_waiting, engine, support, clock)
+    await keep_handing_over("status.alerts", send, beat, lambda: asyncio.sleep(_CHECK_EVERY_S))
 
 
 async def deliver_waiting(engine: Engine, support: SupportClient, clock: Clock) -> None:

@@ -11,6 +11,7 @@ import gc
 import threading
 
 import structlog
+from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec import UNSET
 
@@ -18,10 +19,11 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import STATE_VERSION, History
 from services.sla.sla_snapshots import decode_snapshot
 from services.sla.state_store import StateStore
+from services.status.history.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.clock import Clock
 from shared.errors import OperatorError
 from shared.kafka.permissions import permission_missing
-from shared.kafka.topic_follower import Records, TopicFollower, TopicReplaced
+from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import follow_partitions, list_partitions
 from shared.settings import KafkaSettings
 from shared.terms.follower import read_published_records
@@ -75,14 +77,15 @@ async def _follow(replica: JournalReplica, kafka: KafkaSettings, clock: Clock) -
 
 async def _read_snapshots(replica: JournalReplica, kafka: KafkaSettings) -> list[History]:
     """Nothing where they may not be read: the whole journal gives the same, only later."""
-    while True:
-        try:
-            async with follow_partitions(kafka, _CLIENT) as reader:
-                partitions = await list_partitions(reader.consumer, [kafka.topic(SLA_STATE)])
-            break
-        except (KafkaError, OperatorError, OSError, TimeoutError):
-            replica.problem = f"Kafka at {kafka.bootstrap} does not answer"
-            await asyncio.sleep(_RETRY_S)
+
+    async def find_partitions() -> list[TopicPartition]:
+        async with follow_partitions(kafka, _CLIENT) as reader:
+            return await list_partitions(reader.consumer, [kafka.topic(SLA_STATE)])
+
+    def note_problem(_why: str) -> None:
+        replica.problem = f"Kafka at {kafka.bootstrap} does not answer"
+
+    partitions = await Reconnector(kafka, _RETRY_S, note_problem).run(find_partitions)
     replica.problem = "the journal is still being read"
     if not partitions and kafka.secured:  # the broker does not show topics that we may not read
         why = str(permission_missing(kafka, f"read {kafka.topic(SLA_STATE)}, or there is no such topic"))

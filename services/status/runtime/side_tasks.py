@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 import structlog
 from sqlalchemy.exc import DBAPIError
 
-from shared.runtime.cancellation import heed_cancellation
+from services.status.runtime.cancellation import heed_cancellation
 
 log = structlog.get_logger()
 

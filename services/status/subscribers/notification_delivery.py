@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 import structlog
@@ -17,7 +18,8 @@ from services.status import metrics
 from services.status.subscribers.notifications import CONFIRM_WITHIN_MS, addressed, contact_id
 from services.status.subscribers.subscriptions import delete_unconfirmed, unsubscribe
 from services.status.tables import notifications, subscribers, subscription_requests
-from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.handover import keep_handing_over
 from shared.contracts.support.status_notifications import MAX_NOTIFICATIONS
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
@@ -44,23 +46,18 @@ async def deliver_notifications(
 ) -> None:
     """Delivers until it is cancelled or the database fails, and deletes requests that were not confirmed.
     While support is away, notifications wait. On PostgreSQL one instance at a time delivers."""
-    deleted_at, problem = 0, ""
+    deleted_at = 0
+
+    async def send() -> int:
+        nonlocal deleted_at
+        if clock() - deleted_at >= MINUTE:
+            deleted_at = clock()
+            await asyncio.to_thread(_delete_unconfirmed, engine, clock)
+        return await _deliver_due(engine, support, clock)
+
+    rest = partial(asyncio.sleep, _CHECK_EVERY_S)
     async with leadership(engine, SENDING, _CHECK_EVERY_S, beat):
-        while True:
-            beat()
-            if clock() - deleted_at >= MINUTE:
-                deleted_at = clock()
-                await asyncio.to_thread(_delete_unconfirmed, engine, clock)
-            try:
-                if await _deliver_due(engine, support, clock):
-                    continue
-                problem = ""
-            except SupportAway as error:
-                if str(error) != problem:
-                    log.warning("status.notifications.waiting", reason=str(error))
-                problem = str(error)
-            metrics.SUPPORT_AWAY.set(bool(problem))
-            await asyncio.sleep(_RETRY_S if problem else _CHECK_EVERY_S)
+        await keep_handing_over("status.notifications", send, beat, rest, _RETRY_S, metrics.SUPPORT_AWAY.set)
 
 
 def _delete_unconfirmed(engine: Engine, clock: Clock) -> None:

@@ -11,7 +11,6 @@ from collections.abc import Callable, Mapping
 
 import structlog
 from aiokafka import AIOKafkaConsumer, TopicPartition
-from aiokafka.errors import KafkaError
 from msgspec import Struct
 
 from shared.clock import Clock
@@ -19,6 +18,7 @@ from shared.errors import OperatorError
 from shared.events import ProbeOutcome, ProbeResults, TargetDeclared
 from shared.events.codec import Undecodable, decode_probe_event
 from shared.kafka.permissions import explain_error
+from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
 from shared.targets.checks import TRIAL_PREFIX
@@ -73,29 +73,27 @@ class LatestResults:
 
     async def run(self) -> None:
         """Reads until it is cancelled. While Kafka is away, the results stay as they are."""
-        while True:
-            try:
-                await self._consume()
-            except RecordsUnreadable as error:
-                log.error("status.results.unreadable", reason=str(error))
-            except (KafkaError, OperatorError, OSError, TimeoutError) as error:
-                log.debug("status.results.away", reason=str(explain_error(self._kafka, error)))
-            await asyncio.sleep(_RETRY_S)
+        await Reconnector(self._kafka, _RETRY_S).run(self._consume, self._log_failure)
+
+    def _log_failure(self, error: Exception) -> None:
+        if isinstance(error, RecordsUnreadable):
+            log.error("status.results.unreadable", reason=str(error))
+        else:
+            log.debug("status.results.away", reason=str(explain_error(self._kafka, error)))
 
     async def _consume(self) -> None:
         async with follow_partitions(self._kafka, "garant-status-results") as reader:
-            if starts := await self._find_starts(reader.consumer):
-                reader.assign(starts)
-            while starts:
+            reader.assign(await self._find_starts(reader.consumer))
+            while True:
                 for record in await reader.fetch(max_records=_RECORDS_AT_ONCE):
                     self._apply(record)
                     await asyncio.sleep(0)
 
     async def _find_starts(self, consumer: AIOKafkaConsumer) -> dict[TopicPartition, int]:
-        """The offset in each partition from which to read; none where the topic does not exist yet."""
+        """The offset in each partition from which to read. Raises OperatorError until the topic exists."""
         partitions = await list_partitions(consumer, [self._kafka.topic(PROBE_RESULTS)])
         if not partitions:
-            return {}
+            raise OperatorError(f"topic {self._kafka.topic(PROBE_RESULTS)} does not exist yet")
         ends = await consumer.end_offsets(partitions)
         self.read_from = self._clock() - _READ_BACK_MS
         recent = await consumer.offsets_for_times(dict.fromkeys(partitions, self.read_from))

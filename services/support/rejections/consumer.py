@@ -13,18 +13,17 @@ from hashlib import sha256
 
 import structlog
 from aiokafka import TopicPartition
-from aiokafka.errors import KafkaError
 from sqlalchemy import Engine
 
 from services.support import metrics
 from services.support.rejections.rejection import NewRejection, describe_rejection
 from services.support.rejections.rejection_store import LastRecord, read_last_records, store_rejections
 from shared.clock import Clock
-from shared.errors import OperatorError
 from shared.events import EventRejected, JournalEntry, Source
 from shared.events.codec import Undecodable, decode_emitted_event, decode_entry
 from shared.kafka.cloudevents import DEAD_LETTER_REASON, origin_of
-from shared.kafka.permissions import explain_error, permission_missing
+from shared.kafka.permissions import permission_missing
+from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
 from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
@@ -44,22 +43,21 @@ _NEAR = 1_000
 async def follow_rejections(connection: KafkaConnection, engine: Engine, clock: Clock) -> None:
     """Runs until it is cancelled. Raises the errors of the database."""
     await connection.connected.wait()
-    read_at, problem = clock(), ""
+    kafka, read_at = connection.kafka, clock()
+    reconnector = Reconnector(
+        kafka, _RETRY_S, lambda why: log.warning("support.rejections.unread", error=why)
+    )
 
     def note_progress() -> None:
-        nonlocal read_at, problem
-        read_at, problem = clock(), ""
+        nonlocal read_at
+        read_at = clock()
+        reconnector.recovered()
         metrics.REJECTIONS_UNREAD.set(0)
 
-    while True:
-        try:
-            await _follow(connection.kafka, engine, note_progress)
-        except (KafkaError, OperatorError, OSError, TimeoutError) as error:
-            if (message := str(explain_error(connection.kafka, error)) or type(error).__name__) != problem:
-                log.warning("support.rejections.unread", error=message)
-            problem = message
-            metrics.REJECTIONS_UNREAD.set(seconds_since(read_at, clock()))
-        await asyncio.sleep(_RETRY_S)
+    await reconnector.run(
+        lambda: _follow(kafka, engine, note_progress),
+        lambda _: metrics.REJECTIONS_UNREAD.set(seconds_since(read_at, clock())),
+    )
 
 
 async def _follow(kafka: KafkaSettings, engine: Engine, note_progress: Callable[[], None]) -> None:

@@ -15,9 +15,9 @@ from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from aiokafka.producer.sender import Sender
 
+from services.status.runtime.cancellation import heed_cancellation
 from shared.kafka.publish import service_broker
 from shared.kafka.topic_reader import follow_partitions
-from shared.runtime.cancellation import heed_cancellation
 from shared.runtime.service_runner import KafkaConnection
 from shared.settings import KafkaSettings
 from shared.topics import REJECTED

@@ -25,6 +25,7 @@ from services.billing.statements.emails.switches import read_switches
 from services.billing.statements.emails.tables import credit_queue, statement_queue
 from services.billing.statements.sources import Sources, StatusAway
 from shared.contracts.support.client import SupportAway
+from shared.contracts.support.handover import keep_handing_over
 from shared.database import Clock, read_transaction
 from shared.errors import Unavailable
 from shared.time import SECOND
@@ -48,10 +49,12 @@ async def send_customer_emails(
 ) -> None:
     """Runs until it is cancelled or the database fails. Several instances may run at once."""
     await gate.wait(beat)
-    while True:
-        beat()
-        if not await send_due_emails(engine, current().rules, sources, clock, beat):
-            await asyncio.sleep(min(current().issue_every_s, _ROUND_S))
+    await keep_handing_over(
+        "billing.customer-emails",
+        lambda: send_due_emails(engine, current().rules, sources, clock, beat),
+        beat,
+        lambda: asyncio.sleep(min(current().issue_every_s, _ROUND_S)),
+    )
 
 
 async def send_due_emails(

@@ -16,7 +16,8 @@ from aiokafka.errors import KafkaConnectionError, KafkaError
 
 from shared.clock import Clock
 from shared.errors import OperatorError
-from shared.kafka.permissions import explain_error, permission_missing
+from shared.kafka.permissions import permission_missing
+from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, TopicReader, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
 from shared.time import format_instant
@@ -60,18 +61,20 @@ class TopicFollower:
         """Gives `handle` the records from `positions` on ("topic/partition"), and moves these, until it is
         cancelled. Calls `on_progress` after each batch and each failure. Raises TopicReplaced."""
         self._positions = positions
-        while True:
-            try:
-                await self._consume(handle, on_progress, check_every_s)
-            except OperatorError as error:
+        reconnector = Reconnector(self._kafka, retry_s)
+
+        def note_failure(error: Exception) -> None:
+            if isinstance(error, OperatorError):
                 self._report_problem(str(error))
-            except KafkaConnectionError as error:
+            elif isinstance(error, KafkaConnectionError):
                 self._report_problem(f"No Kafka broker answered at {self._kafka.bootstrap}: {error}")
-            except (KafkaError, OSError, TimeoutError) as error:
-                why = str(explain_error(self._kafka, error)) or type(error).__name__
-                self._report_problem(f"Kafka at {self._kafka.bootstrap} does not answer: {why}")
+            else:
+                self._report_problem(
+                    f"Kafka at {self._kafka.bootstrap} does not answer: {reconnector.problem}"
+                )
             on_progress()
-            await asyncio.sleep(retry_s)
+
+        await reconnector.run(lambda: self._consume(handle, on_progress, check_every_s), note_failure)
 
     def forget(self) -> None:
         """Forgets how far it has come, before it is run from other positions."""
