@@ -9,9 +9,9 @@ import pytest
 SERVICES = Path(__file__).parents[2] / "services"
 CONSOLE = sorted(SERVICES.glob("console/templates/*/en.toml"))
 STATUS_PAGE = [SERVICES / "status/pages/translations/en.toml"]
-EMAILS = sorted(SERVICES.glob("support/email/templates/*en.t*"))
+EMAILS = [SERVICES / "support/email/templates/en.toml"]
 TERMS = SERVICES.parent / "shared/terms/wording/translations/en.toml"
-EVERYWHERE = [*CONSOLE, *STATUS_PAGE, *EMAILS, SERVICES / "billing/locales/en.toml", TERMS]
+EVERYWHERE = [*CONSOLE, *STATUS_PAGE, *EMAILS, SERVICES / "billing/invoices/documents/locales/en.toml", TERMS]
 
 WORDING = [
     (EVERYWHERE, r"\bworking days?\b", "business day"),
@@ -32,10 +32,10 @@ WORDING = [
 
 
 def read_texts(file):
-    """What people read of a file: no keys, placeholders or template code."""
-    source = file.read_text()
-    texts = map(str, tomllib.loads(source).values()) if file.suffix == ".toml" else source.splitlines()
-    return [re.sub(r"\{\{.*?\}\}|\{%.*?%\}|\{\w*\}", "…", text) for text in texts]
+    """What people read of a file: no keys or placeholders."""
+    entries = tomllib.loads(file.read_text()).values()
+    texts = [text for one in entries for text in (one.values() if isinstance(one, dict) else [one])]
+    return [re.sub(r"\{\w*\}", "…", str(text)) for text in texts]
 
 
 @pytest.mark.parametrize(("files", "avoided", "instead"), WORDING, ids=[row[2] for row in WORDING])

@@ -3,6 +3,10 @@
 A template consists of blocks with blank lines between them: first the subject, then paragraphs, headings
 (`|= title`, or `|- title` below one), rows of a table (`| label | value`) and links. Values are one line each
 and never markup: they cannot add a block, a header or a tag.
+
+A template has the logic and no words. `t("quota.used")` is the text `used` in the table `[quota]` of the
+language's catalogue, `templates/LANGUAGE.toml`. The email's values and the keyword arguments of `t` fill in
+its placeholders.
 """
 
 from __future__ import annotations
@@ -12,10 +16,11 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from jinja2 import Environment, PackageLoader, StrictUndefined
+from jinja2 import Environment, PackageLoader, StrictUndefined, UndefinedError
 from msgspec import Struct
 
 from services.support.email.encoded_words import sanitize_header
+from services.support.translations import email_locale
 from shared.locales.locale import Language, elide_articles
 
 _WIDTH = 72
@@ -63,7 +68,7 @@ def render_email(
 
     Raises jinja2.UndefinedError if a value is missing.
     """
-    source = _texts.get_template(f"{template}.{language}.txt").render(_sanitize(values, longest_value))
+    source = _fill_template(template, language, _sanitize(values, longest_value))
     source = elide_articles(source, language)
     subject, *parts = [part for part in re.split(r"\n[ \t]*\n", source.strip()) if part.strip()]
     subject = sanitize_header(subject.replace("\u00a0", " "), _LONGEST_SUBJECT)
@@ -74,10 +79,24 @@ def render_email(
 
 def render_reply(text: str, language: Language, ticket: str, sender: str) -> RenderedEmail:
     """Render what staff wrote, line by line, and below it who it is from. The subject is the ticket's."""
-    footer = _texts.get_template(f"reply.{language}.txt").render(ticket=ticket, sender=sender).strip()
+    footer = _fill_template("reply", language, {"ticket": ticket, "sender": sender}).strip()
     text = text.strip("\n") + f"\n\n--\n{footer}\n"
     blocks = [Block(lines=part.split("\n")) for part in text.strip("\n").split("\n\n")]
     return RenderedEmail(ticket, text, _html.render(language=language, subject=ticket, blocks=blocks))
+
+
+def _fill_template(template: str, language: Language, values: Mapping[str, Any]) -> str:
+    catalogue = email_locale(language).translations
+
+    def translate(key: str, /, **more: object) -> str:
+        table, name = key.split(".")
+        text: str = catalogue[table][name]
+        try:
+            return text.format_map({**values, **more})
+        except KeyError as missing:
+            raise UndefinedError(f"{missing} is undefined") from None
+
+    return _texts.get_template(f"{template}.txt").render(values, t=translate)
 
 
 def _sanitize(value: Any, longest: int) -> Any:
