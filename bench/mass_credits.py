@@ -45,12 +45,12 @@ from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
 from services.billing.credits.ledger import MAX_IN_QUERY
-from services.billing.imports.messages import ImportRow
 from services.billing.imports.store_rows import import_rows
 from services.billing.tables import BILLING_DATABASE, closed_months, credit_outbox, ledger_entries, outbox
 from services.sla.journal_entries import encode_record, read_entry
 from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS
 from shared.calendar import add_months, day_start, local_date, month_of, next_month, term_of
+from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.events import (
     Event,

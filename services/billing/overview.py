@@ -8,10 +8,8 @@ from collections.abc import Iterable
 from datetime import date
 from itertools import islice
 from threading import Lock
-from typing import Literal
 
 from fastapi import APIRouter
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine
 
 from services.billing.credits.ledger import MAX_IN_QUERY
@@ -27,6 +25,7 @@ from services.billing.subscriptions.plans import needs_monitoring
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from shared.calendar import local_date
+from shared.contracts.billing.overview import BlockedInvoices, Dependents, ImportedInvoices, Overview, Reason
 from shared.database import Clock, read_transaction
 from shared.money import Amount, format_amount
 from shared.terms.versions import TermsVersions
@@ -35,36 +34,6 @@ from shared.time import SECOND, Instant
 MANY_SUBSCRIPTIONS, KEPT_MS = 1_000, 30 * SECOND
 """With more subscriptions than this an answer is used again for so long: every open Today asks for it."""
 _ACCOUNTS_MOST = 10
-
-Reason = Literal["no-seller", "seller", "no-iban", "no-address", "restored", "other"]
-
-
-class Dependents(BaseModel):
-    target: str | None = Field(description="null: these cloud subscriptions have no target")
-    subscriptions: int = Field(description="How many run today with a promise of uptime")
-    account: str = Field(description="That of the first one")
-
-
-class BlockedInvoices(BaseModel):
-    reason: Reason = Field(
-        description="seller: it has a mistake. no-iban: the seller has none for `currency`"
-    )
-    message: str = Field(description="What is missing, for the first one")
-    invoices: int = Field(description="How many subscriptions wait for their next invoice")
-    account: str | None = Field(description="null: they are of several accounts")
-    currency: str
-
-
-class ImportedInvoices(BaseModel):
-    invoices: int = Field(description="How many wait for a person after an import")
-    totals: dict[str, str] = Field(description="What they come to in each currency")
-
-
-class Overview(BaseModel):
-    subscriptions: int = Field(description="How many there are, also those that have ended or not begun")
-    targets: list[Dependents]
-    blocked: list[BlockedInvoices]
-    imported: ImportedInvoices
 
 
 _Counted = tuple[int, list[Dependents], list[str]]

@@ -1,7 +1,6 @@
 """What billing tells the portal about one customer: subscriptions, invoices and credits; and their claims.
 
-Each answer names its fields, so that nothing that staff typed, and no staff id, gets to a customer. What
-belongs to another account is answered like what does not exist.
+What belongs to another account is answered like what does not exist.
 """
 
 from __future__ import annotations
@@ -10,17 +9,14 @@ from contextlib import suppress
 from datetime import date
 from hashlib import sha256
 from operator import itemgetter
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any
 
 from fastapi import APIRouter, Query, Response
 from msgspec.structs import asdict, replace
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, select
 
-from services.billing.api_requests import Id, RequestBody
-from services.billing.api_responses import Money, SubscriptionResponse, Time
 from services.billing.credits.api import CreditPath
-from services.billing.credits.balances import CreditBalance, CreditStatus, LedgerEntry
+from services.billing.credits.balances import CreditBalance, LedgerEntry
 from services.billing.credits.claims.record import Claim, list_claims, record_claim
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.search import find_credits, read_credit, read_last_revisions
@@ -31,89 +27,22 @@ from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.store import list_invoices, read_document
 from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.describe import describe_subscription
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import credit_notes, invoices, subscriptions
 from shared.calendar import local_date
+from shared.contracts.billing.portal import (
+    OwnAccount,
+    OwnCredit,
+    OwnCreditRecord,
+    OwnInvoice,
+)
+from shared.contracts.billing.requests.credits import OwnClaim
 from shared.database import Clock, read_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.web.api import AnyId
 from shared.web.author import CONTACT_PREFIX
 from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
-
-
-class OwnSubscription(BaseModel):
-    subscription: str
-    plan: str | None
-    price: str
-    currency: str
-    term: str
-    starts_on: date
-    ends_on: date | None = Field(description="The first date after it")
-
-
-class OwnAccount(BaseModel):
-    account: str
-    name: str | None = Field(description="The customer's; null without billing details")
-    seller: str | None = Field(description="The seller's name; null where there is none")
-    zone: str
-    issues_invoices: bool = Field(description="false: the customer gets the invoices from another system")
-    subscriptions: list[OwnSubscription]
-
-
-class OwnInvoice(BaseModel):
-    """An invoice or a credit note."""
-
-    number: str
-    kind: Literal["invoice", "credit-note"]
-    subscription: str
-    issued_on: date
-    currency: str
-    total: Money
-    due_on: date | None = None
-    term_start: date | None = None
-    term_end: date | None = Field(default=None, description="The first date after the term")
-    is_void: bool = False
-    replaced_by: str | None = None
-    invoice: str | None = Field(default=None, description="The voided invoice that a credit note is for")
-
-
-class OwnCredit(BaseModel):
-    number: int
-    credit: str
-    subscription: str
-    cause: str
-    period: str
-    booked_at: Time
-    status: CreditStatus
-    currency: str
-    granted: Money
-    open: Money
-    incomplete: bool
-    claim_until: date | None
-    forfeits: bool
-
-
-class OwnEntry(BaseModel):
-    """A revision of a credit, or what was done with it."""
-
-    kind: str
-    amount: Money
-    booked_at: Time
-    revision: int | None
-    total: Money | None
-    invoice: str | None = Field(description="One that has a PDF here")
-    document: str | None = Field(description="The other billing system's invoice")
-
-
-class OwnCreditRecord(OwnCredit):
-    entries: list[OwnEntry]
-    claimed_on: date | None
-    claimed_at: Time | None = Field(description="When the claim was recorded")
-    event: dict[str, Any] = Field(description="The last revision, as it is on the topic sla.credits")
-
-
-class OwnClaim(RequestBody):
-    contact: Id = Field(description="Who claims")
 
 
 def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
@@ -137,7 +66,7 @@ def portal_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
             "seller": seller,
             "zone": rules.zone,
             "issues_invoices": not rules.credits_only and (seller is not None or rules.requires_seller),
-            "subscriptions": [SubscriptionResponse.on_day(one, today(), versions) for one in found.values()],
+            "subscriptions": [describe_subscription(one, today(), versions) for one in found.values()],
         }
 
     @routes.get("/invoices", responses=PAGED, response_model=list[OwnInvoice])

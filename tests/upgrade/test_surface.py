@@ -41,7 +41,7 @@ CHANGES = [
         "route console GET /events: is gone",
     ),
     (
-        "services/billing/api_responses.py",
+        "shared/contracts/billing/invoices.py",
         r" +void_reason: .*\n",
         "",
         "route billing GET /invoices answer: has lost void_reason",

@@ -8,14 +8,11 @@ from itertools import islice
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, Row
 
-from services.billing import api_requests as requests
-from services.billing import api_responses as responses
-from services.billing.credits.balances import CreditBalance, CreditStatus, LedgerEntry, compute_balances
-from services.billing.credits.claims.api import ClaimResponse
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.claims.record import list_claims
+from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.release import (
     HeldCredit,
     list_held_credits,
@@ -39,93 +36,33 @@ from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.jobs import ask_before_payout, list_transfers, read_problem, read_references
 from services.billing.transfers.schedule import retry_transfers
 from shared.calendar import local_date
+from shared.contracts.billing.credits import (
+    BookedCreditResponse,
+    CreditRecordResponse,
+    CreditResponse,
+    CreditStatus,
+    HeldCreditResponse,
+    LedgerEntryResponse,
+    LinkResponse,
+    QuarantinedCreditResponse,
+    ReleasedResponse,
+)
+from shared.contracts.billing.invoices import UnsettledResponse
+from shared.contracts.billing.requests.credits import (
+    CreditQuery,
+    ReleaseCredit,
+    ReleaseCredits,
+    ResolveQuarantined,
+    RetryTransfers,
+    SettleCredit,
+    TransferQuery,
+)
+from shared.contracts.billing.subscriptions import QuotaWarningResponse
+from shared.contracts.billing.transfers import RetriedResponse, TransferResponse
 from shared.database import Clock, read_transaction, write_transaction
 from shared.money import parse_amount
-from shared.web.api import AnyId, Text
+from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
-
-
-class CreditQuery(PageByNumber):
-    """The credits to list: those that meet all conditions."""
-
-    after: int = Field(default=0, ge=0, lt=2**63, description="Only credits with lower numbers than this")
-    status: CreditStatus | None = None
-    account: AnyId | None = None
-    search: Text | None = Field(
-        default=None, description="A part of an account, its customer's name or a credit's id"
-    )
-
-
-class BookedCreditResponse(responses.CreditResponse):
-    reference: str | None = Field(
-        description="Where another billing system issues the invoices: the id for its line that deducts the "
-        "credit. It stays the same until the credit is settled"
-    )
-
-
-class ReleaseResponse(BaseModel):
-    amount: responses.Money
-    author: str
-    reason: str
-    released_at: responses.Time
-
-
-class ReleasedResponse(BaseModel):
-    credits: list[str] = Field(description="The ids of the credits that this request has released")
-
-
-class LinkResponse(BaseModel):
-    """A link to the page that explains a credit to the customer."""
-
-    number: int
-    credit: str
-    author: str | None = Field(description="Who made it (a staff id)")
-    created_at: responses.Time
-
-
-class CreditRecordResponse(BookedCreditResponse):
-    entries: list[responses.LedgerEntryResponse]
-    releases: list[ReleaseResponse]
-    claims: list[ClaimResponse] = Field(default_factory=list)
-    hold: responses.HeldCreditResponse | None = Field(description="The limit that it exceeds, if it is held")
-    link: LinkResponse | None
-    transfer_problem: str | None = Field(
-        default=None, description="Why another billing system does not have it as it should"
-    )
-    event: dict[str, Any] = Field(description="The last revision, as it is on the topic sla.credits")
-
-
-class TransferQuery(PageByNumber):
-    """The transfers to list."""
-
-    waiting: bool | None = Field(default=None, description="true: only what no issued invoice deducts yet")
-    only_problems: bool = Field(default=False, description="true: only what is hindered now")
-
-
-class RetryTransfers(requests.RequestBody):
-    """Without a `credit`, all that have a problem."""
-
-    credit: AnyId | None = None
-
-
-class RetriedResponse(BaseModel):
-    transfers: int = Field(description="How many the other system is asked about in the next round")
-
-
-class TransferResponse(BaseModel):
-    """A credit that another billing system is to deduct."""
-
-    number: int
-    reference: str = Field(description="What the other system knows the credit by: its id and revision")
-    account: str
-    subscription: str
-    credit: str
-    amount: responses.Money
-    currency: str
-    document: str | None = Field(description="The number of the invoice or credit note that deducted it")
-    problem: str | None = Field(description="Why the other system does not have it as it should")
-    changed_at: responses.Time
-
 
 QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
 CreditPath = Annotated[AnyId, Path(description="The credit's id, like S-1/uptime/2026-11")]
@@ -204,9 +141,9 @@ def ledger_routes(
         with read_transaction(engine) as connection:
             check_subscription(connection, subscription)
             balances = compute_balances(read_entries(connection, subscription))
-        return [responses.credit_fields(one, local_date(clock(), zone)) for one in balances]
+        return [credit_fields(one, local_date(clock(), zone)) for one in balances]
 
-    @routes.get("/subscriptions/{subscription}/credits", response_model=list[responses.CreditResponse])
+    @routes.get("/subscriptions/{subscription}/credits", response_model=list[CreditResponse])
     def credits(subscription: AnyId) -> list[dict[str, Any]]:
         """Lists a subscription's credits: what was granted, used by invoices and settled by hand, and what is
         open."""
@@ -215,7 +152,7 @@ def ledger_routes(
     @routes.get(
         "/subscriptions/{subscription}/ledger",
         responses=PAGED,
-        response_model=list[responses.LedgerEntryResponse],
+        response_model=list[LedgerEntryResponse],
     )
     def ledger(
         subscription: AnyId, page: Annotated[PageByNumber, Query()], cut: CutPage
@@ -227,17 +164,15 @@ def ledger_routes(
         rest = [entry for entry in entries if entry.sequence > page.after]
         return list(cut(rest, page, lambda entry: entry.sequence))
 
-    @routes.get(
-        "/subscriptions/{subscription}/quota-warnings", response_model=list[responses.QuotaWarningResponse]
-    )
+    @routes.get("/subscriptions/{subscription}/quota-warnings", response_model=list[QuotaWarningResponse])
     def quota_warnings(subscription: AnyId) -> Sequence[Row[Any]]:
         """Lists when a subscription's support quota ran low, and when it recovered; oldest first."""
         with read_transaction(engine) as connection:
             check_subscription(connection, subscription)
             return list_warnings(connection, subscription)
 
-    @routes.post("/subscriptions/{subscription}/settlements", response_model=list[responses.CreditResponse])
-    def settle(subscription: AnyId, body: requests.SettleCredit) -> list[dict[str, Any]]:
+    @routes.post("/subscriptions/{subscription}/settlements", response_model=list[CreditResponse])
+    def settle(subscription: AnyId, body: SettleCredit) -> list[dict[str, Any]]:
         """Records that another billing system deducted a credit, that it was paid out, or that one which
         cannot be taken back is waived."""
         if connector is not None and body.document is None:
@@ -254,8 +189,8 @@ def ledger_routes(
         )
         return balances_of(subscription)
 
-    @routes.post("/subscriptions/{subscription}/releases", response_model=list[responses.CreditResponse])
-    def release(subscription: AnyId, body: requests.ReleaseCredit) -> list[dict[str, Any]]:
+    @routes.post("/subscriptions/{subscription}/releases", response_model=list[CreditResponse])
+    def release(subscription: AnyId, body: ReleaseCredit) -> list[dict[str, Any]]:
         """Releases a held credit, so that the next invoice deducts it."""
         amount = None if body.amount is None else parse_amount(body.amount)
         release_credit(
@@ -270,7 +205,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
     """Lists the credits that need a decision by staff."""
     routes = APIRouter(tags=["review"])
 
-    @routes.get("/held", responses=PAGED, response_model=list[responses.HeldCreditResponse])
+    @routes.get("/held", responses=PAGED, response_model=list[HeldCreditResponse])
     def held(page: Annotated[PageByNumber, Query()], cut: CutPage) -> list[HeldCredit]:
         """Lists the credits on hold, which no invoice deducts until they are released."""
         with read_transaction(engine) as connection:
@@ -278,14 +213,14 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
         return list(cut(rest, page, lambda one: one.entry))
 
     @routes.post("/releases")
-    def release_several(body: requests.ReleaseCredits) -> ReleasedResponse:
+    def release_several(body: ReleaseCredits) -> ReleasedResponse:
         """Releases held credits of any subscriptions. Passes over those of which nothing, or another amount
         than the one given, is held by now."""
         amounts = {credit: parse_amount(amount) for credit, amount in body.credits.items()}
         released = release_credits(engine, amounts, body.release, body.author, body.reason, clock)
         return ReleasedResponse(credits=released)
 
-    @routes.get("/unsettled", responses=PAGED, response_model=responses.UnsettledResponse)
+    @routes.get("/unsettled", responses=PAGED, response_model=UnsettledResponse)
     def unsettled(page: Annotated[PageById, Query()], cut: CutPage) -> dict[str, Any]:
         """Lists what no coming invoice settles, by subscription; held credits come first. `limit` counts
         subscriptions."""
@@ -299,7 +234,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
             "invoices_after_end": [invoice for one in shown for invoice in one.invoices_after_end],
         }
 
-    @routes.get("/quarantine", responses=PAGED, response_model=list[responses.QuarantinedCreditResponse])
+    @routes.get("/quarantine", responses=PAGED, response_model=list[QuarantinedCreditResponse])
     def quarantine(page: Annotated[PageByNumber, Query()], cut: CutPage) -> Sequence[Row[Any]]:
         """Lists credits that contradict the ledger and wait for a decision."""
         with read_transaction(engine) as connection:
@@ -307,7 +242,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
         return list(cut(quarantined, page, lambda one: one.id))
 
     @routes.post("/quarantine/{id}/resolution", status_code=204)
-    def resolve(id: QuarantineId, body: requests.ResolveQuarantined) -> Response:
+    def resolve(id: QuarantineId, body: ResolveQuarantined) -> Response:
         """Records the decision on a credit in quarantine."""
         with write_transaction(engine) as connection:
             resolve_quarantined(connection, id, body.resolution, clock)
@@ -317,7 +252,7 @@ def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -
 
 
 def _credit_fields(balance: CreditBalance, references: dict[str, str], today: date) -> dict[str, Any]:
-    return {**responses.credit_fields(balance, today), "reference": references.get(balance.credit)}
+    return {**credit_fields(balance, today), "reference": references.get(balance.credit)}
 
 
 def _record(connection: Connection, credit: str, today: date) -> dict[str, Any]:

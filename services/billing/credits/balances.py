@@ -13,6 +13,7 @@ from typing import Literal, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
+from shared.contracts.billing.credits import CreditStatus
 from shared.money import Amount
 from shared.time import Instant
 
@@ -24,16 +25,6 @@ EntryKind = Literal["credit", "deduction", "reversal", "settlement", "write-off"
 - reversal: the undoing of a deduction, because its invoice was voided.
 - settlement: what was paid out or waived by hand.
 - write-off: what was declined, or forfeited when the subscription ended or, above zero, is no longer.
-"""
-CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
-"""What became of a credit:
-
-- claimable: nothing is deducted until the customer asks for it.
-- expired: the same, but its last day is over.
-- held: beyond a daily limit or under review, so nothing is deducted until somebody releases it.
-- open: the next invoice deducts it, or takes it back.
-- deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
-- written-off: nothing is left, and some or all of it was forfeited.
 """
 ReviewReason = Literal["unmeasured", "unpromised"]
 """Why a credit is held whatever its amount:

@@ -8,44 +8,18 @@ from datetime import date
 
 from fastapi import APIRouter
 from msgspec.structs import replace
-from pydantic import BaseModel, ConfigDict, Field
 from sqlalchemy import Connection, Engine, func, select
 
-from services.billing.api_requests import SignedMoney
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import CHECK_OF_ENTRY, IS_HELD, read_entries
 from services.billing.credits.limits import CreditLimits, GrantedToday, check_limits
 from services.billing.credits.search import credit_subscription
 from services.billing.tables import EVENT_OUTBOX, ledger_entries, limit_checks
 from shared.calendar import local_date
+from shared.contracts.billing.credits import LimitPreviewResponse
+from shared.contracts.billing.requests.credits import NewConditions, ProposedRevisions, Revision
 from shared.database import Clock, read_transaction
 from shared.money import Amount, format_amount, parse_amount
-from shared.web.api import AnyId
-
-Revision = tuple[AnyId, AnyId, AnyId, SignedMoney]
-NewConditions = tuple[SignedMoney, bool, date | None, bool]
-
-
-class ProposedRevisions(BaseModel):
-    model_config = ConfigDict(extra="forbid")
-    revisions: list[Revision] = Field(description="Each with account, credit, currency and amount, in order")
-    conditions: dict[AnyId, NewConditions] = Field(
-        default={},
-        description="By the id of a booked credit: its new total, whether that needs a claim, by which day, "
-        "and whether it is forfeited at the end",
-    )
-
-
-class LimitPreviewResponse(BaseModel):
-    held: list[str] = Field(description="The credits that would be held")
-    unpublished_events: int = Field(description="Changes of subscriptions that are not on Kafka yet")
-    payable: dict[str, str] = Field(
-        default={},
-        description="By credit, how much the `conditions` would make payable; below zero, no longer",
-    )
-    unclaimed: dict[str, str | None] = Field(
-        default={}, description="For each of them: claimable, expired, or null if it waits for no claim"
-    )
 
 
 def limit_preview_routes(engine: Engine, limits: CreditLimits, clock: Clock) -> APIRouter:

@@ -9,12 +9,7 @@ from typing import Any
 from msgspec import json
 from sqlalchemy import ColumnElement, Connection, Row, Select, Subquery, and_, func, or_, select
 
-from services.billing.credits.balances import (
-    CreditBalance,
-    CreditStatus,
-    LedgerEntry,
-    compute_balances,
-)
+from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.sums import (
     HELD_CREDITS,
@@ -25,6 +20,7 @@ from services.billing.credits.sums import (
 )
 from services.billing.customers.store import has_name
 from services.billing.tables import credit_conditions, ledger_entries, releases, write_offs
+from shared.contracts.billing.credits import CreditStatus
 from shared.errors import NotFound
 
 

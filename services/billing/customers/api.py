@@ -5,15 +5,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from datetime import date
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
 from pydantic import BaseModel, Field, ValidationError, field_validator
 from sqlalchemy import Connection, Engine, Row
 
-from services.billing.api_requests import Id
-from services.billing.api_responses import Money
 from services.billing.customers.parties import Customer, check_real_country
 from services.billing.customers.store import delete_customer, list_names, put_customer, read_customer
 from services.billing.invoices.credit_notes import list_credit_notes
@@ -21,6 +18,9 @@ from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.documents.printable import find_transliterated
 from services.billing.invoices.emails import cancel_emails
 from services.billing.invoices.store import read_document
+from shared.contracts.billing.invoices import CreditNoteResponse
+from shared.contracts.billing.requests.fields import Id
+from shared.contracts.billing.requests.invoices import CreditNoteQuery
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound
 from shared.web.api import AnyId, Text
@@ -56,23 +56,6 @@ class PutCustomer(Customer):
 class CustomerNameResponse(BaseModel):
     account: str
     name: str = Field(description="The company or person who is invoiced")
-
-
-class CreditNoteQuery(PageById):
-    """The credit notes to list."""
-
-    account: AnyId | None = None
-    newest_first: bool = Field(default=False, description="Then `after` is the number before which to go on")
-
-
-class CreditNoteResponse(BaseModel):
-    number: str
-    subscription: str
-    account: str
-    invoice: str | None = Field(description="The voided invoice; null: for what was left at the end")
-    issued_on: date
-    currency: str
-    total: Money = Field(description="What the customer gets, with VAT")
 
 
 def _check_address_is_kept(connection: Connection, account: str, body: Customer) -> None:

@@ -13,7 +13,6 @@ from sqlalchemy import Engine
 
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.currencies import find_default_currencies
-from services.billing.imports import messages
 from services.billing.imports.contact_handovers import finish_handover, list_contacts, queue_handover
 from services.billing.imports.plan_rows import plan_import
 from services.billing.imports.preview_documents import preview_import
@@ -26,6 +25,15 @@ from services.billing.imports.waiting_terms import (
     sum_waiting,
 )
 from shared.calendar import local_date
+from shared.contracts.billing.imports import (
+    CheckedResponse,
+    ImportedResponse,
+    PreviewResponse,
+    TermCountResponse,
+    WaitingResponse,
+    WaitingSummaryResponse,
+)
+from shared.contracts.billing.requests.imports import DecideWaiting, ImportRows, WaitingQuery
 from shared.database import Clock, read_transaction, write_transaction
 from shared.events.codec import encode
 from shared.web.api import AnyId
@@ -36,30 +44,30 @@ def import_routes(engine: Engine, rules: InvoicingRules, clock: Clock, partition
     """The routes for imports. `partitions` is how many subscription.events has."""
     routes = APIRouter(tags=["imports"])
 
-    def fill_currencies(body: messages.ImportRows) -> None:
+    def fill_currencies(body: ImportRows) -> None:
         if rows := {row.subscription: row for row in body.rows if row.currency is None}:
             with read_transaction(engine) as connection:
                 for id, currency in find_default_currencies(connection, rules, list(rows)).items():
                     rows[id].currency = currency
 
-    @routes.post("/imports/check", response_model=messages.CheckedResponse)
-    def check(body: messages.ImportRows) -> dict[str, Any]:
+    @routes.post("/imports/check", response_model=CheckedResponse)
+    def check(body: ImportRows) -> dict[str, Any]:
         """Shows what would become of each row. Changes nothing."""
         fill_currencies(body)
         with read_transaction(engine) as connection:
             plan = plan_import(connection, body.rows, local_date(clock(), rules.zone))
         return {"rows": to_builtins(plan.results)}
 
-    @routes.post("/imports/preview", response_model=messages.PreviewResponse)
-    def preview(body: messages.ImportRows) -> dict[str, Any]:
+    @routes.post("/imports/preview", response_model=PreviewResponse)
+    def preview(body: ImportRows) -> dict[str, Any]:
         """Shows what would become of each row, and the invoices that would follow. Changes nothing."""
         fill_currencies(body)
         plan, invoices = preview_import(engine, body.rows, rules, clock)
         events = [encode(event).decode() for row in plan.rows for event in row.events]
         return {"rows": to_builtins(plan.results), "invoices": to_builtins(invoices), "events": events}
 
-    @routes.post("/imports", response_model=messages.ImportedResponse)
-    def apply(body: messages.ImportRows) -> dict[str, Any]:
+    @routes.post("/imports", response_model=ImportedResponse)
+    def apply(body: ImportRows) -> dict[str, Any]:
         """Starts, changes and ends subscriptions, and stores billing details, in one transaction. A row is
         applied wholly or not at all. The same request again changes nothing."""
         fill_currencies(body)
@@ -82,8 +90,8 @@ def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) 
     """The routes for waiting invoices. Where another system issues the invoices, none is listed."""
     routes = APIRouter(tags=["invoices"])
 
-    @routes.get("/waiting-invoices", responses=PAGED, response_model=list[messages.WaitingResponse])
-    def list_all(page: Annotated[messages.WaitingQuery, Query()], cut: CutPage) -> list[dict[str, Any]]:
+    @routes.get("/waiting-invoices", responses=PAGED, response_model=list[WaitingResponse])
+    def list_all(page: Annotated[WaitingQuery, Query()], cut: CutPage) -> list[dict[str, Any]]:
         """Lists the subscriptions whose terms began before they were imported, and wait for a person."""
         with read_transaction(engine) as connection:
             every = () if rules.credits_only else list_waiting_terms(connection, page.after, page.account)
@@ -103,7 +111,7 @@ def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) 
             for one, total in zip(waiting, totals, strict=True)
         ]
 
-    @routes.get("/waiting-invoices/summary", response_model=messages.WaitingSummaryResponse)
+    @routes.get("/waiting-invoices/summary", response_model=WaitingSummaryResponse)
     def summary(totals: bool = True) -> dict[str, Any]:
         """Counts the invoices that wait after an import. Without `totals` that is quicker."""
         sums = Counter[str]()
@@ -114,16 +122,16 @@ def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) 
                     sums[one.subscription.started.currency] += total
         return _count(waiting) | {"totals": [{"currency": one, "total": sums[one]} for one in sorted(sums)]}
 
-    def decide(decision: Decision, body: messages.DecideWaiting) -> dict[str, Any]:
+    def decide(decision: Decision, body: DecideWaiting) -> dict[str, Any]:
         return _count(decide_waiting_terms(engine, decision, body.subscription, clock, body.terms))
 
-    @routes.post("/waiting-invoices/release", response_model=messages.TermCountResponse)
-    def release(body: messages.DecideWaiting) -> dict[str, Any]:
+    @routes.post("/waiting-invoices/release", response_model=TermCountResponse)
+    def release(body: DecideWaiting) -> dict[str, Any]:
         """Has the invoice run issue and email the waiting invoices, however many they are."""
         return decide("released", body)
 
-    @routes.post("/waiting-invoices/invoiced-elsewhere", response_model=messages.TermCountResponse)
-    def mark_invoiced(body: messages.DecideWaiting) -> dict[str, Any]:
+    @routes.post("/waiting-invoices/invoiced-elsewhere", response_model=TermCountResponse)
+    def mark_invoiced(body: DecideWaiting) -> dict[str, Any]:
         """Notes that another system has invoiced the waiting terms, so that they get no invoice here."""
         return decide("invoiced-elsewhere", body)
 

@@ -13,8 +13,7 @@ from pydantic import ValidationError
 from sqlalchemy import Connection, select
 
 from services.billing.customers.parties import Customer, check_real_country, iso_country
-from services.billing.imports.messages import ImportRow
-from services.billing.imports.quota_check import PricedSubscription, check_quota
+from services.billing.imports.quota_check import check_quota
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
@@ -22,6 +21,8 @@ from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import customers, invoice_starts
 from shared.calendar import term_of
+from shared.contracts.billing.requests.imports import ImportRow
+from shared.contracts.billing.requests.subscriptions import PricedSubscription
 from shared.customer_import.findings import finding
 from shared.customer_import.report import Change, RowResult
 from shared.errors import InvalidRequest

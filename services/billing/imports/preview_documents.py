@@ -17,7 +17,6 @@ from services.billing.credits.ledger import MAX_IN_QUERY, read_entries
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import Parties, find_parties
 from services.billing.imports.holds import ImportHold, read_holds
-from services.billing.imports.messages import ImportRow
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.imports.store_rows import import_rows
 from services.billing.imports.waiting_terms import sum_fees
@@ -32,6 +31,7 @@ from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscriptions
 from services.billing.tables import invoices, subscriptions
 from shared.calendar import local_date
+from shared.contracts.billing.requests.imports import ImportRow
 from shared.customer_import.report import InvoiceState, PlannedInvoice
 from shared.database import Clock, lock_names
 from shared.money import format_amount

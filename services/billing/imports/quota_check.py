@@ -3,31 +3,19 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Annotated, Any, Literal
+from typing import Annotated
 
 from fastapi import APIRouter, Query
-from msgspec import structs
-from pydantic import BaseModel, Field
 from sqlalchemy import Engine
 
-from services.billing.api_requests import Day, Money, PlanName
 from services.billing.customers.parties import InvoicingRules
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from shared.calendar import local_date, term_of
+from shared.contracts.billing.requests.subscriptions import PricedSubscription
+from shared.contracts.billing.subscriptions import QuotaMismatchResponse
 from shared.database import Clock, read_transaction
 from shared.terms.drafts.quota_currency import QuotaMismatch, find_quota_mismatch
 from shared.terms.versions import TermsVersions
-
-
-class PricedSubscription(BaseModel):
-    """What decides a subscription's support hours."""
-
-    price: Money
-    currency: str = Field(pattern=r"^[A-Z]{3}$")
-    term: Literal["year", "month"]
-    starts_on: Day
-    plan: PlanName | None = None
-    on: Day = Field(description="The date from which it has this price and plan")
 
 
 def check_quota(sold: PricedSubscription, versions: TermsVersions, today: date) -> QuotaMismatch | None:
@@ -42,12 +30,11 @@ def check_quota(sold: PricedSubscription, versions: TermsVersions, today: date) 
 def quota_check_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
     routes = APIRouter(tags=["subscriptions"])
 
-    @routes.get("/quota-mismatch")
-    def quota_mismatch(sold: Annotated[PricedSubscription, Query()]) -> dict[str, Any] | None:
+    @routes.get("/quota-mismatch", response_model=QuotaMismatchResponse | None)
+    def quota_mismatch(sold: Annotated[PricedSubscription, Query()]) -> QuotaMismatch | None:
         """Shows `currency`, `annual_price`, `per_hour` and the resulting `hours` where the support quota of
         the terms seems meant for another currency; else null."""
         with read_transaction(engine) as connection:
-            mismatch = check_quota(sold, accepted_terms(connection), local_date(clock(), rules.zone))
-        return None if mismatch is None else structs.asdict(mismatch)
+            return check_quota(sold, accepted_terms(connection), local_date(clock(), rules.zone))
 
     return routes

@@ -2,47 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Annotated
-
 from fastapi import APIRouter, Response
-from pydantic import AwareDatetime, Field, StringConstraints
 from sqlalchemy import Engine
 
-from services.billing.api_requests import Day, Money, RequestBody, SignedMoney
-from services.billing.api_responses import InvoiceResponse
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void
+from shared.contracts.billing.invoices import InvoiceResponse
+from shared.contracts.billing.requests.invoices import EnterLostInvoice, EnterLostVoid
 from shared.database import Clock, read_transaction
 from shared.errors import InvalidRequest
 from shared.money import parse_amount
 from shared.time import Instant
-from shared.web.api import AnyId
-
-Number = Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}[0-9]{4}-[0-9]{6,7}$")]
-
-
-class EnterLostInvoice(RequestBody):
-    """An invoice as the customer has it. What it deducted of credits is left out: billing knows that."""
-
-    number: Number
-    subscription: AnyId
-    issued_on: Day
-    term_start: Day = Field(description="On a final invoice: the date on which the subscription ended")
-    fee: Money | None = Field(description="Without VAT; null on a final invoice")
-    price_settlements: dict[Day, SignedMoney] = Field(
-        default={},
-        max_length=1_000,
-        description="Without VAT, by the first date of the term in which the price changed",
-    )
-    total: Money
-
-
-class EnterLostVoid(RequestBody):
-    """An invoice that was voided after the dump."""
-
-    number: Number
-    voided_at: AwareDatetime
 
 
 def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:

@@ -7,7 +7,6 @@ from datetime import date
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import BaseModel, Field
 from sqlalchemy import Engine
 
 from services.billing.customers.parties import InvoicingRules
@@ -16,16 +15,12 @@ from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
 from services.billing.statements.statement import Statement, gather_statement
 from shared.calendar import local_date
+from shared.contracts.billing.statements import ListedStatement
 from shared.database import Clock, read_transaction
 from shared.locales.locale import Language
 from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$", examples=["2027-01"])]
-
-
-class ListedStatement(BaseModel):
-    month: str
-    provisional: bool = Field(description="The month is not over, or not closed")
 
 
 def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, clock: Clock) -> APIRouter:

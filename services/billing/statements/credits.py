@@ -5,52 +5,13 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
-from typing import Any, Literal
-
-from pydantic import BaseModel, Field
+from typing import Any
 
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from services.billing.invoices.draft import credit_day
 from shared.calendar import local_date, month_of
-from shared.figures.fields import Money
+from shared.contracts.billing.statements import CreditPart, CreditRevision, Outcome, StatementCredit
 from shared.terms.credit_periods import period_dates
-
-Outcome = Literal[
-    "deducted", "settled", "written-off", "open", "to-take-back", "under-review", "claimable", "expired"
-]
-
-
-class CreditPart(BaseModel):
-    """What has become of a part of a credit. The parts of a credit add up to its total."""
-
-    outcome: Outcome
-    amount: Money
-    document: str | None = Field(default=None, description="The invoice that deducted it, or took it back")
-    claim_until: date | None = Field(default=None, description="Null where it can be claimed at any time")
-
-
-class CreditRevision(BaseModel):
-    revision: int
-    booked_on: date
-    amount: Money = Field(description="By how much it changed the credit")
-
-
-class StatementCredit(BaseModel):
-    """A credit as it stands in the ledger when the statement is made."""
-
-    credit: str
-    subscription: str
-    cause: str
-    period: str
-    is_of_month: bool = Field(
-        description="False: it is for other time, and was booked or revised in the month"
-    )
-    currency: str
-    total: Money
-    is_under_review: bool = Field(description="The total is not approved")
-    revisions: list[CreditRevision]
-    parts: list[CreditPart]
-    calculation: dict[str, Any] = Field(default={}, exclude=True)
 
 
 def is_for_month(period: str, month: date, zone: str) -> bool:

@@ -7,9 +7,9 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from services.billing.statements.credits import CreditPart, StatementCredit
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
+from shared.contracts.billing.statements import CreditPart, StatementCredit
 from shared.figures.account_month import FirstResponse, Outage, Quota, SubscriptionMonth, Uptime
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale

@@ -19,11 +19,12 @@ from services.billing.credits.search import read_last_revisions
 from services.billing.customers.parties import Customer, InvoiceBlocked, InvoicingRules, Seller
 from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import read_customer
-from services.billing.statements.credits import StatementCredit, add_calculations, is_for_month, list_credits
+from services.billing.statements.credits import add_calculations, is_for_month, list_credits
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.sources import Sources
 from services.billing.tables import quarantine
 from shared.calendar import local_date, month_of
+from shared.contracts.billing.statements import StatementCredit
 from shared.contracts.support.client import SupportAway
 from shared.database import Clock, read_transaction
 from shared.errors import NotFound, Unavailable

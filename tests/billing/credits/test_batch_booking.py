@@ -17,7 +17,6 @@ from services.billing.credits.holds.release import release_credits
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.search import find_credits
-from services.billing.imports.messages import ImportRow
 from services.billing.imports.store_rows import import_rows
 from services.billing.metrics import PUBLISHED
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -34,6 +33,7 @@ from services.billing.tables import (
     quarantine,
     releases,
 )
+from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import event_outbox, write_transaction
 from shared.database.consumer_offsets import read_offsets
 from shared.events.codec import encode

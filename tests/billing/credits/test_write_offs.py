@@ -15,13 +15,14 @@ import pytest
 from cli.audit.billing_credits import compare_billing_credits
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
-from services.billing.credits.balances import CreditStatus, compute_balances
+from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import find_credits
 from services.billing.credits.settlements import settle_credit
 from services.billing.credits.write_offs.schedule import write_off_credits
 from services.billing.invoices.store import read_document
 from services.billing.runtime.change_cache import ChangeCache
+from shared.contracts.billing.credits import CreditStatus
 from shared.errors import InvalidRequest
 from shared.events import CreditSettled
 from shared.money import format_amount, parse_amount

@@ -3,23 +3,12 @@
 from __future__ import annotations
 
 from fastapi import APIRouter
-from pydantic import BaseModel, Field
 from sqlalchemy import Engine
 
-from services.billing.api_requests import RequestBody
 from services.billing.credits.holds.store import decline_credits
-from services.billing.credits.ledger import MAX_IN_QUERY
+from shared.contracts.billing.credits import DeclinedResponse
+from shared.contracts.billing.requests.credits import DeclineCredits
 from shared.database import Clock
-from shared.web.api import AnyId
-
-
-class DeclineCredits(RequestBody):
-    credits: list[AnyId] = Field(max_length=MAX_IN_QUERY)
-    author: AnyId = Field(max_length=200)
-
-
-class DeclinedResponse(BaseModel):
-    credits: list[str]
 
 
 def decline_routes(engine: Engine, clock: Clock) -> APIRouter:

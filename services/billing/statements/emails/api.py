@@ -3,36 +3,13 @@
 from __future__ import annotations
 
 from fastapi import APIRouter
-from pydantic import BaseModel, ConfigDict, Field
 from sqlalchemy import Connection, Engine, func, select
 
-from services.billing.api_responses import Time
 from services.billing.statements.emails.switches import read_switches, set_switch
 from services.billing.statements.emails.tables import credit_queue, statement_queue
+from shared.contracts.billing.customer_emails import CustomerEmailsResponse
+from shared.contracts.billing.requests.customer_emails import SwitchCustomerEmails
 from shared.database import Clock, read_transaction, write_transaction
-
-
-class SwitchResponse(BaseModel):
-    on: bool = False
-    changed_at: Time | None = None
-    author: str | None = None
-    waiting: int = Field(description="How many accounts are queued")
-
-
-class CustomerEmailsResponse(BaseModel):
-    statements: SwitchResponse = Field(description="The statement after each month")
-    credits: SwitchResponse = Field(
-        description="An email when credits are approved, revised or to be claimed"
-    )
-
-
-class SwitchCustomerEmails(BaseModel):
-    """What is left out stays as it is."""
-
-    model_config = ConfigDict(extra="forbid")
-
-    statements: bool | None = None
-    credits: bool | None = None
 
 
 def customer_email_routes(engine: Engine, clock: Clock) -> APIRouter:

@@ -1,19 +1,23 @@
-"""What the routes for imports are sent, and what they answer."""
+"""The bodies and queries of requests about imports of customers."""
 
 from __future__ import annotations
 
-from datetime import date
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
-from pydantic import BaseModel, Field, StringConstraints, field_validator, model_validator
+from pydantic import (
+    Field,
+    StringConstraints,
+    field_validator,
+    model_validator,
+)
 
-from services.billing.api_requests import Day, Id, Money, PlanName, RequestBody, Targets
-from services.billing.api_responses import Money as MoneyText
-from services.billing.credits.ledger import MAX_IN_QUERY
+from shared.contracts.billing.requests.fields import Day, Id, Money, PlanName, RequestBody, Targets
 from shared.customer_import.columns import ADDRESS_COLUMNS
 from shared.locales.locale import Language
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageById
+
+_MAX_ROWS = 500
 
 
 class ImportedContact(RequestBody):
@@ -57,7 +61,7 @@ class ImportRow(RequestBody):
 class ImportRows(RequestBody):
     """Rows of an import, each for another subscription. Those of one account belong in one request."""
 
-    rows: list[ImportRow] = Field(max_length=MAX_IN_QUERY)
+    rows: list[ImportRow] = Field(max_length=_MAX_ROWS)
 
     @model_validator(mode="after")
     def _check_distinct(self) -> ImportRows:
@@ -66,65 +70,10 @@ class ImportRows(RequestBody):
         return self
 
 
-class RowResponse(BaseModel):
-    """What becomes of a row; with `problems` it is refused as a whole."""
-
-    subscription: str
-    account: str
-    is_new: bool
-    changes: list[dict[str, Any]] = Field(description="Each with column, before and after")
-    problems: list[dict[str, Any]] = Field(description="Each with code, column and values")
-    warnings: list[dict[str, Any]] = Field(description="What is not applied; like problems")
-
-
-class CheckedResponse(BaseModel):
-    rows: list[RowResponse]
-
-
-class PreviewResponse(CheckedResponse):
-    invoices: list[dict[str, Any]] = Field(description="The invoices and credit notes that would follow")
-    events: list[str] = Field(description="What would be published, as JSON")
-
-
-class ImportedResponse(CheckedResponse):
-    handover: str | None = Field(
-        description="Billing hands `contacts` to support within a minute, unless the caller does that and "
-        "deletes /contact-handovers/HANDOVER"
-    )
-    contacts: list[dict[str, str]]
-
-
 class WaitingQuery(PageById):
     """The subscriptions to list."""
 
     account: AnyId | None = None
-
-
-class WaitingResponse(BaseModel):
-    """The terms of a subscription that began before its import, and wait for a person."""
-
-    subscription: str
-    account: str
-    imported_on: date
-    terms: int = Field(description="How many; each would get an invoice")
-    term_start: date
-    term_end: date = Field(description="The first date after the last of them")
-    currency: str
-    total: MoneyText = Field(description="The sum of their invoices, with VAT and before credits")
-
-
-class CurrencyTotal(BaseModel):
-    currency: str
-    total: MoneyText
-
-
-class TermCountResponse(BaseModel):
-    subscriptions: int
-    terms: int
-
-
-class WaitingSummaryResponse(TermCountResponse):
-    totals: list[CurrencyTotal]
 
 
 class DecideWaiting(RequestBody):

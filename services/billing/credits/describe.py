@@ -1,0 +1,15 @@
+"""Turns the balances of credits into the answers of the HTTP API."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Any
+
+from services.billing.credits.balances import CreditBalance
+from shared.contracts.billing.credits import CreditResponse
+
+
+def credit_fields(balance: CreditBalance, today: date) -> dict[str, Any]:
+    """The fields of a `CreditResponse` on the local date `today`."""
+    fields = {name: getattr(balance, name) for name in CreditResponse.model_fields}
+    return fields | {"status": balance.status_on(today)}

@@ -1,0 +1,240 @@
+"""The routes for invoices and their emails."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import date
+from threading import Lock
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Query
+from msgspec import structs
+from sqlalchemy import Connection, Engine, Row
+
+from services.billing import metrics
+from services.billing.credits.balances import LedgerEntry
+from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.draft import InvoiceDraft
+from services.billing.invoices.final_invoices import find_final_invoice
+from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
+from services.billing.invoices.preview import preview_invoice
+from services.billing.invoices.price_waivers import list_waivers, waive_price_rises
+from services.billing.invoices.schedule import (
+    HELD,
+    PendingInvoice,
+    list_pending_ids,
+    list_pending_invoices,
+    next_term,
+    scan_pending_invoices,
+)
+from services.billing.invoices.store import Invoice, list_invoices, read_invoice
+from services.billing.invoices.undelivered import list_undelivered, resend_document
+from services.billing.runtime.change_cache import ChangeCache
+from services.billing.subscriptions.store import check_account, check_subscription, read_subscription
+from shared.calendar import add_months, local_date
+from shared.contracts.billing.credits import LedgerEntryResponse
+from shared.contracts.billing.invoices import (
+    DraftResponse,
+    InvoiceResponse,
+    IssuedResponse,
+    PendingInvoiceResponse,
+    ResentResponse,
+    UndeliveredResponse,
+    VoidedResponse,
+    WaivedResponse,
+)
+from shared.contracts.billing.requests.invoices import (
+    DraftQuery,
+    InvoiceQuery,
+    IssueInvoices,
+    VoidInvoice,
+    WaiveRise,
+)
+from shared.database import Clock, read_transaction
+from shared.errors import InvalidRequest
+from shared.money import parse_amount
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage, PageById
+
+_MAX_MONTHS_AHEAD = 24
+"""How far ahead invoices may be issued. With a typing error in the date it would be years of them."""
+
+
+def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["invoices"])
+
+    @routes.get("/subscriptions/{subscription}/next-invoice", response_model=DraftResponse | None)
+    def next_invoice(subscription: AnyId) -> InvoiceDraft | None:
+        """Shows the next invoice as it would be issued now; null where no further term begins and no final
+        invoice is called for."""
+        with read_transaction(engine) as connection:
+            current = read_subscription(connection, subscription)
+            term = None if rules.credits_only else next_term(connection, current)
+            if term is None and (final := find_final_invoice(connection, current, rules)):
+                term = final.term
+            return None if term is None else preview_invoice(connection, current, term, rules)
+
+    @routes.get("/invoices", responses=PAGED, response_model=list[InvoiceResponse])
+    def all_invoices(page: Annotated[InvoiceQuery, Query()], cut: CutPage) -> list[Invoice]:
+        """Lists invoices by number. New ones come last, so who asks for those after the last known number
+        gets exactly what is new."""
+        with read_transaction(engine) as connection:
+            if page.account is not None:
+                check_account(connection, page.account)
+            if page.subscription is not None:
+                check_subscription(connection, page.subscription)
+            invoices = list_invoices(
+                connection,
+                **page.model_dump(exclude={"total", "limit"}),
+                total=None if page.total is None else parse_amount(page.total),
+                limit=page.limit + 1,
+            )
+            return list(cut(invoices, page, lambda invoice: invoice.number))
+
+    @routes.post("/invoices")
+    def issue(body: IssueInvoices) -> IssuedResponse:
+        """Issues the invoices of all terms that begin by a date, also ahead of time."""
+        _check_invoiced_here(rules)
+        if body.through > add_months(local_date(clock(), rules.zone), _MAX_MONTHS_AHEAD):
+            raise InvalidRequest(
+                f"{body.through} is more than {_MAX_MONTHS_AHEAD} months ahead; give an earlier date"
+            )
+        waiting = []
+        if body.subscription is None:
+            with read_transaction(engine) as connection:
+                pending = scan_pending_invoices(connection, rules, clock())
+                to_approve = [one for one in pending if one.needs_approval and not one.final]
+            waiting = [one.subscription.id for one in sorted(to_approve, key=lambda one: one.place)]
+
+        def is_chosen(subscription: str) -> bool:
+            return subscription not in waiting and body.subscription in (None, subscription)
+
+        issued = issue_through(engine, body.through, rules, clock, is_chosen)
+        metrics.INVOICES.inc(len(issued))
+        with read_transaction(engine) as connection:
+            pending = scan_pending_invoices(connection, rules, clock(), body.through)
+            blocked = {one.blocked_by for one in pending if one.blocked_by and is_chosen(one.subscription.id)}
+        return IssuedResponse(issued=issued, waiting=waiting, blocked=sorted(blocked))
+
+    last_finals, reading_finals = ChangeCache[list[str]](), Lock()
+
+    def list_finals(connection: Connection, through: date | None) -> list[str]:
+        """Every open Today asks for them."""
+        day = through or local_date(clock(), rules.zone)
+        with reading_finals:
+            return last_finals.read(
+                connection, clock(), day, lambda: list_pending_ids(connection, rules, day, only_final=True)
+            )
+
+    @routes.get("/drafts", responses=PAGED)
+    def drafts(page: Annotated[DraftQuery, Query()], cut: CutPage) -> list[PendingInvoiceResponse]:
+        """Lists the next invoice of each subscription, if its term has begun or begins by `through`: as it
+        would be issued now, and what it waits for. Those whose terms begin first come first. A final invoice
+        is listed from the end of its subscription on."""
+        with read_transaction(engine) as connection:
+            is_of_all = page.only_final and page.account is None
+            pending = list_pending_invoices(
+                connection,
+                rules,
+                clock(),
+                page.through,
+                page.account,
+                page.after,
+                page.limit + 1,
+                only_final=page.only_final,
+                among=list_finals(connection, page.through) if is_of_all else None,
+            )
+            return [
+                describe_pending(one, preview_invoice(connection, one.subscription, one.term, rules))
+                for one in cut(pending, page, lambda one: one.place)
+            ]
+
+    @routes.get("/invoices/{number}", response_model=InvoiceResponse)
+    def invoice(number: AnyId) -> Invoice:
+        """Shows an invoice."""
+        with read_transaction(engine) as connection:
+            return read_invoice(connection, number)
+
+    @routes.post("/invoices/{number}/void")
+    def void(number: AnyId, body: VoidInvoice) -> VoidedResponse:
+        """Voids an invoice, so that the credits that it used are open again."""
+        replacement = void_invoice(engine, number, body.reason, rules, clock, replace=body.replace)
+        return VoidedResponse(voided=number, replaced_by=replacement)
+
+    return routes
+
+
+def _check_invoiced_here(rules: InvoicingRules) -> None:
+    if rules.credits_only:
+        raise InvalidRequest("another system issues the invoices; GARANT_BILLING_INVOICED_BY says which one")
+
+
+def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["invoices"])
+
+    @routes.post("/subscriptions/{subscription}/final-invoice", response_model=InvoiceResponse)
+    def issue_final(subscription: AnyId) -> Invoice:
+        """Issues the final invoice now, without waiting for the time to waive it, or for the last month."""
+        _check_invoiced_here(rules)
+        number = issue_final_invoice(engine, subscription, rules, clock)
+        metrics.INVOICES.inc()
+        with read_transaction(engine) as connection:
+            return read_invoice(connection, number)
+
+    @routes.post("/subscriptions/{subscription}/waivers")
+    def waive(subscription: AnyId, body: WaiveRise) -> WaivedResponse:
+        """Waives the price rises that a final invoice would charge. The same request again changes
+        nothing."""
+        seen = None if body.amount is None else parse_amount(body.amount)
+        waived = waive_price_rises(
+            engine, subscription, body.author, body.reason, clock, seen, credits_only=rules.credits_only
+        )
+        return WaivedResponse.model_validate({"waived": waived})
+
+    @routes.get("/subscriptions/{subscription}/waivers", response_model=list[LedgerEntryResponse])
+    def waivers(subscription: AnyId) -> list[LedgerEntry]:
+        """Lists what was waived of price settlements, by whom and why, oldest first."""
+        with read_transaction(engine) as connection:
+            return list_waivers(connection, subscription)
+
+    return routes
+
+
+def invoice_email_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """Lists the documents whose email did not arrive, and sends them again."""
+    routes = APIRouter(tags=["invoices"])
+
+    @routes.get("/undelivered-invoices", responses=PAGED, response_model=list[UndeliveredResponse])
+    def undelivered(page: Annotated[PageById, Query()], cut: CutPage) -> Sequence[Row[Any]]:
+        """Lists valid invoices and credit notes whose email bounced or was refused, by number."""
+        with read_transaction(engine) as connection:
+            found = list_undelivered(connection, page.after, page.limit + 1)
+        return cut(found, page, lambda one: one.number)
+
+    @routes.post("/invoices/{number}/resend", status_code=202)
+    def resend(number: AnyId) -> ResentResponse:
+        """Emails an invoice or credit note again, to the address that the customer has now."""
+        return ResentResponse(number=number, to=resend_document(engine, number, clock))
+
+    return routes
+
+
+def describe_pending(pending: PendingInvoice, draft: InvoiceDraft) -> PendingInvoiceResponse:
+    month = pending.waits_for_month
+    return PendingInvoiceResponse.model_validate(
+        {
+            **structs.asdict(draft),
+            "vat": draft.vat,
+            "is_final": draft.is_final,
+            "not_before": pending.not_before,
+            "needs_void": pending.final is not None and pending.final.blocked_by is not None,
+            "account": pending.subscription.started.account,
+            "uninvoiced_terms": pending.uninvoiced_terms,
+            "needs_approval": pending.needs_approval,
+            "waits_for_month": None if month is None else f"{month:%Y-%m}",
+            "issue_at": pending.issue_at,
+            "blocked_by": pending.blocked_by,
+            "needs_invoice_from": pending.blocked_by == HELD,
+        },
+        from_attributes=True,
+    )

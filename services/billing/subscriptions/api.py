@@ -1,0 +1,256 @@
+"""The routes for subscriptions."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import date
+from threading import Lock
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Query, Response
+from fastapi.exceptions import RequestValidationError
+from msgspec import json
+from sqlalchemy import Engine, Row, func, select, union
+
+from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.currencies import find_default_currencies
+from services.billing.runtime.change_cache import ChangeCache
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.subscriptions.closed_months import describe_months, list_months
+from services.billing.subscriptions.describe import (
+    describe_dependents,
+    describe_promise,
+    describe_subscription,
+)
+from services.billing.subscriptions.plans import PlanMissing, check_plan, list_plans
+from services.billing.subscriptions.state import apply_event
+from services.billing.subscriptions.store import (
+    list_events,
+    list_on_plan,
+    list_subscription_ids,
+    read_subscription,
+    read_subscriptions,
+    record_event,
+    set_invoice_from,
+)
+from services.billing.subscriptions.target_dependents import find_dependents
+from services.billing.tables import customers, subscriptions
+from shared.calendar import local_date
+from shared.contracts.billing.requests.fields import Day, PlanName
+from shared.contracts.billing.requests.subscriptions import (
+    CancelSubscription,
+    ChangeSubscription,
+    SetInvoiceFrom,
+    StartSubscription,
+    SubscriptionEventQuery,
+    SubscriptionQuery,
+)
+from shared.contracts.billing.subscriptions import (
+    DependentResponse,
+    MonthResponse,
+    PlanResponse,
+    PromiseResponse,
+    SubscriptionEventResponse,
+    SubscriptionResponse,
+    TakenIdsResponse,
+    TargetDependentsResponse,
+)
+from shared.database import Clock, read_transaction
+from shared.events import SubscriptionCancelled, SubscriptionEvent
+from shared.events.codec import encode
+from shared.web.api import (
+    AnyId,
+    IdempotencyKey,
+)
+from shared.web.paging import PAGED, CutPage
+
+Rows = Sequence[Row[Any]]
+"""Rows of a table, from which FastAPI fills the fields of a `response_model`."""
+
+
+def _wrong_plan(error: PlanMissing, where: str = "body") -> RequestValidationError:
+    return RequestValidationError([{"loc": (where, "plan"), "msg": str(error), "type": "value_error"}])
+
+
+def subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["subscriptions"])
+
+    def today() -> date:
+        return local_date(clock(), rules.zone)
+
+    def record(
+        event: SubscriptionEvent,
+        key: str | None,
+        response: Response,
+        invoice_from: date | None = None,
+        last_event: int | None = None,
+    ) -> SubscriptionResponse:
+        try:
+            subscription, is_new = record_event(engine, event, clock, key, invoice_from, last_event)
+        except PlanMissing as error:
+            raise _wrong_plan(error) from None
+        response.status_code = 201 if is_new else 200
+        with read_transaction(engine) as connection:
+            versions = accepted_terms(connection)
+        return describe_subscription(subscription, today(), versions)
+
+    def account_of(subscription: str) -> str:
+        with read_transaction(engine) as connection:
+            return read_subscription(connection, subscription).started.account
+
+    @routes.post("/subscriptions", status_code=201, response_model_exclude_unset=True)
+    def start(
+        body: StartSubscription,
+        response: Response,
+        key: IdempotencyKey = None,
+    ) -> SubscriptionResponse:
+        """Starts a subscription. The same request again changes nothing (200); other values for its id are a
+        409. Without `currency` it is in that of the seller's only bank account, or else in CHF."""
+        if "currency" not in body.model_fields_set:
+            with read_transaction(engine) as connection:
+                (body.currency,) = find_default_currencies(connection, rules, [body.subscription]).values()
+        return record(body.to_event(), key, response, body.invoice_from)
+
+    @routes.put("/subscriptions/{subscription}/invoice-from", status_code=204)
+    def invoice_from(subscription: AnyId, body: SetInvoiceFrom) -> Response:
+        """Sets from when a subscription is invoiced here, because another system has invoiced it before."""
+        set_invoice_from(engine, subscription, body.invoice_from, clock)
+        return Response(status_code=204)
+
+    @routes.post("/subscriptions/{subscription}/changes", status_code=201, response_model_exclude_unset=True)
+    def change(
+        subscription: AnyId,
+        body: ChangeSubscription,
+        response: Response,
+        key: IdempotencyKey = None,
+    ) -> SubscriptionResponse:
+        """Changes price, deployment, targets or plan from a date on. The next invoice settles what that
+        changes in a term that is invoiced already. The terms must have the plan for as long as it is kept."""
+        event = body.to_event(account_of(subscription), subscription)
+        return record(event, key, response, last_event=body.last_event)
+
+    @routes.post("/subscriptions/{subscription}/changes/check")
+    def check_change(subscription: AnyId, body: ChangeSubscription) -> dict[str, Any]:
+        """Checks a change, and returns the event that it would publish. Nothing is changed."""
+        with read_transaction(engine) as connection:
+            before, versions = read_subscription(connection, subscription), accepted_terms(connection)
+        event = body.to_event(before.started.account, subscription)
+        try:
+            check_plan(before, event, apply_event(before, event), versions)
+        except PlanMissing as error:
+            raise _wrong_plan(error) from None
+        return json.decode(encode(event), type=dict[str, Any])
+
+    @routes.post(
+        "/subscriptions/{subscription}/cancellation", status_code=201, response_model_exclude_unset=True
+    )
+    def cancel(
+        subscription: AnyId,
+        body: CancelSubscription,
+        response: Response,
+        key: IdempotencyKey = None,
+    ) -> SubscriptionResponse:
+        """Ends a subscription. A later request replaces the end."""
+        event = body.to_event(account_of(subscription), subscription)
+        return record(event, key, response, last_event=body.last_event)
+
+    @routes.delete("/subscriptions/{subscription}/cancellation", response_model_exclude_unset=True)
+    def withdraw_cancellation(
+        subscription: AnyId, response: Response, key: IdempotencyKey = None
+    ) -> SubscriptionResponse:
+        """Withdraws the cancellation, also after the end: the subscription runs on as if it had not been
+        cancelled. Without a cancellation it changes nothing."""
+        event = SubscriptionCancelled(account_of(subscription), subscription, None)
+        resumed = record(event, key, response)
+        response.status_code = 200
+        return resumed
+
+    @routes.get("/subscriptions", responses=PAGED, response_model_exclude_unset=True)
+    def list_all(page: Annotated[SubscriptionQuery, Query()], cut: CutPage) -> list[SubscriptionResponse]:
+        """Lists subscriptions by id: all, or those of an account or on a plan."""
+        day, chosen = today(), (page.after, page.limit + 1, page.account)
+        with read_transaction(engine) as connection:
+            if page.plan is None:
+                ids = cut(list_subscription_ids(connection, *chosen), page, str)
+            else:
+                ids = cut(list_on_plan(connection, page.plan or None, day, *chosen), page, str)
+            subscriptions, versions = read_subscriptions(connection, ids), accepted_terms(connection)
+        return [describe_subscription(subscriptions[id], day, versions) for id in ids]
+
+    @routes.get("/plans")
+    def plans() -> list[PlanResponse]:
+        """Lists the plans that the terms have today, or in a version for a later date."""
+        day = today()
+        with read_transaction(engine) as connection:
+            return [PlanResponse(plan=one) for one in list_plans(accepted_terms(connection), day)]
+
+    @routes.get("/uptime-promise")
+    def uptime_promise(on: Day, plan: PlanName | None = None) -> PromiseResponse:
+        """Shows the uptime that the terms of a local date promise: their base, or one of their plans."""
+        with read_transaction(engine) as connection:
+            versions = accepted_terms(connection)
+        if plan and plan not in versions.on(on).terms.plans:
+            raise _wrong_plan(PlanMissing(plan, on, versions), "query")
+        return describe_promise(versions.on(on).terms.for_plan(plan or None))
+
+    # The page of a server that thousands share asks again with each of its results.
+    last_dependents, reading_dependents = ChangeCache[list[TargetDependentsResponse]](), Lock()
+
+    @routes.get("/dependents")
+    def dependents(
+        target: Annotated[list[AnyId], Query(min_length=1, max_length=100)],
+        or_later: Annotated[bool, Query(description="Also those that will on a later day")] = False,
+        limit: Annotated[int, Query(ge=1, le=1_000, description="How many to name for each target")] = 20,
+    ) -> list[TargetDependentsResponse]:
+        """Lists the subscriptions that depend on each target today. `target` may be repeated."""
+        targets, day = tuple(dict.fromkeys(target)), today()
+
+        def read() -> list[TargetDependentsResponse]:
+            found = find_dependents(connection, targets, day, or_later=or_later)
+            return [describe_dependents(*one, limit) for one in found.items()]
+
+        with reading_dependents, read_transaction(engine) as connection:
+            return last_dependents.read(connection, clock(), (targets, day, or_later, limit), read)
+
+    @routes.get("/subscription-events", responses=PAGED, response_model=list[SubscriptionEventResponse])
+    def events(page: Annotated[SubscriptionEventQuery, Query()], cut: CutPage) -> Rows:
+        """Lists what was recorded about an account's subscriptions, with who did it, in order."""
+        with read_transaction(engine) as connection:
+            recorded = list_events(connection, page.account, page.subscription, page.after, page.limit + 1)
+        return cut(recorded, page, lambda one: one.sequence)
+
+    @routes.get("/months", response_model=list[MonthResponse], response_model_exclude_unset=True)
+    def months(account: AnyId, since: Day) -> list[dict[str, Any]]:
+        """Lists the uptime of an account's subscriptions by month, from the month of `since` on. A month
+        appears once it is closed."""
+        with read_transaction(engine) as connection:
+            return describe_months(connection, list_months(connection, account, since))
+
+    @routes.get("/subscriptions/{subscription}", response_model_exclude_unset=True)
+    def show(subscription: AnyId, on: date | None = None) -> SubscriptionResponse:
+        """Shows a subscription as it is today, or as it was or will be on a local date."""
+        with read_transaction(engine) as connection:
+            found, versions = read_subscription(connection, subscription), accepted_terms(connection)
+        return describe_subscription(found, on or today(), versions)
+
+    return routes
+
+
+def taken_id_routes(engine: Engine) -> APIRouter:
+    """Tells whether an id is taken, also by one that differs only in case: people would confuse the two."""
+    routes = APIRouter(tags=["subscriptions"])
+
+    @routes.get("/taken-ids")
+    def taken_ids(account: AnyId | None = None, subscription: AnyId | None = None) -> TakenIdsResponse:
+        """Lists the accounts and subscriptions that have these ids, in whatever case."""
+        account, subscription = (account or "").lower(), (subscription or "").lower()
+        columns = (subscriptions.c.account, customers.c.account)
+        accounts = union(*(select(one).where(func.lower(one) == account) for one in columns))
+        same = select(subscriptions).where(func.lower(subscriptions.c.subscription) == subscription)
+        with read_transaction(engine) as connection:
+            return TakenIdsResponse(
+                accounts=sorted(connection.execute(accounts).scalars()),
+                subscriptions=[DependentResponse(**row) for row in connection.execute(same).mappings()],
+            )
+
+    return routes

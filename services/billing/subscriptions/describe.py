@@ -1,0 +1,73 @@
+"""Turns subscriptions into the answers of the HTTP API."""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+from typing import Any
+
+from msgspec import structs
+
+from services.billing.subscriptions.plans import terms_on
+from services.billing.subscriptions.state import Subscription
+from shared.contracts.billing.subscriptions import (
+    ComingChange,
+    DependentResponse,
+    PromiseResponse,
+    SubscriptionResponse,
+    TargetDependentsResponse,
+)
+from shared.money import format_amount
+from shared.terms.model import Terms
+from shared.terms.versions import TermsVersions
+
+
+def describe_subscription(
+    subscription: Subscription, today: date, versions: TermsVersions | None = None
+) -> SubscriptionResponse:
+    """The subscription on `today`, or on its first day if that is to come."""
+    day = max(today, subscription.started.starts_on)
+    later = sorted({one.effective_on for one in subscription.changes if one.effective_on > day})
+    fields = structs.asdict(subscription.started)
+    del fields["plan"]
+    if versions is not None:
+        fields |= _describe_plan(subscription, day, versions)
+    return SubscriptionResponse(
+        **fields | _state_on(subscription, day),
+        ends_on=subscription.ends_on,
+        coming=[ComingChange(effective_on=one, **_state_on(subscription, one)) for one in later],
+    )
+
+
+def describe_promise(terms: Terms) -> PromiseResponse:
+    return PromiseResponse(
+        promised_percent=None if terms.uptime is None else str(terms.uptime.target_percent)
+    )
+
+
+def describe_dependents(
+    target: str, dependents: list[Subscription], limit: int = 20
+) -> TargetDependentsResponse:
+    first = [
+        DependentResponse(subscription=one.id, account=one.started.account) for one in dependents[:limit]
+    ]
+    return TargetDependentsResponse(target=target, count=len(dependents), subscriptions=first)
+
+
+def _describe_plan(subscription: Subscription, day: date, versions: TermsVersions) -> dict[str, Any]:
+    """One that has ended keeps the terms of its last day: later ones may drop its plan."""
+    if subscription.ends_on is not None and subscription.ends_on <= day:
+        day = max(subscription.ends_on - timedelta(days=1), subscription.started.starts_on)
+    plan, version = subscription.plan_on(day), terms_on(subscription, day, versions)
+    promise = describe_promise(version.terms).model_dump()
+    if subscription.has_plans or versions.on(day).terms.plans:
+        return {"plan": plan, "plan_unknown": plan != version.plan, **promise}
+    return promise if version.terms.uptime is None else {}
+
+
+def _state_on(subscription: Subscription, day: date) -> dict[str, Any]:
+    """What may change of a subscription, as it is on `day`."""
+    return {
+        "deployment": subscription.deployment_on(day),
+        "targets": list(subscription.targets_on(day)),
+        "price": format_amount(subscription.price_on(day)),
+    } | ({"plan": subscription.plan_on(day)} if subscription.has_plans else {})

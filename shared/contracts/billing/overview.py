@@ -1,0 +1,41 @@
+"""Billing's overview of all subscriptions, for the console's Today."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from shared.contracts.answer import Answer, Field
+from shared.contracts.endpoint import Endpoint
+
+Reason = Literal["no-seller", "seller", "no-iban", "no-address", "restored", "other"]
+
+
+class Dependents(Answer):
+    target: str | None = Field(description="null: these cloud subscriptions have no target")
+    subscriptions: int = Field(description="How many run today with a promise of uptime")
+    account: str = Field(description="That of the first one")
+
+
+class BlockedInvoices(Answer):
+    reason: Reason = Field(
+        description="seller: it has a mistake. no-iban: the seller has none for `currency`"
+    )
+    message: str = Field(description="What is missing, for the first one")
+    invoices: int = Field(description="How many subscriptions wait for their next invoice")
+    account: str | None = Field(description="null: they are of several accounts")
+    currency: str
+
+
+class ImportedInvoices(Answer):
+    invoices: int = Field(description="How many wait for a person after an import")
+    totals: dict[str, str] = Field(description="What they come to in each currency")
+
+
+class Overview(Answer):
+    subscriptions: int = Field(description="How many there are, also those that have ended or not begun")
+    targets: list[Dependents]
+    blocked: list[BlockedInvoices]
+    imported: ImportedInvoices
+
+
+GET_OVERVIEW = Endpoint("GET", "/overview", Overview)
