@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from sqlalchemy import Engine, select
 
-from cli.audit.findings import Difference, Findings, counted, differing_fields
+from cli.audit.findings import Difference, Findings, differing_fields
 from cli.audit.topic_source import TopicSource
 from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry, compute_balances
 from services.billing.credits.ledger import read_entries
@@ -21,6 +21,7 @@ from shared.events import BillingEvent, CreditApproved, CreditSettled
 from shared.events.codec import Undecodable, decode_billing_event
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import ORIGIN, parse_origin
+from shared.locales.plurals import counted
 from shared.money import format_amount
 from shared.topics import BILLING_CREDITS
 

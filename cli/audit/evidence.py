@@ -11,6 +11,7 @@ from cli.audit.open_journal import open_journal
 from cli.format1.locations import readable_archive
 from services.sla.audit.evidence.replay_file import make_evidence
 from shared.events.codec import encode
+from shared.locales.plurals import plural
 from shared.runtime import logs
 from shared.time import format_instant
 
@@ -55,7 +56,7 @@ def evidence(account: str, output: str, archive: str | None, as_json: bool) -> N
             [
                 f"Wrote {lines:,} events of {account} up to {format_instant(made.through)} to {output}.",
                 f"Checked: it gives the same results as the journal, with {len(made.credits) or 'no'} "
-                f"credit{'' if len(made.credits) == 1 else 's'}.",
+                f"{plural(len(made.credits), 'credit')}.",
                 *describe_credits(made.credits),
                 *(f"In the file, {target} is called {name}." for target, name in made.targets.items()),
             ]

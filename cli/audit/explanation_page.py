@@ -13,9 +13,10 @@ from rich.table import Table
 from rich.text import Text
 
 from services.sla.audit.explanation import Explanation, TargetPeriod
-from services.sla.audit.format_values import format_duration, format_fraction, format_local_time
+from services.sla.audit.format_values import format_fraction, format_local_time
 from services.sla.audit.probe_evidence import ConfirmedChange
 from services.sla.projections.subscriptions import MonthFigures
+from shared.locales.durations import format_duration
 from shared.money import format_amount
 from shared.terms.credit_periods import is_quarter
 from shared.terms.rules import excluded_is_up

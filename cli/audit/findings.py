@@ -34,11 +34,6 @@ class Findings(Struct):
         self.stated += other.stated
 
 
-def counted(number: int, one: str, many: str = "") -> str:
-    """Returns a number with its noun, like "1 credit" and "1,200 credits"."""
-    return f"{number:,} {one if number == 1 else many or one + 's'}"
-
-
 def differing_fields(expected: bytes, actual: bytes, witness: str = "the journal") -> str:
     """Lists the fields whose values differ, like "amount is 987.00, by the journal 6.58"."""
     by_witness, found = msgspec.json.decode(expected), msgspec.json.decode(actual)

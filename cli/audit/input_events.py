@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from cli.audit.findings import Difference, Findings, counted
+from cli.audit.findings import Difference, Findings
 from cli.audit.topic_source import TopicSource
 from services.sla.audit.missing_entries import MissingEntry, UnexpectedEntry, compare_inputs
+from shared.locales.plurals import counted
 from shared.topics import JOURNAL, Topic
 
 

@@ -18,6 +18,7 @@ from services.sla.projections.sla_projection import JournalCorrupted
 from shared.errors import OperatorError
 from shared.events.codec import encode
 from shared.kafka.permissions import PERMISSION_ERRORS, explain_error
+from shared.locales.plurals import counted
 from shared.settings import KafkaSettings
 from shared.topics import JOURNAL
 
@@ -50,7 +51,7 @@ def repair(dry_run: bool, as_json: bool) -> None:
     for one in plan.added:
         click.echo(encode(_fields(one)) if as_json else _describe(one))
     count = len(plan.added)
-    entries = f"{count:,} {'entry' if count == 1 else 'entries'}"
+    entries = counted(count, "entry", "entries")
     done = f"Would add {entries} to the journal." if dry_run else f"Added {entries} to the journal."
     click.echo(done if count else "The journal has skipped nothing.", err=as_json)
     if waiting := {(one.topic, one.partition, one.offset) for one in plan.waiting}:

@@ -15,7 +15,7 @@ from itertools import chain, takewhile
 import msgspec
 from msgspec import Struct
 
-from cli.audit.findings import Difference, Findings, counted, differing_fields
+from cli.audit.findings import Difference, Findings, differing_fields
 from cli.audit.published_changes import (
     PublishedChange,
     PublishedChanges,
@@ -35,6 +35,7 @@ from shared.events import ProbeResults, TargetDeclared, TargetsObserved, TargetS
 from shared.events.codec import Undecodable, decode_probe_event, encode
 from shared.kafka.blocking_reader import Record
 from shared.kafka.permissions import PermissionMissing
+from shared.locales.plurals import counted
 from shared.time import DAY, format_instant, plausible_instant
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, UPTIME_STATE
 

@@ -18,7 +18,7 @@ from msgspec import Struct
 from sqlalchemy import Engine, RowMapping, select
 
 from cli.audit.advice import WHAT_TO_DO
-from cli.audit.findings import Difference, Findings, counted, differing_fields
+from cli.audit.findings import Difference, Findings, differing_fields
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.snapshot_proof import (
     EMITTED_TOPICS,
@@ -37,6 +37,7 @@ from shared.database import read_transaction
 from shared.database.consumer_offsets import partition_name, read_offsets
 from shared.events import CreditGranted, EmittedEvent, JournalPosition
 from shared.events.codec import Undecodable, decode_emitted_event, encode
+from shared.locales.plurals import counted
 from shared.money import Amount
 from shared.settings import KafkaSettings
 from shared.topics import CREDITS, JOURNAL, TOPIC_OF, Topic

@@ -10,7 +10,7 @@ from kafka.errors import KafkaError
 from sqlalchemy.exc import SQLAlchemyError
 
 from cli.audit.advice import WHAT_TO_DO
-from cli.audit.findings import Difference, Findings, counted
+from cli.audit.findings import Difference, Findings
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.whole_chain import ChainOptions, check_chain
 from cli.commands.options import processes_option
@@ -19,6 +19,7 @@ from cli.format1.locations import readable_archive
 from services.sla.projections.sla_projection import JournalCorrupted
 from shared.errors import OperatorError
 from shared.events.codec import encode
+from shared.locales.plurals import counted
 from shared.runtime.checkout import link_docs
 from shared.user_input.durations import read_seconds
 

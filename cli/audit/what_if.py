@@ -26,6 +26,7 @@ from cli.format1.locations import readable_archive
 from services.sla.audit.terms_comparison import Comparison, Figures, compare_terms, overrule_terms
 from services.sla.projections.terms import TermsVersion
 from shared.errors import OperatorError
+from shared.locales.plurals import plural
 from shared.money import format_amount
 from shared.user_input.spreadsheet_output import as_text_cell
 
@@ -171,7 +172,7 @@ def _sum_up(month: str, comparisons: Sequence[Comparison]) -> Comparison:
     after = [each.after for each in comparisons]
     return Comparison(
         month,
-        f"{count} customer{'' if count == 1 else 's'}",
+        f"{count} {plural(count, 'customer')}",
         comparisons[0].currency,
         *(
             Figures(sum(each.credits for each in of), sum(each.missed for each in of))

@@ -12,7 +12,7 @@ from sqlalchemy import Engine
 
 from cli.audit.billing_credits import compare_billing_credits
 from cli.audit.deductions import check_deductions
-from cli.audit.findings import Findings, counted
+from cli.audit.findings import Findings
 from cli.audit.input_events import compare_input_events
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.state_changes import compare_states
@@ -25,6 +25,7 @@ from services.sla.journal_routing import INPUT_TOPICS
 from shared.database import DatabaseUnusable, open_read_only
 from shared.kafka.open_transactions import find_open_transactions
 from shared.kafka.permissions import PermissionMissing
+from shared.locales.plurals import counted
 from shared.settings import HomeSettings
 from shared.time import DAY
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES, Topic

@@ -10,6 +10,7 @@ from cli.commands.options import SEVERITIES, json_option
 from cli.commands.output import one_line, print_rows, print_text_record
 from cli.commands.typed_values import DATE, INSTANT, SENDER
 from shared.contracts.client import SUPPORT
+from shared.locales.plurals import plural
 
 app = click.Group(help="View received emails; review the quarantine.")
 
@@ -117,7 +118,7 @@ def import_emails(**values: Any) -> None:
     deadlines count from when they were received.
     """
     count = SUPPORT.post("/skipped-emails/import", values)["emails"]
-    emails = f"{count} email{'' if count == 1 else 's'}"
+    emails = f"{count} {plural(count, 'email')}"
     click.echo(f"would import: {emails}" if values["dry_run"] else f"importing: {emails}")
 
 

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from cli.commands.output import is_interactive, one_line, print_json, print_rows
 from cli.outages.credit_report import credits_as_json, print_credits, reach_kafka, report_unknown
-from services.sla.audit.format_values import format_duration
 from services.sla.audit.outage_import.plan import ImportPlan, ObservedSpan, TargetPlan
 from services.sla.audit.outage_import.problems import ImportRefused
 from services.sla.audit.outage_import.run import (
@@ -24,6 +23,7 @@ from services.sla.audit.outage_import.run import (
 from services.sla.audit.outage_import.targets import read_known_targets
 from shared.contracts.client import BILLING, STATUS, RequestRefused
 from shared.errors import OperatorError
+from shared.locales.durations import format_duration
 from shared.runtime import logs
 from shared.time import DAY, format_instant
 

@@ -12,7 +12,7 @@ from decimal import Decimal
 from functools import cache
 
 from shared.calendar import zone
-from shared.locales.durations import format_minutes
+from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import Language, Locale, read_translations
 from shared.terms.model import Allowance, Week
 from shared.terms.wording.locale import terms_locale
@@ -43,11 +43,6 @@ def format_instant(ms: int, zone_name: str, language: Language) -> str:
     return locale.text("at", day=locale.weekday_and_day(time.date()), time=f"{time:%H:%M}")
 
 
-def format_duration(minutes: int) -> str:
-    """Minutes as hours and minutes, the same in each language: "2 h 15 min"."""
-    return format_minutes(minutes).replace(" ", _HARD_BLANK)
-
-
 def format_number(value: Decimal | int, language: Language) -> str:
     """A number without zeros at its end: "1’000", "99,5"."""
     return email_locale(language).number(value)
@@ -67,7 +62,7 @@ def format_allowance(value: Allowance, language: Language) -> str:
     """An allowance of the terms: "4 h", "2 jours ouvrés"."""
     if value.endswith("bd"):
         return terms_locale(language).allowance(value)
-    return format_duration(int(value[:-1]) * (60 if value.endswith("h") else 1))
+    return format_minutes_nowrap(int(value[:-1]) * (60 if value.endswith("h") else 1))
 
 
 def format_support_hours(week: Week, language: Language) -> str:

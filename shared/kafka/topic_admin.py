@@ -23,6 +23,7 @@ from shared.errors import OperatorError
 from shared.kafka.permissions import Access
 from shared.kafka.security import SECURITY_GUIDE, blocking_arguments, identity
 from shared.kafka.topic_policy import fit_to_policy
+from shared.locales.plurals import plural
 from shared.runtime.unconverted import describe_unconverted_topics
 from shared.settings import KafkaSettings
 from shared.time import DAY
@@ -200,7 +201,7 @@ def too_few_brokers(settings: KafkaSettings, brokers: int) -> TooFewBrokers:
     """The error that `brokers` are too few, with what to do."""
     return TooFewBrokers(
         f"GARANT_KAFKA_REPLICATION is {settings.replication}, but the Kafka at {settings.bootstrap} has "
-        f"{brokers} {'broker' if brokers == 1 else 'brokers'}. Start more brokers, or set "
+        f"{brokers} {plural(brokers, 'broker')}. Start more brokers, or set "
         f"GARANT_KAFKA_REPLICATION to {brokers} at most. No topic was created."
     )
 

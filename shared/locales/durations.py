@@ -1,8 +1,35 @@
-"""Durations in words, for people."""
+"""Durations in "h", "min" and "s", which are the same in all four languages. `Locale` has those that need a
+language's words. Commands import this module, so it loads neither translations nor Babel."""
 
 from __future__ import annotations
 
 _MINUTE, _HOUR, _DAY = 60, 60 * 60, 24 * 60 * 60
+
+
+def nowrap(text: str) -> str:
+    """`text` with no-break spaces, so that it stays on one line in a sentence."""
+    return text.replace(" ", "\N{NO-BREAK SPACE}")
+
+
+def format_duration(ms: int) -> str:
+    """Writes an exact duration: "30 h", "1 h 5 min", "3.250 s". It never uses days, as a day may have 23 or
+    25 hours."""
+    seconds, milliseconds = divmod(ms, 1_000)
+    minutes, seconds = divmod(seconds, 60)
+    hours, minutes = divmod(minutes, 60)
+    parts = (
+        (hours, "h"),
+        (minutes, "min"),
+        (f"{seconds}.{milliseconds:03d}" if milliseconds else seconds, "s"),
+    )
+    return " ".join(f"{number} {unit}" for number, unit in parts if number) or "0 s"
+
+
+def format_started_minutes(ms: int) -> str:
+    """Writes downtime for an invoice: "30 h", "24 h 1 min". It is rounded up, since each started day counts.
+    Stored invoices are rendered with it, so its output must not change."""
+    hours, minutes = divmod(-(-ms // 60_000), 60)
+    return f"{hours}\u00a0h" + (f" {minutes}\u00a0min" if minutes else "")
 
 
 def format_minutes(minutes: int) -> str:
@@ -12,6 +39,11 @@ def format_minutes(minutes: int) -> str:
     if not hours:
         return f"{sign}{rest} min"
     return f"{sign}{hours} h {rest:02d} min" if rest else f"{sign}{hours} h"
+
+
+def format_minutes_nowrap(minutes: int) -> str:
+    """`format_minutes` with no-break spaces."""
+    return nowrap(format_minutes(minutes))
 
 
 def format_distance(seconds: float) -> str:
@@ -34,5 +66,5 @@ def format_downtime(ms: int) -> str:
 
 
 def format_downtime_nowrap(ms: int) -> str:
-    """`format_downtime` with no-break spaces, so that it stays on one line in a sentence."""
-    return format_downtime(ms).replace(" ", "\N{NO-BREAK SPACE}")
+    """`format_downtime` with no-break spaces."""
+    return nowrap(format_downtime(ms))

@@ -1,6 +1,8 @@
 """A language of pages: its translations, and how it writes dates, times, durations, percentages and money.
 
-What all pages have in common is in `locales/*.toml`. A blank at which no line may break is U+00A0.
+Babel supplies the plural rules and the names of months, weekdays and quarters. It is loaded on first use,
+since commands import this module. The `*.toml` files beside it have the other words that all pages share, and
+the forms in which we differ from Babel. A space at which no line may break is U+00A0.
 """
 
 from __future__ import annotations
@@ -11,21 +13,21 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from functools import lru_cache
+from functools import cache, lru_cache
 from importlib.resources import files
 from typing import Any, Literal, get_args
 
 from markupsafe import Markup
 
 from shared.calendar import local_date, zone
+from shared.locales.durations import format_duration, nowrap
 from shared.money import has_minor_unit
-from shared.time import DAY, HOUR, MINUTE
+from shared.time import DAY, HOUR, MINUTE, SECOND
 
 Language = Literal["fr", "de", "it", "en"]
 LANGUAGES: tuple[Language, ...] = get_args(Language)
 
 _HARD_BLANK = "\u00a0"
-_DAY_S = 86_400
 _ITALIAN_ARTICLE = re.compile(
     r"\b(?:([Ii])l|([Dd]al|[Aa]l|[Dd]el|[Nn]el|[Ss]ul)) (?=(?:1|11|8\d{0,2})(?:[.,]\d+)?\u00a0)"
 )
@@ -58,12 +60,45 @@ def preferred_language(accepted: str) -> Language | None:
     return best
 
 
+@lru_cache(maxsize=1_024)
+def plural_form(n: Decimal | int, language: Language) -> Literal["one", "many"]:
+    """The ending of the translation key that goes with `n`. French has the singular for 0 and 1.5, too."""
+    import babel
+
+    # We write 1.0 as "1", while Babel would choose the plural of "1.0 hours".
+    return "one" if babel.Locale(language).plural_form(int(n) if n == int(n) else n) == "one" else "many"
+
+
+@cache
+def _calendar_names(language: Language) -> dict[str, list[str]]:
+    import babel
+
+    cldr = babel.Locale(language)
+    tables = {
+        "months": cldr.months["format"]["wide"],
+        "weekdays": cldr.days["format"]["wide"],
+        "quarters": cldr.quarters["format"]["abbreviated" if language == "en" else "wide"],
+    }
+    return {key: [nowrap(names[number]) for number in sorted(names)] for key, names in tables.items()}
+
+
+class _Translations(dict[str, Any]):
+    """Translations by key. Babel supplies "months", "weekdays" and "quarters" when they are first read."""
+
+    def __init__(self, language: Language, own: Mapping[str, Any]) -> None:
+        super().__init__({**read_translations("shared", "locales", language), **own})
+        self._language = language
+
+    def __missing__(self, key: str) -> list[str]:
+        return _calendar_names(self._language)[key]
+
+
 class Locale:
     """`translations` are the pages' own. Raises KeyError for a key that has no translation."""
 
     def __init__(self, language: Language, translations: Mapping[str, Any]) -> None:
         self.language = language
-        self.translations = {**read_translations("shared", "locales", language), **translations}
+        self.translations: dict[str, Any] = _Translations(language, translations)
         self.tag: str = self.translations["tag"]
         self.name: str = self.translations["name"]
 
@@ -79,8 +114,7 @@ class Locale:
 
     def count(self, key: str, n: int) -> str:
         """ "1 day", "3 days": the translation of `key_one` or `key_many`."""
-        one = n == 1 or (n == 0 and self.language == "fr")
-        return self.text(f"{key}_one" if one else f"{key}_many", n=n).replace(f"{n} ", f"{n}{_HARD_BLANK}")
+        return self.text(f"{key}_{plural_form(n, self.language)}", n=n).replace(f"{n} ", f"{n}{_HARD_BLANK}")
 
     def day(self, value: date) -> str:
         """ "1er décembre 2026"."""
@@ -122,7 +156,7 @@ class Locale:
             return clock
         near = {-1: "yesterday", 1: "tomorrow"}.get(distance)
         name = self.text(near) if near else self.short_day(day)
-        return self.text("day_time", day=name, time=clock).replace(" ", _HARD_BLANK)
+        return nowrap(self.text("day_time", day=name, time=clock))
 
     def distance(self, ms: int, now: int) -> str:
         """How far an instant is from `now`: "in 25 min", "3 days ago"."""
@@ -134,7 +168,7 @@ class Locale:
             text = self.text(f"{key}_days", n=span // DAY)
         else:
             text = self.text(key, span=self.rough_duration(span))
-        return text.replace(" ", _HARD_BLANK)
+        return nowrap(text)
 
     def number(self, value: Decimal | int) -> str:
         """A number without zeros at its end: "1’000", "99,5"."""
@@ -146,7 +180,7 @@ class Locale:
 
     def percent(self, value: str | None) -> str:
         """ "99.950 %", with the digits that were given; a dash for None."""
-        return "–" if value is None else self.text("percent").format(value).replace(" ", _HARD_BLANK)
+        return "–" if value is None else nowrap(self.text("percent").format(value))
 
     def money(self, amount: str, currency: str) -> str:
         """ "CHF 1’234.50": an amount as our APIs write it, "1234.50". Whole yen have no decimals."""
@@ -161,14 +195,11 @@ class Locale:
         none."""
         if ms <= 0:
             return "–"
-        days, rest = divmod(max(ms // 1_000, 1), _DAY_S)
-        hours, rest = divmod(rest, 3_600)
-        minutes, seconds = divmod(rest, 60)
-        parts = [self.count("days", days)] if days else []
-        parts += [
-            f"{n}{_HARD_BLANK}{unit}" for n, unit in ((hours, "h"), (minutes, "min"), (seconds, "s")) if n
-        ]
-        return _HARD_BLANK.join(parts[:3])
+        days, rest = divmod(max(ms - ms % SECOND, SECOND), DAY)
+        if days and rest >= HOUR and rest % HOUR >= MINUTE:
+            rest -= rest % MINUTE  # seconds would be the fourth unit
+        parts = [self.count("days", days) if days else "", format_duration(rest) if rest else ""]
+        return nowrap(" ".join(filter(None, parts)))
 
     def rough_duration(self, ms: int) -> str:
         """A duration for people who look in passing: "25 min", "1 h 10 min", "14 h", "3 days"."""
@@ -188,13 +219,13 @@ class Locale:
     def _day(self, value: date, month_names: str) -> str:
         number = self.text("first") if value.day == 1 else str(value.day)
         month = self.translations[month_names][value.month - 1]
-        return self.text("day", day=number, month=month, year=value.year).replace(" ", _HARD_BLANK)
+        return nowrap(self.text("day", day=number, month=month, year=value.year))
 
 
 @lru_cache(maxsize=16_384)
 def _instant(locale: Locale, second: int, zone_name: str) -> str:
     day, time, offset = _local_time(second, zone_name)
-    return f"{locale.short_day(day)}, {time.removesuffix(':00')}{offset}".replace(" ", _HARD_BLANK)
+    return nowrap(f"{locale.short_day(day)}, {time.removesuffix(':00')}{offset}")
 
 
 def format_offset(local: datetime) -> str:

@@ -14,7 +14,7 @@ from rich.console import Console
 from cli.audit.explanation_page import print_explanation
 from services.sla.audit.credit_revisions import CreditRevision, replay_records
 from services.sla.audit.explanation import CreditNotInJournal, Explanation, explain_credit
-from services.sla.audit.format_values import format_duration, format_fraction, format_local_time
+from services.sla.audit.format_values import format_fraction, format_local_time
 from services.sla.projections.sla_projection import SlaProjection
 from shared.events import (
     ClockAdvanced,
@@ -27,6 +27,7 @@ from shared.events import (
     TargetsObserved,
 )
 from shared.events.codec import encode
+from shared.locales.durations import format_duration
 from shared.money import Amount, round_half_up
 from shared.time import HOUR, Instant, parse_instant
 from tests.audit.example_journal import (

@@ -35,7 +35,7 @@ def test_every_language_has_the_same_texts_with_the_same_values_in_them(
 @pytest.mark.parametrize("folder", FOLDERS)
 def test_no_screen_changes_the_texts_of_all_pages(folder: str) -> None:
     texts = read_translations("services.console", f"templates/{folder}", "en").keys() - {"screen"}
-    common = set(read_translations("shared", "locales", "en"))
+    common = {"months", "weekdays", "quarters", *read_translations("shared", "locales", "en")}
     if folder != "layout":
         common |= read_translations("services.console", "templates/layout", "en").keys()
     assert texts & common == set()

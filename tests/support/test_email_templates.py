@@ -16,6 +16,7 @@ from services.support import translations
 from services.support.email.render_email import RenderedEmail, render_email, render_reply
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from shared import events
+from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import LANGUAGES, Language
 from shared.terms.model import BUILT_IN, Exact, HolidayHours, Maintenance, Terms, Tier, Tiers, Week
 from shared.time import parse_instant
@@ -196,7 +197,7 @@ def test_a_hostile_value_adds_no_paragraph_row_link_or_tag(text: str) -> None:
 
 
 def test_numbers_dates_and_lists_are_written_as_the_language_does() -> None:
-    assert [translations.format_duration(minutes) for minutes in (0, 60, 135)] == [
+    assert [format_minutes_nowrap(minutes) for minutes in (0, 60, 135)] == [
         "0\u00a0min",
         "1\u00a0h",
         "2\u00a0h\u00a015\u00a0min",

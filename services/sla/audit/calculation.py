@@ -8,9 +8,9 @@ from typing import Any
 
 from msgspec import Struct
 
-from services.sla.audit.format_values import format_duration
 from shared.errors import OperatorError
 from shared.events import Credit
+from shared.locales.durations import format_duration
 from shared.terms.credit_periods import is_quarter
 
 

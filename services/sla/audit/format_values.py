@@ -1,4 +1,4 @@
-"""Formats instants, durations and fractions for people."""
+"""Formats instants and fractions for people."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from fractions import Fraction
 
 from shared.calendar import zone
 from shared.locales.locale import format_offset
-from shared.time import HOUR, MINUTE, SECOND
+from shared.time import SECOND
 
 
 def format_local_time(ms: int, zone_name: str) -> str:
@@ -18,18 +18,6 @@ def format_local_time(ms: int, zone_name: str) -> str:
     rest = f".{ms % SECOND:03d}" if ms % SECOND else ""
     name = f"{local:%Z}"  # many zones have no abbreviation, but something like "+0545"
     return f"{local:%a %d %b %Y %H:%M:%S}{rest} {name if name.isalpha() else format_offset(local)}"
-
-
-def format_duration(ms: int) -> str:
-    """Returns a duration, like "30 h", "1 h 25 min" or "3 s". It never uses days, as a day may have 23 or 25
-    hours."""
-    hours, rest = divmod(ms, HOUR)
-    minutes, rest = divmod(rest, MINUTE)
-    seconds, milliseconds = divmod(rest, SECOND)
-    parts = [f"{hours} h"] if hours else []
-    parts += [f"{minutes} min"] if minutes else []
-    parts += [f"{seconds}.{milliseconds:03d} s"] if milliseconds else [f"{seconds} s"] if seconds else []
-    return " ".join(parts) or "0 s"
 
 
 def format_fraction(exact: Fraction) -> str:

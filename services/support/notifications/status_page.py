@@ -19,7 +19,7 @@ from services.support.email.render_email import render_email
 from services.support.email.write_email import AUTOMATIC_HEADERS, write_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
-from services.support.translations import email_locale, format_duration, format_instant
+from services.support.translations import email_locale, format_instant
 from shared.clock import Clock
 from shared.contracts.support.status_notifications import (
     MAX_NAME_LENGTH,
@@ -34,6 +34,7 @@ from shared.contracts.support.status_notifications import (
     NotificationState,
     StatusNotification,
 )
+from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import Language
 from shared.runtime.failpoints import failpoint
 from shared.time import MINUTE, Instant, parse_instant
@@ -161,7 +162,7 @@ def _values(about: About, language: Language, zone: str) -> dict[str, Any]:
 
 
 def _change(component: ComponentChange, at: str) -> dict[str, str]:
-    lasted = "" if component.lasted_ms is None else format_duration(-(-component.lasted_ms // MINUTE))
+    lasted = "" if component.lasted_ms is None else format_minutes_nowrap(-(-component.lasted_ms // MINUTE))
     return {"name": component.name, "at": at, "lasted": lasted}
 
 

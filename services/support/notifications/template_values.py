@@ -12,12 +12,12 @@ from msgspec.structs import asdict
 from services.support.notifications.terms_notices import CustomerPlan
 from services.support.translations import (
     email_locale,
-    format_duration,
     format_instant,
     format_percent,
     severity_names,
 )
 from shared import events
+from shared.locales.durations import format_minutes_nowrap
 from shared.locales.locale import Language
 from shared.terms.model import Terms
 from shared.terms.wording.changes import compare_sections
@@ -52,10 +52,10 @@ def quota_values(
         "zero": quota_minutes == 0,
         "percent": format_percent(threshold_percent, language),
         "share": "" if share is None else format_percent(share, language),
-        "used": format_duration(used_minutes),
-        "left": format_duration(left) if left > 0 else "",
-        "over": format_duration(-left) if left < 0 else "",
-        "quota": format_duration(quota_minutes),
+        "used": format_minutes_nowrap(used_minutes),
+        "left": format_minutes_nowrap(left) if left > 0 else "",
+        "over": format_minutes_nowrap(-left) if left < 0 else "",
+        "quota": format_minutes_nowrap(quota_minutes),
         "since": locale.day(since),
         "until": locale.day(until - _DAY),
         "renews": locale.day(until) if renews else "",

@@ -7,7 +7,7 @@ from decimal import Decimal
 from functools import cache
 from itertools import groupby
 
-from shared.locales.locale import Language, Locale, read_translations
+from shared.locales.locale import Language, Locale, plural_form, read_translations
 from shared.terms.model import WEEKDAYS, Allowance, Interval, Week
 from shared.terms.wording.sections import Paragraph
 
@@ -29,8 +29,7 @@ class TermsLocale(Locale):
 
     def quantity(self, unit: str, n: Decimal | int) -> str:
         """ "1,5 heure", "1’000 Stunden": the translation of `unit_one` or `unit_many`."""
-        one = n < 2 if self.language == "fr" else n == 1
-        return self.text(f"{unit}_one" if one else f"{unit}_many", n=self.number(n))
+        return self.text(f"{unit}_{plural_form(n, self.language)}", n=self.number(n))
 
     def minutes(self, n: int) -> str:
         """ "5 minutes", "90 minutes", "9 hours", "8 hours and 30 minutes"."""

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from datetime import date
+from decimal import Decimal
 
 import pytest
 
-from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
+from shared.locales.locale import LANGUAGES, Language, Locale, plural_form, read_translations
 from shared.time import DAY, HOUR, MINUTE, parse_instant
 
 NOW = parse_instant("2026-11-24T12:00:00.000Z")
@@ -61,3 +62,43 @@ def test_italian_articles_are_elided_before_numbers_that_begin_with_a_vowel() ->
         "Il 1º marzo, dal 1º marzo; L’8 marzo, dall’8 marzo; L’11 marzo, dall’11 marzo; "
         "Il 18 marzo, dal 18 marzo; all’80 %; all’1,5 %; al 100 %; al 99.8 %"
     )
+
+
+@pytest.mark.parametrize(
+    ("language", "months", "quarters"),
+    [
+        (
+            "en",
+            "January February March April May June July August September October November December",
+            "Q1 Q2 Q3 Q4",
+        ),
+        (
+            "de",
+            "Januar Februar März April Mai Juni Juli August September Oktober November Dezember",
+            "1._Quartal 2._Quartal 3._Quartal 4._Quartal",
+        ),
+        (
+            "fr",
+            "janvier février mars avril mai juin juillet août septembre octobre novembre décembre",
+            "1er_trimestre 2e_trimestre 3e_trimestre 4e_trimestre",
+        ),
+        (
+            "it",
+            "gennaio febbraio marzo aprile maggio giugno luglio agosto settembre ottobre novembre dicembre",
+            "1º_trimestre 2º_trimestre 3º_trimestre 4º_trimestre",
+        ),
+    ],
+)
+def test_no_update_of_babel_changes_the_names_on_stored_invoices(
+    language: Language, months: str, quarters: str
+) -> None:
+    names = LOCALES[language].translations
+    assert " ".join(names["months"]) == months
+    assert " ".join(names["quarters"]).replace("\xa0", "_") == quarters
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_only_french_has_the_singular_for_all_below_two(language: Language) -> None:
+    numbers = ["0", "1.0", "1.5", "2", "1000000"]
+    singular = [n for n in numbers if plural_form(Decimal(n), language) == "one"]
+    assert singular == (["0", "1.0", "1.5"] if language == "fr" else ["1.0"])
