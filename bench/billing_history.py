@@ -17,21 +17,22 @@ from typing import Any
 
 from sqlalchemy import Engine, Table, delete, select, text, update
 
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import book_credit
-from services.billing.credits.settlements import settle_credit
 from services.billing.customers.parties import Customer, Seller
 from services.billing.customers.seller.store import store_seller
 from services.billing.customers.store import put_customer
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.issue import issue_through
+from services.billing.invoices.settlements import settle_credit
 from services.billing.settings import BillingSettings
-from services.billing.statements.emails.tables import credit_queue, email_switches
-from services.billing.subscriptions.closed_months import store_closed_months
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import (
     BILLING_DATABASE,
     credit_outbox,
+    credit_queue,
     credit_transfers,
+    email_switches,
     invoice_emails,
     metadata,
     outbox,

@@ -41,11 +41,11 @@ from sqlalchemy import Engine, func, select
 from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
-from services.billing.credits.ledger import MAX_IN_QUERY, ReceivedCredit, book_credits
+from services.billing.credits.holds.store import store_closed_months
+from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
-from services.billing.imports.store_rows import import_rows
-from services.billing.subscriptions.closed_months import store_closed_months
-from services.billing.tables import BILLING_DATABASE, invoice_lines
+from services.billing.imports.store import import_rows
+from services.billing.tables import BILLING_DATABASE, MAX_IN_QUERY, invoice_lines
 from shared.calendar import add_months, local_date, month_of
 from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction

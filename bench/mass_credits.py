@@ -44,9 +44,15 @@ from bench.row import Row
 from bench.workload import GARANT
 from cli.local.ports import HOST, free_port
 from cli.publish import publish_events
-from services.billing.credits.ledger import MAX_IN_QUERY
-from services.billing.imports.store_rows import import_rows
-from services.billing.tables import BILLING_DATABASE, closed_months, credit_outbox, ledger_entries, outbox
+from services.billing.imports.store import import_rows
+from services.billing.tables import (
+    BILLING_DATABASE,
+    MAX_IN_QUERY,
+    closed_months,
+    credit_outbox,
+    ledger_entries,
+    outbox,
+)
 from services.sla.journal_entries import encode_record, read_entry
 from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS
 from shared.calendar import add_months, day_start, local_date, month_of, next_month, term_of

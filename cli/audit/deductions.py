@@ -26,7 +26,7 @@ from services.billing.transfers.connectors.connector import (
     PlacedCredit,
     RationsReads,
 )
-from services.billing.transfers.jobs import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
+from services.billing.transfers.store import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
 from shared.database import read_transaction
 from shared.errors import OperatorError
 from shared.money import Amount, format_amount

@@ -22,9 +22,7 @@ from services.billing.api import build_api
 from services.billing.backlog import Backlog, read_backlog
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
 from services.billing.credits.holds.store import review_built_in_credits
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.credits.limit_preview_api import limit_preview_routes
-from services.billing.credits.write_offs.schedule import write_off_credits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
 from services.billing.imports.contact_handovers import hand_over_contacts
@@ -32,6 +30,7 @@ from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.emails import send_invoice_emails
 from services.billing.invoices.issue import issue_due_invoices
 from services.billing.invoices.schedule import list_pending_invoices
+from services.billing.invoices.write_offs import write_off_credits
 from services.billing.restore.database import restore_at_start
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.restore.startup_gate import StartupGate
@@ -46,6 +45,7 @@ from services.billing.tables import (
     BILLING_DATABASE,
     CREDIT_OUTBOX,
     EVENT_OUTBOX,
+    MAX_IN_QUERY,
     invoice_emails,
     terms_records,
 )

@@ -11,12 +11,12 @@ from collections.abc import Sequence
 from msgspec import Struct
 from sqlalchemy import Connection
 
-from services.billing.credits.settlements import list_unsettled
-from services.billing.credits.write_offs.schedule import list_to_write_off
 from services.billing.customers.parties import InvoicingRules
 from services.billing.gauges import LedgerFigures, read_ledger_figures
 from services.billing.invoices.credit_notes import is_to_refund
 from services.billing.invoices.schedule import list_pending_ids
+from services.billing.invoices.unsettled import list_unsettled
+from services.billing.invoices.write_offs import list_to_write_off
 from services.billing.runtime.change_cache import ChangeCache
 from shared.calendar import local_date
 from shared.time import Instant

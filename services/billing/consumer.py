@@ -22,12 +22,13 @@ from prometheus_client import Counter
 from sqlalchemy import Engine
 
 from services.billing import metrics
-from services.billing.credits.ledger import MAX_IN_QUERY, ReceivedCredit, book_credits
+from services.billing.credits.holds.store import store_closed_months
+from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
-from services.billing.subscriptions.closed_months import decode_closed_month, store_closed_months
+from services.billing.subscriptions.closed_months import decode_closed_month
 from services.billing.subscriptions.published import store_published
 from services.billing.subscriptions.quota_warnings import decode_warning, store_warning
-from services.billing.tables import positions
+from services.billing.tables import MAX_IN_QUERY, positions
 from shared.database import Clock, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name
 from shared.events import MonthClosed

@@ -12,12 +12,12 @@ from sqlalchemy import ColumnElement, Connection, Engine, Subquery, func, select
 from services.billing import metrics
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.quarantine import count_quarantined
-from services.billing.credits.settlements import Unsettled, list_unsettled
 from services.billing.credits.sums import UNCLAIMED_CREDITS, WRITTEN_OFF_CREDITS, is_expired
 from services.billing.invoices.undelivered import list_undelivered
+from services.billing.invoices.unsettled import Unsettled, list_unsettled
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX, ledger_entries
-from services.billing.transfers.jobs import count_problems
+from services.billing.transfers.store import count_problems
 from shared.calendar import local_date
 from shared.database import read_transaction
 from shared.time import Instant, seconds_since

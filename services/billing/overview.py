@@ -12,18 +12,18 @@ from threading import Lock
 from fastapi import APIRouter
 from sqlalchemy import Connection, Engine
 
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, Seller
 from services.billing.customers.seller.store import NO_SELLER, current_seller
 from services.billing.customers.store import find_accounts_with_address
-from services.billing.imports.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.invoices.schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
+from services.billing.invoices.waiting_terms import list_waiting_terms, sum_waiting
 from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import needs_monitoring
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
+from services.billing.tables import MAX_IN_QUERY
 from shared.calendar import local_date
 from shared.contracts.billing.overview import BlockedInvoices, Dependents, ImportedInvoices, Overview, Reason
 from shared.database import Clock, read_transaction

@@ -17,7 +17,7 @@ from sqlalchemy import Connection, Engine, select
 
 from services.billing.credits.api import CreditPath
 from services.billing.credits.balances import CreditBalance, LedgerEntry
-from services.billing.credits.claims.record import Claim, list_claims, record_claim
+from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.search import find_credits, read_credit, read_last_revisions
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules

@@ -44,6 +44,10 @@ BILLING_DATABASE = DatabaseConfig(
     Path(__file__).parent / "migrations",
     "subscriptions, credits and invoices",
 )
+
+MAX_IN_QUERY = 500
+"""How many subscriptions one query may name."""
+
 metadata = MetaData()
 
 _Number = BigInteger().with_variant(Integer, "sqlite")
@@ -208,8 +212,19 @@ customers = Table(
     Column("changed_at", _INSTANT, nullable=False),
     author_column(),
 )
-"""The billing details of accounts as JSON (see `customers.py`), and the name in them. They are personal data
+"""The billing details of accounts as JSON, and the name in them. They are personal data
 and on no topic."""
+
+
+sellers = Table(
+    "sellers",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("details", Text, nullable=False),
+    Column("changed_at", BigInteger, nullable=False),
+    author_column(),
+)
+"""Each version of the seller as JSON. Earlier ones stay: they say who changed a bank account, and when."""
 
 invoice_starts = Table(
     "invoice_starts",
@@ -508,6 +523,58 @@ credit_links = Table(
     Column("ended_by", String(200)),
 )
 """Links to the pages that explain credits to customers, until somebody switches them off."""
+
+
+unbooked_events = Table(
+    "unbooked_events",
+    metadata,
+    Column("sequence", ForeignKey(credit_events.c.sequence), primary_key=True),
+    Column("subscription", String(200), nullable=False),
+    Column("credit", String(500), nullable=False, index=True),
+    Column("settled_by", String(20)),
+)
+"""Restored events that the ledger does not have yet. `settled_by` is the event's `by`, or what it must have
+been where release 0.1.0 wrote the event; NULL where that cannot be told."""
+
+unconfirmed_restores = Table(
+    "unconfirmed_restores", metadata, Column("restored_at", BigInteger, primary_key=True)
+)
+"""When billing found by itself that documents may be lost, until a person says which number was the last."""
+
+
+email_switches = Table(
+    "email_switches",
+    metadata,
+    Column("kind", String(20), primary_key=True),
+    Column("is_on", Boolean, nullable=False),
+    Column("changed_at", BigInteger, nullable=False),
+    author_column(),
+    Column("done_until", BigInteger, nullable=False),
+)
+"""A kind without a row is off. Nothing is queued for months that ended by `done_until`."""
+
+statement_queue = Table(
+    "statement_queue",
+    metadata,
+    Column("account", String(200), primary_key=True),
+    Column("month", Date, primary_key=True),
+    Column("due_at", BigInteger, nullable=False),
+    Column("next_attempt_at", BigInteger, nullable=False, index=True),
+)
+"""The statements that support does not have yet. `due_at` is when the month should be closed."""
+
+credit_queue = Table(
+    "credit_queue",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("account", String(200), nullable=False, index=True),
+    Column("credit", String(500), nullable=False),
+    Column("approved_before", BigInteger, nullable=False),
+    Column("due_at", BigInteger, nullable=False),
+    Column("next_attempt_at", BigInteger, nullable=False, index=True),
+    sqlite_autoincrement=True,
+)
+"""A row for each change of a credit that support has not heard of; `approved_before` is in hundredths."""
 
 quarantine = Table(
     "quarantine",

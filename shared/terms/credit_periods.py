@@ -22,6 +22,17 @@ def period_dates(period: str) -> tuple[date, date] | None:
     return first, add_months(first, 1 if month else 3)
 
 
+def credit_day(period: str, zone: str) -> date | None:
+    """The local date on which the period of a credit begins: an outage, a month ("2026-11") or a quarter
+    ("2026-Q4"). None where it is none of these."""
+    if (dates := period_dates(period)) is not None:
+        return dates[0]
+    try:
+        return local_date(parse_instant(period), zone)
+    except ValueError:
+        return None
+
+
 def is_quarter(period: str) -> bool:
     return period[4:6] == "-Q" and period_dates(period) is not None
 

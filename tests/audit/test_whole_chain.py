@@ -17,7 +17,7 @@ from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.main import app
 from services.billing.credits.ledger import book_credit
-from services.billing.credits.settlements import settle_credit
+from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX
 from services.sla.audit.credit_revisions import JournalledEvent
 from services.sla.audit.probe_evidence import Vote, find_evidence

@@ -13,15 +13,16 @@ import pytest
 from sqlalchemy import Connection, Engine
 
 from services.billing.credits.balances import compute_balances
-from services.billing.credits.claims.record import Claim, record_claim
+from services.billing.credits.claims.store import Claim, record_claim
 from services.billing.credits.holds.release import HeldCredit, list_held_credits, release_credit
 from services.billing.credits.ledger import book_credit, read_entries
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.settlements import list_unsettled, settle_credit
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
 from services.billing.invoices.price_waivers import waive_price_rises
+from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import Invoice, read_invoice
+from services.billing.invoices.unsettled import list_unsettled
 from services.billing.settings import BillingSettings
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import BILLING_DATABASE

@@ -7,9 +7,9 @@ from contextlib import ExitStack, contextmanager
 
 from fastapi.testclient import TestClient
 
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
-from services.billing.subscriptions.closed_months import store_closed_months
 from services.billing.subscriptions.store import record_event
 from services.sla.figures.replica import JournalReplica
 from services.status.figures.account_api import account_routes

@@ -9,8 +9,8 @@ import pytest
 from fastapi.testclient import TestClient
 from msgspec import structs
 
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.settings import BillingSettings
-from services.billing.subscriptions.closed_months import store_closed_months
 from shared.settings import SettingsInvalid
 from tests.billing.helper import ON_BOTH, Billing, credit, month_closed
 

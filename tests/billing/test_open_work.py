@@ -10,19 +10,19 @@ from sqlalchemy import delete, insert, select, text, update
 
 from services.billing.app import issue_and_update_gauges
 from services.billing.backlog import read_backlog
-from services.billing.credits import settlements
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import find_credits
 from services.billing.gauges import read_ledger_figures
-from services.billing.imports.holds import has_waiting_terms
-from services.billing.imports.waiting_terms import decide_waiting_terms
+from services.billing.invoices import settlements
 from services.billing.invoices.final_invoices import find_final_invoice
+from services.billing.invoices.import_holds import has_waiting_terms
 from services.billing.invoices.issue import issue_through
 from services.billing.invoices.price_settlement import read_price_changes
 from services.billing.invoices.schedule import list_pending_ids, list_pending_invoices, next_term
 from services.billing.invoices.store import list_invoices
+from services.billing.invoices.waiting_terms import decide_waiting_terms
 from services.billing.runtime.change_cache import COUNTED, ChangeCache
 from services.billing.subscriptions.store import read_subscriptions, set_invoice_from
 from services.billing.tables import APPEND_ONLY, credit_transfers, import_holds, ledger_entries, metadata

@@ -7,7 +7,7 @@ import pytest
 from fastapi.testclient import TestClient
 
 from services.billing.api import build_api
-from services.billing.credits.claims.record import list_claims
+from services.billing.credits.claims.store import list_claims
 from tests.billing.helper import CREDIT, ON_BOTH, credit
 from tests.billing.seller import move_to, rules_with_seller
 

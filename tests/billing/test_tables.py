@@ -22,7 +22,7 @@ from sqlalchemy import (
 )
 from sqlalchemy.exc import DBAPIError, IntegrityError
 
-from services.billing.subscriptions.closed_months import store_closed_months
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.subscriptions.quota_warnings import store_warning
 from services.billing.subscriptions.store import set_invoice_from
 from services.billing.tables import (

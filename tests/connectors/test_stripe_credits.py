@@ -12,15 +12,16 @@ from sqlalchemy import update
 from cli.audit.deductions import check_deductions
 from cli.audit.verification import WHAT_TO_DO
 from services.billing.api import build_api
-from services.billing.credits.settlements import settle_credit
-from services.billing.credits.write_offs.schedule import write_off_credits
+from services.billing.invoices.settlements import settle_credit
+from services.billing.invoices.write_offs import write_off_credits
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, SystemUnreachable
 from services.billing.transfers.connectors.csv_file import CsvConnector, CsvSettings
 from services.billing.transfers.connectors.diagnose_stripe import diagnose
 from services.billing.transfers.connectors.stripe import StripeSettings
-from services.billing.transfers.jobs import count_problems, list_transfers, plan_transfers, transfer_credits
+from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.schedule import retry_transfers
+from services.billing.transfers.store import count_problems, list_transfers
 from shared.database import write_transaction
 from shared.money import parse_amount
 from shared.settings import SettingsInvalid

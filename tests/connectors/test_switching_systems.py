@@ -4,7 +4,7 @@ import pytest
 from sqlalchemy import update
 
 from cli.audit.deductions import DeductionCheck, check_deductions
-from services.billing.credits.settlements import settle_credit
+from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import SystemUnreachable
 from services.billing.transfers.jobs import plan_transfers

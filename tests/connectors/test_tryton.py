@@ -23,7 +23,8 @@ from services.billing.transfers.connectors.connector import CreditLine, CreditWa
 from services.billing.transfers.connectors.diagnose_tryton import diagnose
 from services.billing.transfers.connectors.tryton import TrytonConnector, TrytonSettings
 from services.billing.transfers.connectors.tryton_client import TrytonClient, encode_date
-from services.billing.transfers.jobs import list_transfers, plan_transfers, transfer_credits
+from services.billing.transfers.jobs import plan_transfers, transfer_credits
+from services.billing.transfers.store import list_transfers
 from shared.money import Amount
 from shared.time import Instant
 from tests.billing.customer_year import bill_year

@@ -17,11 +17,11 @@ import pytest
 from msgspec.structs import replace
 
 from services.billing.api import build_api as build_billing
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.customers.parties import Customer
 from services.billing.customers.store import put_customer
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
-from services.billing.subscriptions.closed_months import store_closed_months
 from services.billing.subscriptions.store import record_event
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes

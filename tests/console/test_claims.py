@@ -3,7 +3,7 @@
 from playwright.sync_api import expect
 
 from services.billing.api import build_api
-from services.billing.credits.claims.record import list_claims
+from services.billing.credits.claims.store import list_claims
 from tests.billing.credits.test_write_offs import end_with, write_off
 from tests.billing.helper import CREDIT, RULES, Billing, billing_database, credit
 from tests.commands.helper import TOKEN, serve_api

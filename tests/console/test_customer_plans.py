@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from cli.publish import publish_events
 from services.billing.api import build_api
-from services.billing.subscriptions.closed_months import store_closed_months
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.subscriptions.store import record_event
 from services.sla.audit.credit_preview import preview_credits
 from shared.contracts.client import BILLING

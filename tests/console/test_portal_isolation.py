@@ -16,7 +16,7 @@ from msgspec.structs import asdict
 from pypdf import PdfReader
 
 from cli.local.ports import free_port
-from services.billing.credits.claims.record import list_claims
+from services.billing.credits.claims.store import list_claims
 from services.console.screens.credits.customer_page import link_address
 from shared.contracts import client as api_client
 from shared.contracts.client import BILLING, STATUS, SUPPORT, quote_path, send_request

@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 from sqlalchemy import event
 
 from services.billing.api import build_api
-from services.billing.credits.claims.record import list_claims
+from services.billing.credits.claims.store import list_claims
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
 from shared.contracts.client import send_request

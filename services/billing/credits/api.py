@@ -11,7 +11,7 @@ from fastapi import APIRouter, Path, Query, Response
 from sqlalchemy import Connection, Engine, Row
 
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
-from services.billing.credits.claims.record import list_claims
+from services.billing.credits.claims.store import list_claims
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.holds.release import (
     HeldCredit,
@@ -29,12 +29,14 @@ from services.billing.credits.search import (
     read_credit,
     read_last_revisions,
 )
-from services.billing.credits.settlements import list_unsettled, settle_credit
+from services.billing.invoices.settlements import settle_credit
+from services.billing.invoices.unsettled import list_unsettled
 from services.billing.subscriptions.quota_warnings import list_warnings
 from services.billing.subscriptions.store import check_subscription
 from services.billing.transfers.connectors.connector import Connector
-from services.billing.transfers.jobs import ask_before_payout, list_transfers, read_problem, read_references
+from services.billing.transfers.jobs import ask_before_payout
 from services.billing.transfers.schedule import retry_transfers
+from services.billing.transfers.store import list_transfers, read_problem, read_references
 from shared.calendar import local_date
 from shared.contracts.billing.credits import (
     BookedCreditResponse,

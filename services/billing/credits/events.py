@@ -14,7 +14,7 @@ from typing import Any
 from sqlalchemy import Connection, insert, select
 
 from services.billing.credits.balances import RESTORED, CreditBalance, LedgerEntry, UnsettledCredit
-from services.billing.statements.emails.switches import queue_credits
+from services.billing.credits.email_queue import queue_credits
 from services.billing.tables import CREDIT_OUTBOX, credit_events, ledger_entries
 from shared.clock import Clock
 from shared.events import CreditApproved, CreditSettled

@@ -36,11 +36,11 @@ from services.billing.credits.events import publish_all_approved, publish_approv
 from services.billing.credits.holds.reasons import find_review_reasons
 from services.billing.credits.limits import CreditLimits, GrantedToday, LimitCheck, check_limits
 from services.billing.credits.quarantine import quarantine_credit
+from services.billing.credits.restored_events import book_restored_events
 from services.billing.credits.write_offs.amounts import plan_reversals
 from services.billing.credits.write_offs.entries import book_write_offs, find_written_off
-from services.billing.restore.events import book_restored_events
-from services.billing.restore.tables import unbooked_events
 from services.billing.tables import (
+    MAX_IN_QUERY,
     claims,
     credit_conditions,
     credit_reviews,
@@ -48,6 +48,7 @@ from services.billing.tables import (
     limit_checks,
     positions,
     releases,
+    unbooked_events,
     write_offs,
 )
 from shared.calendar import local_date
@@ -67,8 +68,6 @@ BookingResult = Literal["booked", "held", "repeat", "quarantined"]
 - quarantined: it contradicts the ledger or itself, so it is not booked, and somebody must decide.
 """
 
-MAX_IN_QUERY = 500
-"""How many subscriptions one query may name."""
 _LOCK_IDLE_MS = 30_000
 """How long a transaction that blocks all other bookings may do nothing."""
 _OTHER_CONTENT = "the same record or revision is booked with other content"

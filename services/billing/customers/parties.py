@@ -27,7 +27,6 @@ from stdnum.ch import uid
 from stdnum.exceptions import ValidationError as InvalidNumber
 
 from services.billing.customers.vat import NO_SWISS_VAT, SWISS_VAT, VatRate
-from services.billing.invoices.documents.qr_bill import EUR_QR_IBAN_ENDS, is_qr_iban
 from shared.errors import InvalidRequest
 from shared.locales.locale import Language
 from shared.runtime.checkout import link_docs
@@ -45,6 +44,15 @@ _PLAIN = str.maketrans({"’": "'", "‘": "'", "–": "-"})
 _VAT_PREFIXES = {"GR": "EL", "MC": "FR"}
 """What VAT numbers begin with where that is not the country's code."""
 _GARBLED = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffd-\uffff]")
+
+
+EUR_QR_IBAN_ENDS = date(2027, 11, 1)
+"""From then on a QR-IBAN is for CHF only (QR-bill 2.4). Version 2.3 allows it for EUR too."""
+
+
+def is_qr_iban(account: str) -> bool:
+    """Whether the account takes payments with a QR reference only."""
+    return account[:2] in ("CH", "LI") and 30_000 <= int(account[4:9]) <= 31_999
 
 
 class InvoiceBlocked(InvalidRequest):

@@ -11,10 +11,9 @@ from typing import NamedTuple
 from pydantic import ValidationError
 from sqlalchemy import ColumnElement, Connection, Row, delete, select
 
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.customers.parties import Customer, InvoiceBlocked, InvoicingRules, Seller, iso_country
 from services.billing.customers.seller.store import current_seller
-from services.billing.tables import customers
+from services.billing.tables import MAX_IN_QUERY, customers
 from shared.database import Clock, insert_missing, upsert
 from shared.database.text_search import contains_text
 from shared.errors import NotFound

@@ -12,18 +12,18 @@ from msgspec import to_builtins
 from sqlalchemy import Engine
 
 from services.billing.customers.parties import InvoicingRules
-from services.billing.customers.seller.currencies import find_default_currencies
 from services.billing.imports.contact_handovers import finish_handover, list_contacts, queue_handover
 from services.billing.imports.plan_rows import plan_import
 from services.billing.imports.preview_documents import preview_import
-from services.billing.imports.store_rows import import_rows
-from services.billing.imports.waiting_terms import (
+from services.billing.imports.store import import_rows
+from services.billing.invoices.waiting_terms import (
     Decision,
     WaitingTerms,
     decide_waiting_terms,
     list_waiting_terms,
     sum_waiting,
 )
+from services.billing.subscriptions.currencies import find_default_currencies
 from shared.calendar import local_date
 from shared.contracts.billing.imports import (
     CheckedResponse,

@@ -13,23 +13,23 @@ from typing import Literal
 from msgspec import Struct, structs
 from sqlalchemy import Connection, Engine, select
 
-from services.billing.credits.ledger import MAX_IN_QUERY, read_entries
+from services.billing.credits.ledger import read_entries
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import Parties, find_parties
-from services.billing.imports.holds import ImportHold, read_holds
 from services.billing.imports.plan_rows import ImportPlan
-from services.billing.imports.store_rows import import_rows
-from services.billing.imports.waiting_terms import sum_fees
+from services.billing.imports.store import import_rows
 from services.billing.invoices.credit_notes import preview_credit_note
 from services.billing.invoices.draft import InvoiceDraft
 from services.billing.invoices.final_invoices import find_final_invoice
+from services.billing.invoices.import_holds import ImportHold, read_holds
 from services.billing.invoices.issue import issue_for_parties
 from services.billing.invoices.preview import draft_for_parties, preview_for_parties
 from services.billing.invoices.schedule import HELD, MAX_TERMS_AT_ONCE, read_uninvoiced_terms
 from services.billing.invoices.store import lock_invoices
+from services.billing.invoices.waiting_terms import sum_fees
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscriptions
-from services.billing.tables import invoices, subscriptions
+from services.billing.tables import MAX_IN_QUERY, invoices, subscriptions
 from shared.calendar import local_date
 from shared.contracts.billing.requests.imports import ImportRow
 from shared.customer_import.report import InvoiceState, PlannedInvoice

@@ -18,7 +18,6 @@ from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_last_revisions
-from services.billing.credits.settlements import Unsettled, list_unsettled, read_unsettled
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import has_seller
 from services.billing.customers.store import Parties, find_parties, read_customer
@@ -39,6 +38,7 @@ from services.billing.invoices.invoiced_terms import read_charged_rates, with_va
 from services.billing.invoices.price_settlement import CREDIT_NOTE, read_price_changes
 from services.billing.invoices.schedule import is_last_month_closed, list_fully_closed
 from services.billing.invoices.store import lock_invoices, next_invoice_number
+from services.billing.invoices.unsettled import Unsettled, list_unsettled, read_unsettled
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscription, read_subscription_pages
 from services.billing.tables import credit_notes, values_of

@@ -20,10 +20,8 @@ from msgspec.structs import replace
 from services.billing.credits.balances import CreditBalance
 from services.billing.customers.vat import VatAmount, VatRate, rate_on, split_by_rate, sum_vat, total_with_vat
 from services.billing.subscriptions.state import Term
-from shared.calendar import local_date
 from shared.money import Amount, has_minor_unit, round_half_up
-from shared.terms.credit_periods import period_dates
-from shared.time import parse_instant
+from shared.terms.credit_periods import credit_day, period_dates
 
 LineKind = Literal["fee", "price-settlement", "deduction", "taken-back", "rounding"]
 
@@ -195,17 +193,6 @@ def credit_rate(vat_rates: Sequence[VatRate], period: str, zone: str, otherwise:
         return rate_on(vat_rates, credit_day(period, zone) or otherwise)
     first, end = dates
     return mode(rate_on(vat_rates, first + timedelta(days=n)) for n in range((end - first).days))
-
-
-def credit_day(period: str, zone: str) -> date | None:
-    """The local date on which the period of a credit begins: an outage, a month ("2026-11") or a quarter
-    ("2026-Q4"). None where it is none of these."""
-    if (dates := period_dates(period)) is not None:
-        return dates[0]
-    try:
-        return local_date(parse_instant(period), zone)
-    except ValueError:
-        return None
 
 
 def _add_part(

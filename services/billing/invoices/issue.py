@@ -14,7 +14,7 @@ import structlog
 from msgspec import structs
 from sqlalchemy import Connection, Engine, func, insert, select
 
-from services.billing.credits.balances import compute_balances
+from services.billing.credits.balances import RESTORED, compute_balances
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
 from services.billing.credits.search import read_last_revisions
@@ -37,10 +37,9 @@ from services.billing.invoices.schedule import (
     next_term,
 )
 from services.billing.invoices.store import Invoice, lock_invoices, next_invoice_number, read_invoice
-from services.billing.restore.invoices import reopen_restored_credits
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscription
-from services.billing.tables import invoice_lines, invoices, values_of, voids
+from services.billing.tables import invoice_lines, invoices, ledger_entries, values_of, voids
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest
@@ -291,3 +290,18 @@ def _reopen_credits(connection: Connection, subscription: str, number: str, now:
             undone = {"invoice": number, "invoice_line": entry.invoice_line, "reverses": entry.sequence}
             record_use(connection, now, number, entry, -entry.amount, kind="reversal", **undone)
     reopen_restored_credits(connection, subscription, number, now)
+
+
+def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
+    """Undoes what the invoice `number` used of credits, where a restore has booked that."""
+    c = ledger_entries.c
+    restored = c.subscription == subscription, c.document == number, c.settlement_key.startswith(RESTORED)
+    sequences = set(connection.scalars(select(c.sequence).where(*restored)))
+    entries = [one for one in read_entries(connection, subscription) if one.sequence in sequences]
+    for credit, entry in {one.credit: one for one in entries}.items():
+        if used := sum(one.amount for one in entries if one.credit == credit):
+            undone = {
+                "settlement_key": f"{RESTORED}{number}/{credit}",
+                "note": f"invoice {number} was voided",
+            }
+            record_use(connection, now, number, entry, -used, kind="settlement", document=number, **undone)

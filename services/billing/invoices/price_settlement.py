@@ -15,7 +15,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, bindparam, select
 
-from services.billing.credits.balances import PRICE, LedgerEntry
+from services.billing.credits.balances import PRICE, CreditBalance, LedgerEntry
 from services.billing.credits.sums import read_ledgers
 from services.billing.invoices.draft import PriceChange
 from services.billing.invoices.invoiced_terms import InvoicedTerm, read_invoiced_terms, read_terms_of_all
@@ -212,3 +212,20 @@ def _differences(subscription: Subscription, term: Term, fee: Amount, until: dat
     changes = sorted({start, *(change.effective_on for change in subscription.changes)} | {end})
     for day, next_day in pairwise(day for day in changes if start <= day <= end):
         yield Fraction((subscription.price_on(day) - fee) * (next_day - day).days, (term_end - start).days)
+
+
+def price_credit(subscription: Subscription, change: PriceChange) -> CreditBalance:
+    """An open price change in the form of a credit, so that a refund (above zero) can be paid out when no
+    invoice follows."""
+    started = subscription.started
+    return CreditBalance(
+        account=started.account,
+        subscription=subscription.id,
+        credit=f"{subscription.id}/{PRICE}/{change.term_start}",
+        cause=PRICE,
+        period=change.term_start.isoformat(),
+        currency=started.currency,
+        granted=Amount(-change.amount),
+        revisions=(1,),
+        last_total=Amount(-change.amount),
+    )

@@ -19,10 +19,8 @@ from itertools import takewhile
 from msgspec import Struct, structs
 from sqlalchemy import Connection, func, or_, select, union
 
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import find_parties
-from services.billing.imports.holds import ImportHold, read_holds
 from services.billing.invoices.final_invoices import (
     CHANGED_AND_CANCELLED,
     IS_FINAL,
@@ -30,6 +28,7 @@ from services.billing.invoices.final_invoices import (
     find_final_invoice,
     read_candidates,
 )
+from services.billing.invoices.import_holds import ImportHold, read_holds
 from services.billing.invoices.price_settlement import read_changes_of_all
 from services.billing.invoices.store import REPLACED_BY
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -40,7 +39,7 @@ from services.billing.subscriptions.store import (
     list_subscription_ids,
     read_subscription_pages,
 )
-from services.billing.tables import import_holds, invoice_starts, invoices, subscriptions, voids
+from services.billing.tables import MAX_IN_QUERY, import_holds, invoice_starts, invoices, subscriptions, voids
 from shared.calendar import day_start, local_date, next_month
 from shared.time import HOUR, Instant
 

@@ -8,12 +8,11 @@ from typing import Any
 
 from sqlalchemy import Connection, Select, or_, select
 
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.customers.store import has_name
 from services.billing.invoices.documents.document import InvoiceDocument, decode_document
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine
 from services.billing.subscriptions.state import Subscription
-from services.billing.tables import credit_notes, invoice_emails, invoice_lines, invoices, voids
+from services.billing.tables import MAX_IN_QUERY, credit_notes, invoice_emails, invoice_lines, invoices, voids
 from shared.database import lock_name, next_number
 from shared.errors import NotFound
 from shared.money import Amount

@@ -17,8 +17,9 @@ from sqlalchemy.exc import IntegrityError
 
 from services.billing.credits.ledger import book_credit, reverse_write_offs
 from services.billing.credits.limits import CreditLimits
+from services.billing.credits.restored_events import book_restored_events
+from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
-from services.billing.restore.events import book_restored_events
 from services.billing.restore.invoices import (
     ask_for_confirmation,
     confirm_restore,
@@ -27,10 +28,8 @@ from services.billing.restore.invoices import (
     hold_subscription,
     note_lost_document,
 )
-from services.billing.restore.tables import unbooked_events
 from services.billing.restore.transfers import restore_transfers
 from services.billing.settings import BillingSettings
-from services.billing.statements.emails.switches import skip_after_restore
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.published import merge_by_time, store_published
 from services.billing.subscriptions.store import find_held_subscriptions
@@ -41,6 +40,7 @@ from services.billing.tables import (
     positions,
     subscriptions,
     terms_records,
+    unbooked_events,
 )
 from shared.clock import wall_clock
 from shared.database import Clock, lock_name, read_transaction, write_transaction

@@ -10,15 +10,13 @@ import re
 
 from sqlalchemy import Connection, delete, func, insert, select
 
-from services.billing.credits.balances import RESTORED
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
+from services.billing.credits.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.store import current_seller, has_seller
-from services.billing.imports.waiting_terms import list_waiting_terms
 from services.billing.invoices.schedule import list_pending_invoices, next_term
-from services.billing.restore.events import STANDING_DEDUCTIONS, find_voided_deduction
-from services.billing.restore.tables import unbooked_events, unconfirmed_restores
+from services.billing.invoices.waiting_terms import list_waiting_terms
 from services.billing.subscriptions.state import fold_events
 from services.billing.subscriptions.store import find_held_subscriptions, find_subscription, read_events
 from services.billing.tables import (
@@ -28,6 +26,8 @@ from services.billing.tables import (
     invoices,
     ledger_entries,
     subscription_events,
+    unbooked_events,
+    unconfirmed_restores,
     voids,
 )
 from shared.calendar import local_date
@@ -93,21 +93,6 @@ def note_void(connection: Connection, number: str, at: Instant) -> None:
     is_after_end = invoice.term_start < invoice.term_end and not then.runs_on(invoice.term_start)
     void = {"voided_at": at, "reason": "voided before the database was restored", "after_end": is_after_end}
     insert_missing(connection, voids, [{"number": number, **void}])
-
-
-def reopen_restored_credits(connection: Connection, subscription: str, number: str, now: Instant) -> None:
-    """Undoes what the invoice `number` used of credits, where a restore has booked that."""
-    c = ledger_entries.c
-    restored = c.subscription == subscription, c.document == number, c.settlement_key.startswith(RESTORED)
-    sequences = set(connection.scalars(select(c.sequence).where(*restored)))
-    entries = [one for one in read_entries(connection, subscription) if one.sequence in sequences]
-    for credit, entry in {one.credit: one for one in entries}.items():
-        if used := sum(one.amount for one in entries if one.credit == credit):
-            undone = {
-                "settlement_key": f"{RESTORED}{number}/{credit}",
-                "note": f"invoice {number} was voided",
-            }
-            record_use(connection, now, number, entry, -used, kind="settlement", document=number, **undone)
 
 
 def hold_subscription(connection: Connection, subscription: str, at: Instant) -> None:

@@ -8,10 +8,9 @@ from datetime import date
 from typing import Any
 
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
-from services.billing.invoices.draft import credit_day
 from shared.calendar import local_date, month_of
 from shared.contracts.billing.statements import CreditPart, CreditRevision, Outcome, StatementCredit
-from shared.terms.credit_periods import period_dates
+from shared.terms.credit_periods import credit_day, period_dates
 
 
 def is_for_month(period: str, month: date, zone: str) -> bool:

@@ -13,10 +13,10 @@ from msgspec import json
 from sqlalchemy import Engine, Row, func, select, union
 
 from services.billing.customers.parties import InvoicingRules
-from services.billing.customers.seller.currencies import find_default_currencies
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.closed_months import describe_months, list_months
+from services.billing.subscriptions.currencies import find_default_currencies
 from services.billing.subscriptions.describe import (
     describe_dependents,
     describe_promise,

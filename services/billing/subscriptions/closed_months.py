@@ -7,15 +7,14 @@ from datetime import date
 from typing import Any
 
 from msgspec import json, structs
-from sqlalchemy import Connection, Engine, Row, or_, select
+from sqlalchemy import Connection, Row, or_, select
 
-from services.billing.credits.holds.store import update_reviews
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import uptime_promise
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import closed_months, positions, values_of
 from shared.calendar import month_of, quarter_name
-from shared.database import Clock, upsert_all, wall_clock, write_transaction
+from shared.database import upsert_all
 from shared.events import MonthClosed
 from shared.events.codec import Undecodable, decode_emitted_event
 from shared.events.sla import QuarterFigures
@@ -34,16 +33,11 @@ def decode_closed_month(data: bytes) -> MonthClosed:
     return event
 
 
-def store_closed_months(
-    engine: Engine,
-    closed: Iterable[MonthClosed],
-    credits_partition: str,
-    credits_offset: int,
-    clock: Clock = wall_clock,
+def put_closed_months(
+    connection: Connection, closed: Iterable[MonthClosed], credits_partition: str, credits_offset: int
 ) -> None:
-    """Stores the latest figures of each month, which may hold its credit for review or lift that hold. Its
-    credits are booked once billing has read `credits_partition` up to `credits_offset`."""
-    closed = list(closed)
+    """Stores the latest figures of each month. Its credits are booked once billing has read
+    `credits_partition` up to `credits_offset`."""
     rows = [
         values_of(event, closed_months)
         | {
@@ -55,14 +49,7 @@ def store_closed_months(
         }
         for event in closed
     ]
-    credits = {
-        f"{event.subscription}/uptime/{quarter_name(row['month']) if event.quarter else event.month}"
-        for event, row in zip(closed, rows, strict=True)
-        if (event.quarter or event).met is False
-    }
-    with write_transaction(engine) as connection:
-        upsert_all(connection, closed_months, rows, rising="revision")
-        update_reviews(connection, credits, clock)
+    upsert_all(connection, closed_months, rows, rising="revision")
 
 
 def find_booked_months(

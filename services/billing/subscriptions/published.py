@@ -14,10 +14,9 @@ from itertools import groupby, islice
 import structlog
 from sqlalchemy import Engine, select
 
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import record_event
-from services.billing.tables import EVENT_OUTBOX, subscription_events, subscriptions
+from services.billing.tables import EVENT_OUTBOX, MAX_IN_QUERY, subscription_events, subscriptions
 from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound
 from shared.events import SubscriptionEvent, SubscriptionStarted

@@ -13,12 +13,12 @@ from typing import Any
 
 from sqlalchemy import Connection, Engine, Row, Select, func, insert, select
 
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import assigns_plan, check_plan
 from services.billing.subscriptions.state import Subscription, apply_event, fold_events
 from services.billing.tables import (
     EVENT_OUTBOX,
+    MAX_IN_QUERY,
     invoice_starts,
     ledger_entries,
     quota_warnings,

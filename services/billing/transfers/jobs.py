@@ -7,7 +7,7 @@ the other system has each credit once.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Literal
 
@@ -19,11 +19,9 @@ from sqlalchemy import (
     Engine,
     Row,
     String,
-    and_,
     cast,
     func,
     insert,
-    or_,
     select,
     union_all,
     update,
@@ -31,15 +29,15 @@ from sqlalchemy import (
 
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, CreditBalance, compute_balances
 from services.billing.credits.events import record_use
-from services.billing.credits.ledger import MAX_IN_QUERY, read_entries
+from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_credit, read_last_revisions
-from services.billing.credits.settlements import settle_credit
 from services.billing.credits.sums import read_ledgers
 from services.billing.invoices.documents.document import describe_credit, invoice_locale
-from services.billing.invoices.draft import InvoiceLine, credit_day
+from services.billing.invoices.draft import InvoiceLine
+from services.billing.invoices.settlements import settle_credit
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import find_subscription
-from services.billing.tables import credit_transfers, ledger_entries
+from services.billing.tables import MAX_IN_QUERY, credit_transfers, ledger_entries
 from services.billing.transfers.connectors.connector import (
     Call,
     Connector,
@@ -51,7 +49,7 @@ from services.billing.transfers.connectors.connector import (
     SystemFailed,
     SystemUnreachable,
 )
-from services.billing.transfers.payouts import amount_to_book, check_payout, sum_paid_by_hand
+from services.billing.transfers.payouts import amount_to_book, check_payout
 from services.billing.transfers.schedule import CHECK_EVERY_MS as CHECK_EVERY_MS
 from services.billing.transfers.schedule import (
     retry_transfers,
@@ -59,17 +57,19 @@ from services.billing.transfers.schedule import (
     wait_for_invoice,
     wake_transfers,
 )
+from services.billing.transfers.store import (
+    NO_CONNECTOR,
+)
 from shared.calendar import day_start, local_date
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest
 from shared.locales.locale import LANGUAGES
 from shared.money import Amount, format_amount
+from shared.terms.credit_periods import credit_day
 from shared.time import Instant
 
 log = structlog.get_logger()
 
-NO_CONNECTOR = "api"
-"""The `system` of a transfer that no connector has: only a call of the API settles it."""
 
 _open = (
     select(credit_transfers.c.credit + "=" + cast(credit_transfers.c.amount, String))
@@ -79,81 +79,6 @@ _open = (
 )
 _PLANNED = select(func.aggregate_strings(_open.c[0], " "))
 """All that is planned, as one text. It stays the same when the other system is only asked again."""
-
-
-def list_transfers(
-    connection: Connection,
-    after: int,
-    limit: int,
-    *,
-    waiting: bool | None = None,
-    only_problems: bool = False,
-) -> Sequence[Row[Any]]:
-    """Transfers by their number; only those that are still to be deducted (`waiting`), or only the others."""
-    c = credit_transfers.c
-    query = select(credit_transfers).where(c.number > after).order_by(c.number).limit(limit)
-    if waiting is not None:
-        is_waiting = and_(c.next_attempt_at.is_not(None), or_(c.amount > 0, c.problem.is_not(None)))
-        query = query.where(is_waiting if waiting else ~is_waiting)
-    if only_problems:
-        query = query.where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
-    return connection.execute(query).all()
-
-
-def list_deducted(connection: Connection) -> list[Row[Any]]:
-    """The transfers that an issued document has deducted, each with what the ledger has as `deducted`, and
-    what was paid out of its credit `by_hand`."""
-    c, entry = credit_transfers.c, ledger_entries.c
-    same = and_(entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document)
-    deducted = select(-func.sum(entry.amount)).where(same).correlate(credit_transfers).scalar_subquery()
-    by_hand = sum_paid_by_hand(c.subscription, c.credit).correlate(credit_transfers).scalar_subquery()
-    query = select(credit_transfers, deducted.label("deducted"), by_hand.label("by_hand"))
-    query = query.where(c.document.is_not(None))
-    rows = connection.execute(query.order_by(c.number))
-    return [row for row in rows if row.deducted]  # 0 where the document was voided: the credit is open again
-
-
-def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
-    """The transfers that another system may have, and that no issued document is known to deduct."""
-    c = credit_transfers.c
-    is_told = or_(c.written > 0, c.unanswered.is_not(None))
-    query = select(credit_transfers).where(c.next_attempt_at.is_not(None), is_told)
-    return connection.execute(query.order_by(c.number)).all()
-
-
-def count_untraced(connection: Connection) -> int:
-    """How many deductions by documents of other systems belong to no transfer: they were settled under
-    another id than the reference, or booked again after a restore."""
-    c, entry = credit_transfers.c, ledger_entries.c
-    same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
-    untraced = (
-        select(entry.credit)
-        .where(entry.document.is_not(None), ~select(c.number).where(*same).exists())
-        .group_by(entry.subscription, entry.credit, entry.document)
-        .having(func.sum(entry.amount) != 0)
-    )
-    return connection.execute(select(func.count()).select_from(untraced.subquery())).scalar_one()
-
-
-def count_problems(connection: Connection) -> int:
-    """How many credits the other system does not have as it should, because of a problem."""
-    c = credit_transfers.c
-    query = select(func.count()).where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
-    return connection.execute(query).scalar_one()
-
-
-def read_problem(connection: Connection, credit: str) -> str | None:
-    """Why the other system does not have a credit as it should, if there is a reason."""
-    c = credit_transfers.c
-    return connection.scalar(select(c.problem).where(c.credit == credit, c.next_attempt_at.is_not(None)))
-
-
-def read_references(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
-    """The reference of each credit of these subscriptions that is still to be deducted, by the credit's
-    id."""
-    c = credit_transfers.c
-    query = select(c.credit, c.reference).where(c.next_attempt_at.is_not(None), c.amount > 0)
-    return dict(connection.execute(query.where(c.subscription.in_(subscriptions))).all())
 
 
 def plan_transfers(

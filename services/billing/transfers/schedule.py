@@ -11,8 +11,7 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Engine, Row, select, update
 
-from services.billing.credits.ledger import MAX_IN_QUERY
-from services.billing.tables import credit_transfers, subscription_events
+from services.billing.tables import MAX_IN_QUERY, credit_transfers, subscription_events
 from services.billing.transfers.connectors.connector import (
     Connector,
     CreditWaits,

@@ -14,13 +14,13 @@ from msgspec.structs import replace
 from sqlalchemy import select
 
 from services.billing.credits.holds.release import release_credits
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import ReceivedCredit, book_credits
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.search import find_credits
-from services.billing.imports.store_rows import import_rows
+from services.billing.imports.store import import_rows
 from services.billing.metrics import PUBLISHED
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.subscriptions.closed_months import store_closed_months
 from services.billing.tables import (
     CREDIT_OUTBOX,
     EVENT_OUTBOX,

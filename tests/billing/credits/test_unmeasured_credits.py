@@ -7,8 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from services.billing.credits.holds.release import release_credits
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
-from services.billing.subscriptions.closed_months import store_closed_months
 from shared.terms.model import Exact, Maintenance
 from tests.billing.helper import ON_BOTH, RULES, lines
 from tests.billing.restores import Restorable

@@ -18,9 +18,9 @@ from services.billing.backlog import read_backlog
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import find_credits
-from services.billing.credits.settlements import settle_credit
-from services.billing.credits.write_offs.schedule import write_off_credits
+from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_document
+from services.billing.invoices.write_offs import write_off_credits
 from services.billing.runtime.change_cache import ChangeCache
 from shared.contracts.billing.credits import CreditStatus
 from shared.errors import InvalidRequest

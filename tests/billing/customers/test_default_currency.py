@@ -2,7 +2,7 @@
 
 import pytest
 
-from services.billing.customers.seller.currencies import choose_currency
+from services.billing.subscriptions.currencies import choose_currency
 from shared.contracts.client import BILLING
 from tests.billing.customer_imports import SOLD, open_vendor
 from tests.billing.invoice_kinds import SELLER

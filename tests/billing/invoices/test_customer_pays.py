@@ -22,10 +22,10 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from msgspec import structs
 
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.settlements import settle_credit
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.invoices.issue import issue_final_invoice
 from services.billing.invoices.price_waivers import waive_price_rises
+from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import Invoice, list_invoices
 from services.billing.restore.invoices import confirm_restore
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void

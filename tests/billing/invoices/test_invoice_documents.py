@@ -22,6 +22,7 @@ from stdnum import iban, iso11649
 from stdnum.ch import esr
 
 from services.billing.app import issue_and_update_gauges
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
 from services.billing.customers.parties import Customer, InvoicingRules, check_vat_number, read_seller
 from services.billing.customers.store import put_customer
@@ -31,7 +32,6 @@ from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.emails import cancel_emails, send_next
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
-from services.billing.subscriptions.closed_months import store_closed_months
 from services.support.tables import outgoing_emails
 from shared.contracts.support.client import SupportAway, SupportClient
 from shared.database import write_transaction

@@ -7,9 +7,10 @@ from datetime import date
 import pytest
 
 from services.billing.app import issue_and_update_gauges
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.invoices.schedule import PendingInvoice, list_pending_invoices
 from services.billing.invoices.store import read_invoice
-from services.billing.subscriptions.closed_months import decode_closed_month, store_closed_months
+from services.billing.subscriptions.closed_months import decode_closed_month
 from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import positions
 from shared.database import write_transaction

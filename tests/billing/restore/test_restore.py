@@ -11,14 +11,15 @@ from msgspec import structs
 from sqlalchemy import select
 
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.settlements import settle_credit
 from services.billing.invoices.credit_notes import issue_credit_notes
+from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_invoice
 from services.billing.restore.database import book_lost_credits
 from services.billing.restore.transfers import restore_transfers
 from services.billing.subscriptions.store import set_invoice_from
 from services.billing.tables import BILLING_DATABASE, EVENT_OUTBOX, ledger_entries
-from services.billing.transfers.jobs import list_deducted, list_transfers, plan_transfers
+from services.billing.transfers.jobs import plan_transfers
+from services.billing.transfers.store import list_deducted, list_transfers
 from shared.database import migrate, open_engine, wall_clock
 from shared.errors import Conflict, InvalidRequest
 from shared.events import CreditSettled

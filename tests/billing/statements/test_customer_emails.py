@@ -10,15 +10,11 @@ from sqlalchemy import select, update
 
 from services.billing import metrics
 from services.billing.app import serve
+from services.billing.credits.email_queue import queue_credits
+from services.billing.customers.email_switches import read_switches, set_switch, skip_after_restore
 from services.billing.statements.emails import sender
-from services.billing.statements.emails.switches import (
-    queue_credits,
-    read_switches,
-    set_switch,
-    skip_after_restore,
-)
-from services.billing.statements.emails.tables import email_switches
 from services.billing.subscriptions.store import record_event
+from services.billing.tables import email_switches
 from services.support.contacts.contacts import Contact, put_contact
 from services.support.contacts.erase_contact import erase_contact
 from services.support.notifications import customer_emails

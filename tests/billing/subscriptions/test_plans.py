@@ -7,9 +7,10 @@ import pytest
 from msgspec.structs import replace
 
 from services.billing.api import build_api
+from services.billing.credits.holds.store import store_closed_months
 from services.billing.invoices.credit_notes import issue_credit_notes
 from services.billing.invoices.schedule import is_last_month_closed, list_pending_invoices
-from services.billing.subscriptions.closed_months import describe_months, list_months, store_closed_months
+from services.billing.subscriptions.closed_months import describe_months, list_months
 from services.billing.subscriptions.published import store_published
 from services.billing.subscriptions.store import read_subscription, record_event
 from services.billing.tables import BILLING_DATABASE

@@ -21,12 +21,13 @@ from sqlalchemy import delete, text
 
 from cli.audit.deductions import compare_deductions
 from cli.audit.verification import WHAT_TO_DO
-from services.billing.credits.settlements import settle_credit
+from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import Connector
 from services.billing.transfers.connectors.csv_file import CsvConnector, CsvSettings
 from services.billing.transfers.connectors.webhook import WebhookConnector, WebhookSettings
-from services.billing.transfers.jobs import list_transfers, plan_transfers, transfer_credits
+from services.billing.transfers.jobs import plan_transfers, transfer_credits
+from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
 from shared.money import parse_amount
 from shared.time import HOUR, Instant

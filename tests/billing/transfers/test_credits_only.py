@@ -16,7 +16,7 @@ from sqlalchemy import select
 
 from services.billing.api import build_api
 from services.billing.credits.limits import CreditLimits
-from services.billing.credits.settlements import settle_credit
+from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_events
 from services.billing.transfers.jobs import plan_transfers
 from shared.errors import InvalidRequest

@@ -9,7 +9,7 @@ from fastapi import APIRouter
 from sqlalchemy import Engine, Row
 
 from services.billing.credits.balances import compute_balances
-from services.billing.credits.claims.record import Claim, list_claims, record_claim
+from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.describe import credit_fields
 from services.billing.credits.ledger import read_entries
 from services.billing.subscriptions.store import check_subscription

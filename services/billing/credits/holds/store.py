@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from datetime import date
 
 import structlog
 from sqlalchemy import Connection, Engine, delete, select
@@ -10,12 +11,15 @@ from sqlalchemy import Connection, Engine, delete, select
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.holds.reasons import find_review_reasons
-from services.billing.credits.ledger import MAX_IN_QUERY, lock_bookings, read_entries
+from services.billing.credits.ledger import lock_bookings, read_entries
 from services.billing.credits.search import credit_subscription
 from services.billing.credits.write_offs.entries import book_write_offs
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import credit_reviews, ledger_entries
-from shared.database import Clock, insert_all, lock_names, read_transaction, write_transaction
+from services.billing.subscriptions.closed_months import put_closed_months
+from services.billing.tables import MAX_IN_QUERY, credit_reviews, ledger_entries
+from shared.calendar import quarter_name
+from shared.database import Clock, insert_all, lock_names, read_transaction, wall_clock, write_transaction
+from shared.events import MonthClosed
 from shared.events.codec import decode_credit
 from shared.terms.model import BUILT_IN_VERSION
 
@@ -49,6 +53,26 @@ def update_reviews(connection: Connection, credits: Collection[str], clock: Cloc
     balances = compute_balances(read_entries(connection, *set(lifted.values())))
     publish_all_approved(connection, [one for one in balances if one.credit in lifted], clock)
     log.info("billing.reviews.updated", held=len(held), lifted=len(lifted))
+
+
+def store_closed_months(
+    engine: Engine,
+    closed: Iterable[MonthClosed],
+    credits_partition: str,
+    credits_offset: int,
+    clock: Clock = wall_clock,
+) -> None:
+    """Stores closed months with `put_closed_months`. Their figures may hold a credit, or lift its hold."""
+    closed = list(closed)
+    credits = {_credit_of(event) for event in closed if (event.quarter or event).met is False}
+    with write_transaction(engine) as connection:
+        put_closed_months(connection, closed, credits_partition, credits_offset)
+        update_reviews(connection, credits, clock)
+
+
+def _credit_of(event: MonthClosed) -> str:
+    period = quarter_name(date.fromisoformat(f"{event.month}-01")) if event.quarter else event.month
+    return f"{event.subscription}/uptime/{period}"
 
 
 def review_built_in_credits(engine: Engine, clock: Clock) -> None:

@@ -8,9 +8,10 @@ from datetime import date
 from sqlalchemy import Connection, select
 
 from services.billing.subscriptions.accepted_terms import accepted_terms
-from services.billing.tables import ledger_entries, releases, subscription_events
-from shared.events import Credit, SubscriptionStarted
-from shared.events.codec import decode_credit, decode_event
+from services.billing.subscriptions.store import read_subscriptions
+from services.billing.tables import ledger_entries, releases
+from shared.events import Credit
+from shared.events.codec import decode_credit
 from shared.terms.credit_periods import is_credit_promised
 from shared.terms.model import BUILT_IN_VERSION
 from shared.terms.versions import TermsVersions
@@ -59,7 +60,6 @@ def find_hidden_credits(connection: Connection, account: str) -> set[str]:
 
 
 def _read_starts(connection: Connection, subscriptions: Collection[str]) -> dict[str, date]:
-    c = subscription_events.c
-    texts = connection.scalars(select(c.event).where(c.subscription.in_(subscriptions)))
-    events = (decode_event(text.encode()) for text in texts)
-    return {one.subscription: one.starts_on for one in events if isinstance(one, SubscriptionStarted)}
+    return {
+        id: one.started.starts_on for id, one in read_subscriptions(connection, list(subscriptions)).items()
+    }

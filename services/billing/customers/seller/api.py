@@ -19,9 +19,9 @@ from services.billing.customers.parties import (
     check_real_country,
     iso_country,
 )
-from services.billing.customers.seller.currencies import choose_currency, list_account_currencies
-from services.billing.customers.seller.preview import SellerPreview, preview_seller
 from services.billing.customers.seller.store import LATEST, current_seller, has_seller, store_seller
+from services.billing.invoices.seller_preview import SellerPreview, preview_seller
+from services.billing.subscriptions.currencies import choose_currency, list_account_currencies
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from shared.calendar import local_date
 from shared.database import Clock, read_transaction, write_transaction

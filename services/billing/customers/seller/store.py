@@ -5,25 +5,14 @@ from __future__ import annotations
 from functools import lru_cache
 
 from pydantic import ValidationError
-from sqlalchemy import Column, Connection, Integer, Table, Text, insert, select
-from sqlalchemy.types import BigInteger
+from sqlalchemy import Connection, insert, select
 
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, Seller, find_seller
-from services.billing.tables import metadata
+from services.billing.tables import sellers
 from shared.clock import Clock
-from shared.web.author import author_column
 
 NO_SELLER = "there is no seller yet; enter one in the console, or with `garant seller set`"
 
-sellers = Table(
-    "sellers",
-    metadata,
-    Column("sequence", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
-    Column("details", Text, nullable=False),
-    Column("changed_at", BigInteger, nullable=False),
-    author_column(),
-)
-"""Each version of the seller as JSON. Earlier ones stay: they say who changed a bank account, and when."""
 
 LATEST = select(sellers).order_by(sellers.c.sequence.desc()).limit(1)
 

@@ -15,17 +15,11 @@ from services.billing.credits.balances import CreditBalance
 from services.billing.customers.parties import Customer, Party, Seller, iso_country
 from services.billing.customers.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
 from services.billing.invoices.documents.qr_bill import Address, bare_postal_code, make_reference
-from services.billing.invoices.draft import (
-    InvoiceDraft,
-    InvoiceLine,
-    credit_day,
-    draft_invoice,
-    round_payable,
-)
+from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_invoice, round_payable
 from shared.calendar import month_of, next_month
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount, has_minor_unit
-from shared.terms.credit_periods import is_quarter
+from shared.terms.credit_periods import credit_day, is_quarter
 from shared.time import MINUTE
 
 _DAY = timedelta(days=1)

@@ -12,6 +12,7 @@ from msgspec import Struct, structs
 from stdnum.ch import esr
 from stdnum.iso7064 import mod_97_10
 
+from services.billing.customers.parties import is_qr_iban
 from services.billing.customers.vat import VatAmount
 from shared.money import format_amount
 
@@ -19,8 +20,6 @@ CURRENCIES = ("CHF", "EUR")
 """Others cannot be paid with a QR-bill."""
 LARGEST_AMOUNT = 999_999_999_99
 """In hundredths."""
-EUR_QR_IBAN_ENDS = date(2027, 11, 1)
-"""Version 2.4 allows a QR-IBAN for CHF only. Version 2.3, which holds until that month, for EUR too."""
 _COUNTRY_BEFORE_POSTAL_CODE = {
     "CH": "CH", "LI": "FL|LI|CH", "DE": "DE?", "AT": "AT?", "FR": "FR?", "IT": "IT?",
     "BE": "BE?", "LU": "LU?", "NL": "NL", "ES": "ES?", "DK": "DK", "SE": "SE?", "FI": "FIN?", "PL": "PL",
@@ -62,11 +61,6 @@ def fit_debtor(customer: Address) -> Address | None:
     """Like `fit_address`, or None: a QR-bill may leave out who pays, but not just their postal code."""
     address = fit_address(customer)
     return address if address.name and address.postal_code and address.town else None
-
-
-def is_qr_iban(account: str) -> bool:
-    """Whether the account takes payments with a QR reference only."""
-    return account[:2] in ("CH", "LI") and 30_000 <= int(account[4:9]) <= 31_999
 
 
 def bare_postal_code(postal_code: str, country: str) -> str:

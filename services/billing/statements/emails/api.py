@@ -5,8 +5,8 @@ from __future__ import annotations
 from fastapi import APIRouter
 from sqlalchemy import Connection, Engine, func, select
 
-from services.billing.statements.emails.switches import read_switches, set_switch
-from services.billing.statements.emails.tables import credit_queue, statement_queue
+from services.billing.customers.email_switches import read_switches, set_switch
+from services.billing.tables import credit_queue, statement_queue
 from shared.contracts.billing.customer_emails import CustomerEmailsResponse
 from shared.contracts.billing.requests.customer_emails import SwitchCustomerEmails
 from shared.database import Clock, read_transaction, write_transaction

@@ -16,20 +16,19 @@ from sqlalchemy import Connection, Engine, Row, delete, select, update
 from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import credit_subscription
-from services.billing.invoices.draft import credit_day
+from services.billing.customers.email_switches import find_switched_on
 from services.billing.statements.credits import is_under_review
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
-from services.billing.statements.emails.switches import find_switched_on
-from services.billing.statements.emails.tables import credit_queue
 from services.billing.statements.wording import name_credit, statement_locale
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscriptions
+from services.billing.tables import credit_queue
 from shared.calendar import day_start, local_date, next_month
 from shared.contracts.support.client import SupportClient
 from shared.contracts.support.customer_emails import MOST_CREDITS, AnnouncedCredit, CreditEmail, CreditOutcome
 from shared.database import Clock, read_transaction, write_transaction
 from shared.locales.locale import LANGUAGES
-from shared.terms.credit_periods import period_dates
+from shared.terms.credit_periods import credit_day, period_dates
 from shared.time import parse_instant
 
 _c = credit_queue.c

@@ -11,6 +11,7 @@ from sqlalchemy import Engine, func, select
 from sqlalchemy.exc import SQLAlchemyError
 
 from services.billing import metrics
+from services.billing.customers.email_switches import read_switches
 from services.billing.customers.parties import InvoicingRules
 from services.billing.restore.startup_gate import StartupGate
 from services.billing.settings import BillingSettings
@@ -21,9 +22,8 @@ from services.billing.statements.emails.statements import (
     queue_ended_months,
     send_next_statement,
 )
-from services.billing.statements.emails.switches import read_switches
-from services.billing.statements.emails.tables import credit_queue, statement_queue
 from services.billing.statements.sources import Sources, StatusAway
+from services.billing.tables import credit_queue, statement_queue
 from shared.contracts.support.client import SupportAway
 from shared.contracts.support.handover import keep_handing_over
 from shared.database import Clock, read_transaction

@@ -15,15 +15,20 @@ from urllib.parse import urlencode
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
 
+from services.billing.customers.email_switches import find_switched_on, lock_switches
 from services.billing.customers.parties import InvoicingRules
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
-from services.billing.statements.emails.switches import find_switched_on, lock_switches
-from services.billing.statements.emails.tables import email_switches, statement_queue
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
 from services.billing.statements.statement import gather_statement
-from services.billing.tables import import_holds, invoice_starts, subscriptions
+from services.billing.tables import (
+    email_switches,
+    import_holds,
+    invoice_starts,
+    statement_queue,
+    subscriptions,
+)
 from shared.calendar import day_start, local_date, month_of, next_month
 from shared.contracts.support.client import REFUSED, SupportClient
 from shared.contracts.support.customer_emails import StatementEmail

@@ -13,13 +13,12 @@ from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.claims.coverage import apply_claims
 from services.billing.credits.events import publish_all_approved
 from services.billing.credits.ledger import read_entries
-from services.billing.invoices.draft import credit_day
 from services.billing.subscriptions.store import check_subscription
 from services.billing.tables import claims
 from shared.calendar import local_date
 from shared.database import Clock, lock_name, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.terms.credit_periods import period_dates
+from shared.terms.credit_periods import credit_day, period_dates
 from shared.time import format_instant
 
 

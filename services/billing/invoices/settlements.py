@@ -1,11 +1,9 @@
-"""Credits and invoices that no coming invoice settles, and their settlement by hand."""
+"""Settles a credit or a price change without an invoice from here: by hand, or with the document of
+another billing system."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-
-from msgspec import Struct
-from sqlalchemy import Connection, Engine, Row, select, update
+from sqlalchemy import Connection, Engine, select, update
 
 from services.billing.credits.balances import (
     OFFSET_NOTE,
@@ -13,151 +11,19 @@ from services.billing.credits.balances import (
     RESTORED,
     CreditBalance,
     LedgerEntry,
-    UnsettledCredit,
-    as_price_change,
     compute_balances,
-    find_unsettled,
 )
 from services.billing.credits.events import record_use
-from services.billing.credits.ledger import MAX_IN_QUERY, read_entries, reverse_write_offs
-from services.billing.credits.sums import HELD_CREDITS, list_open_credits, read_ledgers
-from services.billing.imports.holds import read_holds
-from services.billing.invoices.draft import PriceChange
-from services.billing.invoices.price_settlement import read_changes_of_all, read_price_changes
-from services.billing.invoices.schedule import read_uninvoiced_terms
-from services.billing.invoices.store import Invoice, list_invoices_after_end
-from services.billing.subscriptions.state import Subscription
+from services.billing.credits.ledger import read_entries, reverse_write_offs
+from services.billing.invoices.price_settlement import price_credit, read_price_changes
 from services.billing.subscriptions.store import (
     find_subscription,
-    read_subscription_pages,
-    read_subscriptions,
-    select_with_event,
 )
-from services.billing.tables import credit_transfers, invoices, ledger_entries
+from services.billing.tables import credit_transfers, ledger_entries
 from shared.database import Clock, lock_name, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.events import SubscriptionCancelled, SubscriptionChanged
 from shared.money import Amount, format_amount
 from shared.time import Instant
-
-
-class Unsettled(Struct, frozen=True):
-    """What somebody must settle for one subscription: credits that are left over, and invoices of terms that
-    no longer begin since it was cancelled, which are to be voided."""
-
-    subscription: str
-    credits: list[UnsettledCredit]
-    invoices_after_end: list[Invoice]
-
-
-def list_unsettled(
-    connection: Connection, after: str = "", *, credits_only: bool = False
-) -> Iterator[Unsettled]:
-    """Each subscription after `after` that has something to settle, in the order of their ids, also those
-    that were never started but have credits. With `credits_only` another system issues the invoices."""
-    open_credits = list_open_credits(connection)
-    with_credit = {one.subscription for one in open_credits}
-    every_id = sorted(id for id in _find_candidates(connection, open_credits, credits_only) if id > after)
-    for start in range(0, len(every_id), MAX_IN_QUERY):
-        some_ids = every_id[start : start + MAX_IN_QUERY]
-        declared = read_subscriptions(connection, some_ids)
-        ledgers = read_ledgers(connection, [id for id in some_ids if id in with_credit])
-        ended = _find_ended(connection, declared, credits_only)
-        priced = {id: one for id, one in declared.items() if (one.changes if credits_only else id in ended)}
-        changes = read_changes_of_all(connection, priced)
-        after_end = list_invoices_after_end(connection, declared)
-        for id in some_ids:
-            credits = _unsettled_credits(
-                declared.get(id), ledgers[id], id in ended, changes.get(id, []), credits_only
-            )
-            if credits or after_end[id]:
-                yield Unsettled(id, credits, after_end[id])
-
-
-def _find_candidates(
-    connection: Connection, credits: Sequence[Row[str, str, str, bool]], credits_only: bool
-) -> set[str]:
-    """The subscriptions that may have something to settle. The others run on, and their next invoice can
-    deduct all their open `credits`."""
-    ids = {*connection.scalars(select_with_event(SubscriptionCancelled))}
-    ids.update(connection.scalars(select(HELD_CREDITS.c.subscription)))
-    if credits_only:
-        changed = invoices.c.subscription.in_(select_with_event(SubscriptionChanged))
-        ids.update(connection.scalars(select(invoices.c.subscription).where(changed).distinct()))
-    pages = read_subscription_pages(connection, list({one.subscription for one in credits} - ids))
-    payers = {id: one.payer for page in pages for id, one in page.items()}
-    ids.update(
-        id
-        for id, account, currency, is_doubtful in credits
-        if is_doubtful or payers.get(id) != (account, currency)
-    )
-    return ids
-
-
-def _find_ended(connection: Connection, some: Mapping[str, Subscription], credits_only: bool) -> set[str]:
-    """Those of a page of subscriptions that get no invoice for a further term."""
-    ending = {id: one for id, one in some.items() if one.ends_on is not None}
-    if not ending:
-        return set()
-    ended = {id for id, terms in read_uninvoiced_terms(connection, ending).items() if not next(terms, None)}
-    # For terms that wait after an import an invoice may still come, and deduct the credits.
-    holds = {} if credits_only else read_holds(connection, ended)
-    return ended - {id for id, hold in holds.items() if hold.waiting_terms(some[id])}
-
-
-def find_fully_invoiced(connection: Connection, some: Mapping[str, Subscription]) -> set[str]:
-    """Those of a page of subscriptions that get no further invoice from here, not even a final one."""
-    ended = _find_ended(connection, some, credits_only=False)
-    changes = read_changes_of_all(connection, {id: some[id] for id in ended})
-    return {id for id in ended if not any(one.is_rise for one in changes.get(id, []))}
-
-
-def read_unsettled(connection: Connection, subscription: Subscription) -> list[UnsettledCredit]:
-    """The credits of one subscription that no coming invoice settles."""
-    ledger = read_entries(connection, subscription.id)
-    ended = bool(_find_ended(connection, {subscription.id: subscription}, credits_only=False))
-    changes = read_price_changes(connection, subscription, ledger) if ended else []
-    return _unsettled_credits(subscription, ledger, ended, changes)
-
-
-def _unsettled_credits(
-    subscription: Subscription | None,
-    ledger: list[LedgerEntry],
-    ended: bool,
-    changes: list[PriceChange],
-    credits_only: bool = False,
-) -> list[UnsettledCredit]:
-    balances = compute_balances(ledger)
-    if subscription is None:
-        return find_unsettled(balances, account=None, currency=None, ended=False)
-    prices = []
-    if credits_only:
-        # The other system knows nothing of terms that were invoiced here, and no invoice follows from here.
-        prices = [as_price_change(_price_credit(subscription, one)) for one in changes]
-    elif ended:
-        # A refund after a lower price is like credit that is left over; one that was paid before its invoice
-        # was voided is to be taken back. After a higher price a final invoice comes, which deducts credits.
-        balances += [_price_credit(subscription, one) for one in changes if not one.is_rise]
-        ended = not any(one.is_rise for one in changes)
-    started = subscription.started
-    return find_unsettled(balances, account=started.account, currency=started.currency, ended=ended) + prices
-
-
-def _price_credit(subscription: Subscription, change: PriceChange) -> CreditBalance:
-    """An open price change in the form of a credit, so that a refund (above zero) can be paid out when no
-    invoice follows."""
-    started = subscription.started
-    return CreditBalance(
-        account=started.account,
-        subscription=subscription.id,
-        credit=f"{subscription.id}/{PRICE}/{change.term_start}",
-        cause=PRICE,
-        period=change.term_start.isoformat(),
-        currency=started.currency,
-        granted=Amount(-change.amount),
-        revisions=(1,),
-        last_total=Amount(-change.amount),
-    )
 
 
 def settle_credit(
@@ -205,7 +71,7 @@ def settle_credit(
         balances = compute_balances(ledger)
         if (declared := find_subscription(connection, subscription)) is not None:
             changes = read_price_changes(connection, declared, ledger)
-            balances += [_price_credit(declared, one) for one in changes]
+            balances += [price_credit(declared, one) for one in changes]
         balance = next((one for one in balances if one.credit == credit), None)
         if balance is None:
             raise NotFound(f"no credit {credit} of {subscription}; see `garant credit list`")

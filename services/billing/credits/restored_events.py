@@ -21,7 +21,6 @@ from sqlalchemy import (
 )
 
 from services.billing.credits.balances import OFFSET_NOTE, PRICE, RESTORED
-from services.billing.restore.tables import unbooked_events
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.tables import (
     claims,
@@ -32,6 +31,7 @@ from services.billing.tables import (
     ledger_entries,
     limit_checks,
     releases,
+    unbooked_events,
 )
 from shared.calendar import local_date
 from shared.database import insert_missing

@@ -10,11 +10,11 @@ import structlog
 from sqlalchemy import Connection, Engine, select
 
 from services.billing.credits.balances import compute_balances
-from services.billing.credits.settlements import find_fully_invoiced
 from services.billing.credits.sums import read_ledgers
 from services.billing.credits.write_offs.amounts import WriteOff, plan_write_offs
 from services.billing.credits.write_offs.entries import book_write_offs
 from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.unsettled import find_fully_invoiced
 from services.billing.subscriptions.store import read_subscription_pages, select_with_event
 from services.billing.tables import credit_conditions, ledger_entries
 from shared.calendar import local_date

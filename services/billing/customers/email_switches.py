@@ -1,24 +1,17 @@
-"""Switches each of the two emails on and off, and queues the credits while theirs is on."""
+"""Switches the emails to all customers on and off: statements, and changes of credits."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any, Literal
 
 from sqlalchemy import Connection, Row, delete, select, update
 
-from services.billing.credits.balances import CreditBalance
-from services.billing.statements.emails.tables import credit_queue, email_switches, statement_queue
-from services.billing.tables import subscriptions
-from shared.database import Clock, insert_all, lock_name, upsert
-from shared.events import CreditApproved
-from shared.time import MINUTE
+from services.billing.tables import credit_queue, email_switches, statement_queue, subscriptions
+from shared.database import lock_name, upsert
 from shared.web.author import current_author
 
 EmailKind = Literal["statements", "credits"]
 
-GATHER_MS = 5 * MINUTE
-"""How long a credit waits for others of its account, so that they are in one email."""
 _QUEUES = {"statements": statement_queue, "credits": credit_queue}
 _SWITCHES = select(email_switches)
 
@@ -56,20 +49,3 @@ def skip_after_restore(connection: Connection, now: int) -> None:
     connection.execute(delete(statement_queue))
     c = email_switches.c
     connection.execute(update(email_switches).where(c.kind == "statements").values(done_until=now))
-
-
-def queue_credits(
-    connection: Connection,
-    approved: Sequence[CreditApproved],
-    unclaimed: Sequence[CreditBalance],
-    clock: Clock,
-) -> None:
-    """Notes, in the transaction that changes them, the credits that customers may have to be told of."""
-    changes = [(one.account, one.credit, one.total - one.amount) for one in approved]
-    changes += [(one.account, one.credit, 0) for one in unclaimed]
-    if changes and find_switched_on(connection, "credits") is not None:
-        due = dict.fromkeys(("due_at", "next_attempt_at"), clock() + GATHER_MS)
-        rows = [
-            dict(zip(("account", "credit", "approved_before"), one, strict=True)) | due for one in changes
-        ]
-        insert_all(connection, credit_queue, rows)

@@ -13,14 +13,13 @@ from typing import Literal
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, insert, select, update
 
-from services.billing.credits.ledger import MAX_IN_QUERY
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.store import Parties, find_parties
-from services.billing.imports.holds import IS_WAITING, read_holds
+from services.billing.invoices.import_holds import IS_WAITING, read_holds
 from services.billing.invoices.preview import draft_for_parties
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import read_subscription, read_subscriptions
-from services.billing.tables import import_holds, invoice_starts, subscriptions
+from services.billing.tables import MAX_IN_QUERY, import_holds, invoice_starts, subscriptions
 from shared.database import Clock, lock_names, read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.money import Amount

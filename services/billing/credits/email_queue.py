@@ -1,0 +1,34 @@
+"""Queues changed credits for the email that tells customers of them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sqlalchemy import Connection
+
+from services.billing.credits.balances import CreditBalance
+from services.billing.customers.email_switches import find_switched_on
+from services.billing.tables import credit_queue
+from shared.database import Clock, insert_all
+from shared.events import CreditApproved
+from shared.time import MINUTE
+
+GATHER_MS = 5 * MINUTE
+"""How long a credit waits for others of its account, so that they are in one email."""
+
+
+def queue_credits(
+    connection: Connection,
+    approved: Sequence[CreditApproved],
+    unclaimed: Sequence[CreditBalance],
+    clock: Clock,
+) -> None:
+    """Notes, in the transaction that changes them, the credits that customers may have to be told of."""
+    changes = [(one.account, one.credit, one.total - one.amount) for one in approved]
+    changes += [(one.account, one.credit, 0) for one in unclaimed]
+    if changes and find_switched_on(connection, "credits") is not None:
+        due = dict.fromkeys(("due_at", "next_attempt_at"), clock() + GATHER_MS)
+        rows = [
+            dict(zip(("account", "credit", "approved_before"), one, strict=True)) | due for one in changes
+        ]
+        insert_all(connection, credit_queue, rows)

@@ -1,0 +1,89 @@
+"""Reads the transfers of credits to another billing system."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Any
+
+from sqlalchemy import Connection, Row, and_, func, or_, select
+
+from services.billing.tables import credit_transfers, ledger_entries
+from services.billing.transfers.payouts import sum_paid_by_hand
+
+NO_CONNECTOR = "api"
+"""The `system` of a transfer that no connector has: only a call of the API settles it."""
+
+
+def list_transfers(
+    connection: Connection,
+    after: int,
+    limit: int,
+    *,
+    waiting: bool | None = None,
+    only_problems: bool = False,
+) -> Sequence[Row[Any]]:
+    """Transfers by their number; only those that are still to be deducted (`waiting`), or only the others."""
+    c = credit_transfers.c
+    query = select(credit_transfers).where(c.number > after).order_by(c.number).limit(limit)
+    if waiting is not None:
+        is_waiting = and_(c.next_attempt_at.is_not(None), or_(c.amount > 0, c.problem.is_not(None)))
+        query = query.where(is_waiting if waiting else ~is_waiting)
+    if only_problems:
+        query = query.where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
+    return connection.execute(query).all()
+
+
+def list_deducted(connection: Connection) -> list[Row[Any]]:
+    """The transfers that an issued document has deducted, each with what the ledger has as `deducted`, and
+    what was paid out of its credit `by_hand`."""
+    c, entry = credit_transfers.c, ledger_entries.c
+    same = and_(entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document)
+    deducted = select(-func.sum(entry.amount)).where(same).correlate(credit_transfers).scalar_subquery()
+    by_hand = sum_paid_by_hand(c.subscription, c.credit).correlate(credit_transfers).scalar_subquery()
+    query = select(credit_transfers, deducted.label("deducted"), by_hand.label("by_hand"))
+    query = query.where(c.document.is_not(None))
+    rows = connection.execute(query.order_by(c.number))
+    return [row for row in rows if row.deducted]  # 0 where the document was voided: the credit is open again
+
+
+def list_handed_over(connection: Connection) -> Sequence[Row[Any]]:
+    """The transfers that another system may have, and that no issued document is known to deduct."""
+    c = credit_transfers.c
+    is_told = or_(c.written > 0, c.unanswered.is_not(None))
+    query = select(credit_transfers).where(c.next_attempt_at.is_not(None), is_told)
+    return connection.execute(query.order_by(c.number)).all()
+
+
+def count_untraced(connection: Connection) -> int:
+    """How many deductions by documents of other systems belong to no transfer: they were settled under
+    another id than the reference, or booked again after a restore."""
+    c, entry = credit_transfers.c, ledger_entries.c
+    same = entry.subscription == c.subscription, entry.credit == c.credit, entry.document == c.document
+    untraced = (
+        select(entry.credit)
+        .where(entry.document.is_not(None), ~select(c.number).where(*same).exists())
+        .group_by(entry.subscription, entry.credit, entry.document)
+        .having(func.sum(entry.amount) != 0)
+    )
+    return connection.execute(select(func.count()).select_from(untraced.subquery())).scalar_one()
+
+
+def count_problems(connection: Connection) -> int:
+    """How many credits the other system does not have as it should, because of a problem."""
+    c = credit_transfers.c
+    query = select(func.count()).where(c.problem.is_not(None), c.next_attempt_at.is_not(None))
+    return connection.execute(query).scalar_one()
+
+
+def read_problem(connection: Connection, credit: str) -> str | None:
+    """Why the other system does not have a credit as it should, if there is a reason."""
+    c = credit_transfers.c
+    return connection.scalar(select(c.problem).where(c.credit == credit, c.next_attempt_at.is_not(None)))
+
+
+def read_references(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
+    """The reference of each credit of these subscriptions that is still to be deducted, by the credit's
+    id."""
+    c = credit_transfers.c
+    query = select(c.credit, c.reference).where(c.next_attempt_at.is_not(None), c.amount > 0)
+    return dict(connection.execute(query.where(c.subscription.in_(subscriptions))).all())
