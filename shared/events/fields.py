@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
+from shared.choices import Severity as Severity
 from shared.time import FIRST_YEAR, LAST_YEAR
 
 Id = Annotated[str, Meta(min_length=1, max_length=200)]
@@ -21,7 +22,6 @@ Duration = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 """In ms."""
 Deployment = Literal["cloud", "on-premises"]
 Term = Literal["year", "month"]
-Severity = Literal["down", "serious", "moderate", "limited"]
 TicketKind = Literal["account", "bug", "global", "unclassified"]
 
 

@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
+from shared.choices import State as State
 from shared.events.fields import Error, Id, Text
 from shared.time import Instant
 
@@ -19,7 +20,6 @@ ProbeOutcome = Literal["up", "down", "unknown"]
 RoundTripTime = Annotated[int, Meta(le=86_400_000_000)]
 """In microseconds."""
 PromQl = Annotated[str, Meta(min_length=1, max_length=10_000)]
-State = Literal["up", "down", "unmeasured"]
 
 
 class Check(Struct, frozen=True):

@@ -20,11 +20,11 @@ from typing import Any, Literal, get_args
 from markupsafe import Markup
 
 from shared.calendar import local_date, zone
+from shared.choices import Language as Language
 from shared.locales.durations import format_duration, nowrap
 from shared.money import has_minor_unit
 from shared.time import DAY, HOUR, MINUTE, SECOND
 
-Language = Literal["fr", "de", "it", "en"]
 LANGUAGES: tuple[Language, ...] = get_args(Language)
 
 _HARD_BLANK = "\u00a0"
