@@ -28,7 +28,7 @@ PURE_SHARED = (
         "shared/money.py",
         "shared/events/target_lists.py",
     ),
-    *("shared/terms/rules.py", "shared/terms/model.py", "shared/terms/versions.py"),
+    *("shared/terms/rules.py", "shared/terms/model.py", "shared/terms/plans.py", "shared/terms/versions.py"),
 )
 """What a projection may use of `shared`, with `shared/time.py`: values and their bytes."""
 IMPURE = {

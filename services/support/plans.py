@@ -10,6 +10,7 @@ from sqlalchemy import ColumnElement, Connection, select
 from services.support.accepted_terms import accepted_terms
 from services.support.tables import plan_changes, subscriptions
 from shared.terms.model import Terms
+from shared.terms.plans import ByDate
 from shared.terms.versions import TermsVersions
 
 PlansByDate = dict[date, str | None]
@@ -37,7 +38,8 @@ def read_plans(connection: Connection, *conditions: ColumnElement[bool]) -> dict
 
 def plan_on(plans: PlansByDate, day: date) -> str | None:
     """The plan on `day`, whether the terms know it or not; before the subscription starts, its first."""
-    return plans[max((since for since in plans if since <= day), default=min(plans))]
+    days = sorted(plans)
+    return ByDate(days, [plans[since] for since in days]).on(day)
 
 
 def read_plan(connection: Connection, subscription: str, day: date) -> str | None:

@@ -15,6 +15,7 @@ from shared.calendar import term_start
 from shared.errors import InvalidRequest
 from shared.events import Deployment, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
 from shared.money import Amount
+from shared.terms.plans import change_plan, start_plans
 
 Term = tuple[date, date]
 """The first date of a term, and the first date after it."""
@@ -64,10 +65,10 @@ class Subscription(Struct, frozen=True):
 
     def plan_on(self, day: date) -> str | None:
         """The plan on `day`, whether the terms have it or not; None: the base of the terms."""
-        plan = self.started.plan
-        for change in self._changes_by(day):
-            plan = plan if change.plan is UNSET else change.plan
-        return plan
+        plans = start_plans(self.started)
+        for change in self.changes:
+            plans = change_plan(plans, self.started.starts_on, change)
+        return None if plans is None else plans.on(day)
 
     @property
     def plan_days(self) -> list[date]:

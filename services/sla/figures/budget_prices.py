@@ -11,9 +11,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.projections.credit_amounts import CreditAmount
-from services.sla.projections.subscriptions import ByDate, SubscriptionHistory
+from services.sla.projections.subscriptions import SubscriptionHistory
 from shared import calendar
 from shared.money import Amount, round_half_up
+from shared.terms.plans import ByDate
 
 UnitCredits = tuple[Fraction, ...]
 """Credits at the prices of a `Payer.unit`: hundredths, exact."""

@@ -3,40 +3,18 @@
 from __future__ import annotations
 
 import sys
-from bisect import bisect_right
 from datetime import date
 from fractions import Fraction
-from typing import Generic, TypeVar
 
-from msgspec import UNSET, Struct
+from msgspec import Struct
 
 from shared import calendar
 from shared.events import Deployment, QuarterFigures, SubscriptionChanged, SubscriptionStarted
 from shared.money import Amount
 from shared.terms.model import Claim
-
-T = TypeVar("T")
+from shared.terms.plans import ByDate, PlanHistory, change_plan, start_plans
 
 TERM_MONTHS = {"year": 12, "month": 1}
-
-
-class ByDate(Struct, Generic[T], gc=False):
-    """A value that changes on dates. Of two changes for one date the later one counts."""
-
-    days: list[date]
-    values: list[T]
-
-    def change(self, day: date, value: T) -> None:
-        index = bisect_right(self.days, day)
-        if index and self.days[index - 1] == day:
-            self.values[index - 1] = value
-        else:
-            self.days.insert(index, day)
-            self.values.insert(index, value)
-
-    def on(self, day: date) -> T:
-        """The value in force on `day`; before the first change, the first value."""
-        return self.values[max(bisect_right(self.days, day) - 1, 0)]
 
 
 class MonthFigures(Struct, frozen=True, array_like=True, omit_defaults=True, gc=False):
@@ -108,8 +86,7 @@ class SubscriptionHistory(Struct, gc=False):
     """By the year's first day."""
     worked_tickets: dict[date, dict[str, None]] = {}
     """The tickets with work done in a subscription year, by the year's first day."""
-    plans: ByDate[str | None] | None = None
-    """None while the subscription has only ever had the base of the terms."""
+    plans: PlanHistory = None
     quarter_credits: dict[date, GrantedCredit] | None = None
     """By the quarter's first day; None until there is one."""
 
@@ -129,7 +106,7 @@ def start_subscription(event: SubscriptionStarted) -> SubscriptionHistory:
         prices=ByDate([event.starts_on], [event.price]),
         targets=ByDate([event.starts_on], [_intern_names(event.targets)]),
         deployments=ByDate([event.starts_on], [event.deployment]),
-        plans=None if event.plan is None else ByDate([event.starts_on], [event.plan]),
+        plans=start_plans(event),
     )
 
 
@@ -141,9 +118,7 @@ def change_subscription(subscription: SubscriptionHistory, event: SubscriptionCh
         subscription.targets.change(event.effective_on, _intern_names(event.targets))
     if isinstance(event.deployment, str):
         subscription.deployments.change(event.effective_on, event.deployment)
-    if event.plan is not UNSET:
-        subscription.plans = subscription.plans or ByDate([subscription.starts_on], [None])
-        subscription.plans.change(event.effective_on, event.plan)
+    subscription.plans = change_plan(subscription.plans, subscription.starts_on, event)
 
 
 def _intern_names(targets: tuple[str, ...]) -> tuple[str, ...]:

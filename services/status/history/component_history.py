@@ -20,7 +20,7 @@ from services.sla.projections.availability import (
     availability_between,
     month_bounds,
 )
-from services.sla.projections.subscriptions import ByDate, SubscriptionHistory
+from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline
 from services.status.history.conditions import (
@@ -50,6 +50,7 @@ from services.status.site.model import (
     Month,
 )
 from shared import calendar
+from shared.terms.plans import ByDate
 from shared.time import MINUTE
 
 

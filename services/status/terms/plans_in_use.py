@@ -11,26 +11,26 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import date
 from typing import Literal
 
-from msgspec import UNSET, Struct
+from msgspec import Struct
 
-from services.sla.projections.subscriptions import ByDate
 from shared.errors import Unavailable
 from shared.events import SubscriptionChanged, SubscriptionEvent, SubscriptionStarted, TermsPublished
 from shared.events.codec import decode_entry_with_event
 from shared.money import Amount
 from shared.terms.model import BUILT_IN
+from shared.terms.plans import PlanHistory, change_plan, start_plans
 from shared.terms.versions import TermsRejected
 
 _NAMED_MOST = 3
 
 
 class KnownSubscription(Struct, array_like=True, gc=False):
-    """`plans` is None while it has only ever had the base of the terms."""
+    """The service window of a subscription, and its plans."""
 
     account: str
     starts_on: date
     ends_on: date | None = None
-    plans: ByDate[str | None] | None = None
+    plans: PlanHistory = None
 
 
 class KnownSubscriptions(Struct):
@@ -78,16 +78,13 @@ def _apply(subscriptions: dict[str, KnownSubscription], event: SubscriptionEvent
     if isinstance(price, Amount) and price < 0:
         return
     if isinstance(event, SubscriptionStarted):
-        plans = None if event.plan is None else ByDate[str | None]([event.starts_on], [event.plan])
         subscriptions[event.subscription] = one or KnownSubscription(
-            event.account, event.starts_on, None, plans
+            event.account, event.starts_on, None, start_plans(event)
         )
     elif one is None or one.account != event.account:
         return
     elif isinstance(event, SubscriptionChanged):
-        if event.plan is not UNSET:
-            one.plans = one.plans or ByDate([one.starts_on], [None])
-            one.plans.change(event.effective_on, event.plan)
+        one.plans = change_plan(one.plans, one.starts_on, event)
     elif event.ends_on is None or event.ends_on >= one.starts_on:
         one.ends_on = event.ends_on
 

@@ -1,0 +1,50 @@
+"""A subscription's plan by date, as the SLA projection, billing, support and the status service keep it."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from datetime import date
+from typing import Generic, TypeVar
+
+from msgspec import UNSET, Struct
+
+from shared.events import SubscriptionChanged, SubscriptionStarted
+
+T = TypeVar("T")
+
+
+class ByDate(Struct, Generic[T], gc=False):
+    """A value that changes on dates. Of two changes for one date the later one counts."""
+
+    days: list[date]
+    values: list[T]
+
+    def change(self, day: date, value: T) -> None:
+        index = bisect_right(self.days, day)
+        if index and self.days[index - 1] == day:
+            self.values[index - 1] = value
+        else:
+            self.days.insert(index, day)
+            self.values.insert(index, value)
+
+    def on(self, day: date) -> T:
+        """The value in force on `day`; before the first change, the first value."""
+        return self.values[max(bisect_right(self.days, day) - 1, 0)]
+
+
+PlanHistory = ByDate[str | None] | None
+"""The plans of a subscription; a plan of None is the base of the terms. The history is None until an event
+sets a plan, so that most subscriptions need no memory for it."""
+
+
+def start_plans(event: SubscriptionStarted) -> PlanHistory:
+    """The plans of the subscription that `event` starts."""
+    return None if event.plan is None else ByDate([event.starts_on], [event.plan])
+
+
+def change_plan(plans: PlanHistory, starts_on: date, event: SubscriptionChanged) -> PlanHistory:
+    """Returns the plans after `event`. An existing history is changed in place."""
+    if event.plan is not UNSET:
+        plans = plans or ByDate([starts_on], [None])
+        plans.change(event.effective_on, event.plan)
+    return plans
