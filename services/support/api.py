@@ -22,7 +22,9 @@ from services.support.settings import TOKEN, SupportSettings
 from services.support.setup.api import setup_routes
 from services.support.sign_in.api import sign_in_routes
 from services.support.staff import staff_routes
-from services.support.tickets.api import attachment_routes, ticket_routes, worklist_routes
+from services.support.tickets.api.attachments import attachment_routes
+from services.support.tickets.api.tickets import ticket_routes
+from services.support.tickets.api.worklist import worklist_routes
 from services.support.tickets.portal_api import portal_ticket_routes
 from services.support.tickets.reply_templates import reply_template_routes
 from services.support.zammad.webhook import BODY_BYTES, PATH, webhook_routes

@@ -9,11 +9,9 @@ from prometheus_client import Gauge
 from sqlalchemy import ColumnElement, Connection, Engine, func, select
 
 from services.support import metrics
-from services.support.email.outbox import DeliveryState
 from services.support.email.sending_limits import BULK, NO_LIMITS, SendingLimits
 from services.support.inbox.severity import SEVERITIES
 from services.support.notifications.pending_notifications import PENDING
-from services.support.rejections.rejection import RejectionKind
 from services.support.tables import (
     EVENT_OUTBOX,
     messages,
@@ -23,6 +21,8 @@ from services.support.tables import (
     tickets,
 )
 from services.support.tickets.remaining_quota import list_remaining_quotas
+from shared.contracts.support.outbox import DeliveryState
+from shared.contracts.support.rejections import RejectionKind
 from shared.database import read_transaction
 from shared.time import Instant, seconds_since
 

@@ -6,10 +6,10 @@ from typing import get_args
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
-from services.support.email.outbox import DeliveryState
-from services.support.inbox.message_store import MessageState
 from services.support.notifications.pending_notifications import PENDING
 from services.support.tickets.acknowledgements import AcknowledgementResult
+from shared.contracts.support.inbox import MessageState
+from shared.contracts.support.outbox import DeliveryState
 from shared.runtime.metrics import register_process_metrics
 from shared.topics import DEADLINES, NOTICES, QUOTA, SUBSCRIPTION_EVENTS, TERMS_EVENTS, TICKET_EVENTS
 

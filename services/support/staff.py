@@ -5,31 +5,15 @@ from __future__ import annotations
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Response
-from pydantic import AfterValidator, BaseModel, StringConstraints
 from sqlalchemy import Engine, delete, select
 
-from services.support.api_fields import RequestBody, StaffId, check_one_line
 from services.support.tables import staff
+from shared.contracts.support.fields import StaffId
+from shared.contracts.support.requests.staff import StaffName
+from shared.contracts.support.staff import StaffMember
 from shared.database import read_transaction, upsert, write_transaction
 
 StaffPath = Annotated[StaffId, Path()]
-
-
-class StaffName(RequestBody):
-    """What colleagues call somebody."""
-
-    name: Annotated[
-        str,
-        StringConstraints(strip_whitespace=True, min_length=1, max_length=200),
-        AfterValidator(check_one_line),
-    ]
-
-
-class StaffMember(BaseModel):
-    """A member of staff."""
-
-    person: str
-    name: str
 
 
 def staff_routes(engine: Engine) -> APIRouter:

@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
-from shared.alerts.messages import (
+from shared.contracts.support.staff_alerts import (
     SETTLED_MINUTES,
     AlertedTarget,
     AlertedTicket,

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from shared.contracts.answer import BeforeValidator, Field, PlainSerializer
+from shared.contracts.answer import BeforeValidator, Field, PlainSerializer, StringConstraints
 from shared.contracts.reading import ReadWith
 from shared.money import format_amount, parse_amount
 from shared.time import format_instant, parse_instant
+
+ID = r"^[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}$"
+Id = Annotated[str, StringConstraints(pattern=ID)]
+"""An account, subscription, ticket, work entry or contact: letters, digits and `._:@-`. Events hold these ids
+forever, so an id must not say who somebody is."""
 
 Time = Annotated[
     int,

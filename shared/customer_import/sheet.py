@@ -10,6 +10,7 @@ from typing import Any
 
 from msgspec import Struct, structs
 
+from shared.contracts.fields import ID
 from shared.customer_import.columns import COLUMNS, DEPLOYMENTS, LENGTH_HEADERS, PLAN_COLUMN, TERMS
 from shared.customer_import.findings import Finding, finding
 from shared.events.subscriptions import MAX_PLAN
@@ -32,7 +33,7 @@ from shared.user_input.words import nearest, read_choice, read_language
 MAX_CONTACTS = 100
 """In one row."""
 
-_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}")
+_ID = re.compile(ID)
 _DATE_COLUMNS = ("starts_on", "ends_on", "invoice_from")
 _INVOICED_COLUMNS = ("price", "currency", "term", *_DATE_COLUMNS)
 """These decide what a customer pays, so a warning is not enough where two headers could mean one."""

@@ -28,9 +28,9 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, tickets
 from shared import events
 from shared.alerts.kinds import ALERT_KINDS
-from shared.alerts.messages import AlertedTicket, StaffAlert, TrialAlert, UrgentTickets
 from shared.alerts.wording import describe_alert
 from shared.contracts.support.client import SupportClient
+from shared.contracts.support.staff_alerts import AlertedTicket, StaffAlert, TrialAlert, UrgentTickets
 from shared.database import read_transaction, write_transaction
 from shared.locales.locale import LANGUAGES, read_translations
 from shared.settings import SettingsInvalid

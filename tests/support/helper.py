@@ -21,7 +21,7 @@ import uvicorn
 from sqlalchemy import Engine, Table, insert, select, update
 
 from services.support.api import build_api
-from services.support.contacts.contacts import Contact, put_contact
+from services.support.contacts.contacts import put_contact
 from services.support.email.mailbox import FetchedEmail
 from services.support.inbox.ingest_email import ingest_email
 from services.support.inbox.message_store import HandledEmail
@@ -37,6 +37,7 @@ from services.support.tables import (
     ticket_events,
     tickets,
 )
+from shared.contracts.support.contacts import Contact
 from shared.database import next_number, write_transaction
 from shared.events import Event
 from shared.events.codec import decode_event

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, update
 
 from services.support.consumer import ConsumedEvent, handle_events
-from services.support.contacts.contacts import Recipient
 from services.support.email.render_email import RenderedEmail
 from services.support.tables import (
     addresses,
@@ -27,6 +26,7 @@ from services.support.tables import (
 from services.support.tickets.acknowledgements import render_acknowledgement
 from services.support.tickets.ticket_events import record_event
 from services.support.translations import format_instant, severity_keywords
+from shared.contracts.support.contacts import Recipient
 from shared.database import write_transaction
 from shared.events import (
     FirstResponseSent,

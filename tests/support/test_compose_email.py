@@ -18,9 +18,9 @@ from services.support.email.compose_email import (
     has_own_form,
     make_message_id,
 )
-from services.support.email.encoded_words import CONTROL, contains_control, sanitize_header
 from services.support.email.parse_email import parse_email
 from shared.user_input.email_address import InvalidAddress
+from shared.user_input.encoded_words import CONTROL, contains_control, sanitize_header
 from tests.support.outgoing_emails import EMAIL
 
 NEWLINE = "x\nBcc: eve@evil.example"

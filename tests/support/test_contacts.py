@@ -7,13 +7,13 @@ import pytest
 from sqlalchemy import Engine
 
 from services.support.contacts.contacts import (
-    Contact,
     find_by_address,
     get_contact,
     list_contacts,
     list_notified_contacts,
     put_contact,
 )
+from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
 from shared.errors import Conflict, NotFound
 from tests.databases import SetClock

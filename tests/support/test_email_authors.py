@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from services.support.contacts.contacts import Contact, put_contact, remove_contact
+from services.support.contacts.contacts import put_contact, remove_contact
 from services.support.contacts.erase_contact import erase_contact
 from services.support.sign_in.links import find_due_contact
 from services.support.tables import messages, outgoing_emails, tickets
 from services.support.tickets.customer_thread import list_shared_emails
 from services.support.tickets.replies import answer_ticket
+from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
 from shared.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened
 from shared.time import DAY

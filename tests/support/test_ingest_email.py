@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from sqlalchemy import Engine
 
-from services.support.contacts.contacts import Contact, put_contact
+from services.support.contacts.contacts import put_contact
 from services.support.email.attachments import read_attachment
 from services.support.email.mailbox import FetchedEmail
 from services.support.inbox import ingest_email as ingestion
@@ -22,6 +22,7 @@ from services.support.inbox.ingest_email import ingest_email
 from services.support.tables import messages, outgoing_emails, raw_messages, ticket_message_ids, tickets
 from services.support.tickets.requester import Requester, choose_subscription
 from services.support.tickets.ticket_events import NewTicket, open_ticket, record_event
+from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
 from shared.events import FirstResponseSent, TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
 from shared.time import DAY, HOUR

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, select, update
 
 from services.support.consumer import ConsumedEvent, handle_events
-from services.support.contacts.contacts import Contact, put_contact
+from services.support.contacts.contacts import put_contact
 from services.support.email.parse_email import ParsedEmail, parse_email
 from services.support.notifications.pending_notifications import list_pending
 from services.support.notifications.write_notifications import write_due_notifications
@@ -20,6 +20,7 @@ from services.support.tables import notifications, outgoing_emails
 from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, open_ticket, record_event
 from shared import events
+from shared.contracts.support.contacts import Contact
 from shared.database import read_transaction, write_transaction
 from shared.money import Amount
 from shared.terms.model import BUILT_IN

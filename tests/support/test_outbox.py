@@ -12,7 +12,6 @@ from sqlalchemy.exc import IntegrityError
 from services.support.email.bounces import Bounce, new_return_token
 from services.support.email.outbox import (
     DueEmail,
-    ListedEmail,
     cancel_emails,
     erase_recipient,
     list_emails,
@@ -24,6 +23,7 @@ from services.support.email.outbox import (
 )
 from services.support.email.smtp_client import Accepted, Deferred, Refused
 from services.support.tables import notifications
+from shared.contracts.support.outbox import ListedEmail
 from shared.database import write_transaction
 from shared.errors import InvalidRequest
 from shared.time import DAY, HOUR, MINUTE, SECOND, Instant

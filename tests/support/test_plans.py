@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from cli.local.ports import free_port
 from cli.publish import publish_events
 from services.support.app import serve
-from services.support.contacts.contacts import Contact, Recipient, put_contact
+from services.support.contacts.contacts import put_contact
 from services.support.plans import read_plan
 from services.support.tables import SUPPORT_DATABASE, outgoing_emails
 from services.support.tickets.acknowledgements import render_acknowledgement
@@ -25,6 +25,7 @@ from services.support.tickets.ticket_queries import read_ticket
 from services.support.tickets.without_support import find_tickets_without_support, mark_without_support
 from services.support.tickets.worklist import read_worklist
 from shared import events
+from shared.contracts.support.contacts import Contact, Recipient
 from shared.database import migrate, open_engine, wall_clock, write_transaction
 from shared.events.terms import terms_event
 from shared.locales.locale import LANGUAGES

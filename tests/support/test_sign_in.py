@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from sqlalchemy import delete, select, update
 
-from services.support.contacts.contacts import Contact, put_contact, remove_contact
+from services.support.contacts.contacts import put_contact, remove_contact
 from services.support.contacts.erase_contact import erase_contact
 from services.support.email.outbox import select_due_emails
 from services.support.email.parse_email import parse_email
@@ -14,6 +14,7 @@ from services.support.sign_in import links
 from services.support.sign_in.secret_values import LINK_SECRET, digest_of
 from services.support.sign_in.sessions import check_session, end_session, start_session
 from services.support.tables import addresses, contacts, metadata, outgoing_emails, sign_in_links
+from shared.contracts.support.contacts import Contact
 from shared.database import read_transaction, wall_clock, write_transaction
 from shared.errors import NotFound
 from shared.locales.locale import LANGUAGES

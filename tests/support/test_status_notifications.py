@@ -14,7 +14,7 @@ from services.support.email.compose_email import compose_email
 from services.support.notifications.status_page import MOST_BOUNCES, write_status_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
-from shared.contracts.support.status_notifications import StatusNotification
+from shared.contracts.support.requests.status_notifications import StatusNotification
 from shared.database import write_transaction
 from shared.locales.locale import LANGUAGES, Language
 from shared.time import parse_instant

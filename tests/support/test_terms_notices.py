@@ -11,13 +11,13 @@ from msgspec.structs import replace
 from cli.local.ports import free_port
 from cli.publish import publish_events
 from services.support.app import serve
-from services.support.contacts.contacts import Contact
 from services.support.notifications.terms_notices import NoticeGate
 from services.support.notifications.write_notifications import write_due_notifications
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE
 from shared import events
 from shared.calendar import local_date
+from shared.contracts.support.contacts import Contact
 from shared.database import migrate, open_engine, wall_clock
 from shared.events.codec import encode
 from shared.events.terms import terms_event

@@ -23,7 +23,7 @@ from services.billing.tables import credit_notes, invoice_emails, invoices
 from shared.contracts.client import quote_path
 from shared.contracts.support.client import REFUSED, SupportClient
 from shared.contracts.support.handover import keep_handing_over
-from shared.contracts.support.invoice_email import InvoiceEmail
+from shared.contracts.support.requests.invoice_email import InvoiceEmail
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
 from shared.errors import InvalidRequest

@@ -18,7 +18,7 @@ from services.billing.customers.store import read_customer
 from services.billing.invoices.store import read_document
 from services.billing.tables import credit_notes, invoice_emails, invoices, voids
 from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
-from shared.contracts.support.invoice_email import InvoiceEmailDelivery
+from shared.contracts.support.notifications import InvoiceEmailDelivery
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.time import Instant

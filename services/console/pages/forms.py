@@ -17,6 +17,7 @@ from typing import TypeVar
 
 from shared.calendar import zone
 from shared.contracts.client import RequestRefused, ServiceAway
+from shared.contracts.fields import ID
 from shared.locales.locale import Locale
 from shared.money import format_amount
 from shared.time import parse_instant
@@ -32,7 +33,7 @@ from shared.user_input.words import clean_text
 Choice = TypeVar("Choice", bound=str)
 Value = TypeVar("Value")
 
-_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}")
+_ID = re.compile(ID)
 _DATE_FIELDS = {"date": r"\d{4}-\d\d-\d\d", "datetime-local": r"\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d)?"}
 
 

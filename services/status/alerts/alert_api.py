@@ -10,7 +10,7 @@ from fastapi import APIRouter, Query
 from sqlalchemy import Engine
 
 from services.status.alerts.alert_store import SentAlert, list_alerts, queue_alert
-from shared.alerts.messages import StaffAlert, TrialAlert
+from shared.contracts.support.staff_alerts import StaffAlert, TrialAlert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import NotFound
 from shared.web.api import AnyId

@@ -18,9 +18,9 @@ from services.status import metrics
 from services.status.alerts.alert_store import EmailState, oldest_waiting
 from services.status.alerts.checkpoints import STALE_MS
 from services.status.tables import alerts
-from shared.alerts.messages import AlertReceipt
 from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
 from shared.contracts.support.handover import keep_handing_over
+from shared.contracts.support.notifications import AlertReceipt
 from shared.database import Clock, read_transaction, write_transaction
 from shared.time import SECOND
 

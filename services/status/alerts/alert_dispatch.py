@@ -34,7 +34,7 @@ from services.status.alerts.target_alerts import find_target_alerts
 from services.status.alerts.ticket_alerts import find_ticket_alerts
 from services.status.alerts.ticket_events import UrgentTicket
 from services.status.history.projection import PageProjection
-from shared.alerts.messages import StaffAlert
+from shared.contracts.support.staff_alerts import StaffAlert
 from shared.database import Clock, lock_name, write_transaction
 from shared.errors import Unavailable
 

@@ -11,8 +11,8 @@ from sqlalchemy import Connection, delete, func, select
 from services.status.api_responses import Time
 from services.status.subscribers.webhooks import ALERT_PREFIX, queue_alert_calls
 from services.status.tables import alerts, webhook_calls
-from shared.alerts.messages import AlertSubject, StaffAlert
 from shared.alerts.wording import describe_alert
+from shared.contracts.support.staff_alerts import AlertSubject, StaffAlert
 from shared.database import insert_missing
 from shared.time import DAY
 

@@ -26,7 +26,7 @@ from services.status.alerts.checkpoints import (
     first_start,
 )
 from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
-from shared.alerts.messages import MAX_LISTED, AlertedBudget, BudgetsUsed, CreditSum
+from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedBudget, BudgetsUsed, CreditSum
 from shared.time import MINUTE
 
 THRESHOLDS = (90, 50)

@@ -13,7 +13,7 @@ from msgspec import Struct
 from sqlalchemy import Connection, delete, select
 
 from services.status.tables import alert_checkpoints
-from shared.alerts.messages import AlertSubject
+from shared.contracts.support.staff_alerts import AlertSubject
 from shared.database import insert_missing, upsert_all
 from shared.time import DAY
 

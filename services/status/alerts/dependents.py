@@ -7,8 +7,8 @@ from collections.abc import Collection
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.subscriptions import is_active
-from shared.alerts.messages import Dependents
 from shared.calendar import local_date
+from shared.contracts.support.staff_alerts import Dependents
 from shared.errors import Unavailable
 
 _AT_ONCE = 2_000

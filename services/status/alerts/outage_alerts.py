@@ -17,7 +17,7 @@ from services.sla.projections.credit_amounts import total_ms
 from services.status.alerts.budget_alerts import sum_credits
 from services.status.alerts.checkpoints import Checkpoints, Finding, Reached, checkpoint_of, first_start
 from services.status.alerts.recent_outages import TargetOutages
-from shared.alerts.messages import MAX_LISTED, AlertedOutage, OutagesNearCredit
+from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedOutage, OutagesNearCredit
 from shared.terms.model import PerDay
 from shared.time import MINUTE
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from services.status.alerts.checkpoints import Checkpoints, Finding, TargetAlerted, checkpoint_of
 from services.status.alerts.recent_outages import MeasuredOutage, TargetOutages
-from shared.alerts.messages import (
+from shared.contracts.support.staff_alerts import (
     MAX_LISTED,
     SETTLED_MINUTES,
     AlertedTarget,

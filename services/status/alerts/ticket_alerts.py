@@ -17,7 +17,7 @@ from services.status.alerts.checkpoints import (
     first_start,
 )
 from services.status.alerts.ticket_events import UrgentTicket
-from shared.alerts.messages import MAX_LISTED, AlertedTicket, UrgentTickets
+from shared.contracts.support.staff_alerts import MAX_LISTED, AlertedTicket, UrgentTickets
 
 
 def find_ticket_alerts(

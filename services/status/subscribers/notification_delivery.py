@@ -20,7 +20,7 @@ from services.status.subscribers.subscriptions import delete_unconfirmed, unsubs
 from services.status.tables import notifications, subscribers, subscription_requests
 from shared.contracts.support.client import REFUSED, SupportClient
 from shared.contracts.support.handover import keep_handing_over
-from shared.contracts.support.status_notifications import MAX_NOTIFICATIONS
+from shared.contracts.support.requests.status_notifications import MAX_NOTIFICATIONS
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
 from shared.runtime.failpoints import failpoint

@@ -16,8 +16,8 @@ from services.status.site.model import (
     Site,
 )
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
-from shared.contracts.support import status_notifications as messages
-from shared.contracts.support.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
+from shared.contracts.support.requests import status_notifications as messages
+from shared.contracts.support.requests.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 from shared.locales.locale import Language
 from shared.time import HOUR, format_instant
 

@@ -18,9 +18,9 @@ from services.status.subscribers.announcements import Announcement, corrected_pe
 from services.status.subscribers.webhook_chat import announcement_chat_body, chat_body
 from services.status.subscribers.webhook_options import PUBLIC_JSON, WebhookOptions
 from services.status.tables import webhook_calls, webhooks
-from shared.alerts.messages import StaffAlert
 from shared.alerts.wording import alert_locale, describe_alert
 from shared.clock import Clock
+from shared.contracts.support.staff_alerts import StaffAlert
 from shared.errors import NotFound
 from shared.time import DAY, Instant, format_instant
 

@@ -2,41 +2,19 @@
 
 from __future__ import annotations
 
-from datetime import date
 from functools import partial
 
 from fastapi import APIRouter
-from pydantic import BaseModel, Field
 from sqlalchemy import Engine, func, select, update
 
 from services.support.accepted_terms import local_zone
-from services.support.api_fields import RequestBody
-from services.support.backlog.choose_emails import SkipReason, mailbox_name
+from services.support.backlog.choose_emails import mailbox_name
 from services.support.backlog.tables import WAITING, mailbox_backlog
 from services.support.settings import SupportSettings
 from shared.calendar import day_start, local_date
+from shared.contracts.support.inbox import ImportedEmails, SkippedEmails
+from shared.contracts.support.requests.inbox import ImportEmails
 from shared.database import read_transaction, write_transaction
-
-
-class SkippedEmails(BaseModel):
-    reason: SkipReason = Field(description="`old`: unread, but old")
-    emails: int
-    oldest: date
-    newest: date
-
-
-class ImportEmails(RequestBody):
-    """Which skipped emails to ingest: the unread ones that came on the day `since` or later, and if asked
-    for also the read and the answered ones."""
-
-    since: date
-    read: bool = False
-    answered: bool = False
-    dry_run: bool = False
-
-
-class ImportedEmails(BaseModel):
-    emails: int
 
 
 def backlog_routes(engine: Engine, settings: SupportSettings) -> APIRouter:

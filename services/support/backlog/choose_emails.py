@@ -4,7 +4,7 @@ ones those that still wait for an answer, or that staff ask for. Nothing in the 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Literal
+from typing import Any
 
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, func, select
@@ -14,12 +14,12 @@ from services.support.email.imap_folder import FolderEntry, ImapFolder
 from services.support.inbox.message_store import lock_inbox, read_position
 from services.support.settings import SupportSettings
 from services.support.tables import mailbox_positions, messages
+from shared.contracts.support.inbox import SkipReason
 from shared.database import Clock, insert_missing, read_transaction, upsert, write_transaction
 from shared.time import DAY
 
 log = structlog.get_logger()
 
-SkipReason = Literal["answered", "read", "old"]
 
 _CLOCK_ERROR_MS = DAY
 """How far a mail server's clock, or its idea of its time zone, may be behind ours."""

@@ -6,22 +6,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Select, func, select, union
 
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.tables import addresses, contacts, subscriptions, tickets
 from shared.calendar import local_date
+from shared.contracts.support.contacts import Account
 from shared.database.text_search import contains_text
-
-
-class Account(BaseModel):
-    """A customer."""
-
-    account: str
-    contacts: list[str] = Field(description="The names of its people, or their addresses")
-    subscriptions: list[str] = Field(description="Those that have not ended")
-    open_tickets: int
 
 
 def find_accounts(

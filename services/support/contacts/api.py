@@ -5,46 +5,19 @@ from __future__ import annotations
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import Field, StringConstraints
 from sqlalchemy import Engine
 
-from services.support.api_fields import ID, EmailAddress, Id, Line, RequestBody
 from services.support.contacts import contacts, erase_contact
-from services.support.contacts.accounts import Account, find_accounts
-from services.support.contacts.contacts import Contact
-from services.support.tickets.remaining_quota import RemainingQuota, list_remaining_quotas
+from services.support.contacts.accounts import find_accounts
+from services.support.tickets.remaining_quota import list_remaining_quotas
+from shared.contracts.fields import ID
+from shared.contracts.support.contacts import Account, Contact, ErasedContact, RemainingQuota
+from shared.contracts.support.fields import EmailAddress
+from shared.contracts.support.requests.contacts import AccountQuery, PutContact
 from shared.database import Clock, read_transaction, write_transaction
-from shared.locales.locale import Language
-from shared.web.api import Text
-from shared.web.paging import PAGED, CutPage, PageById
+from shared.web.paging import PAGED, CutPage
 
 ContactId = Annotated[str, Path(pattern=ID)]
-
-
-class PutContact(RequestBody):
-    """A person of an account. `addresses`: what this person writes from; we write to the first one."""
-
-    account: Id
-    addresses: Annotated[
-        tuple[Annotated[str, StringConstraints(max_length=254)], ...], Field(max_length=50)
-    ] = ()
-    name: Line = ""
-    language: Language
-    notifications: bool = Field(default=True, description="Whether warnings and notices go to this person")
-    subscription: Id | None = Field(default=None, description="The one this person writes about, of several")
-
-
-class AccountQuery(PageById):
-    """The customers to list."""
-
-    search: Text = Field(
-        default="", description="A part of the account, of a subscription, or of a person's name or address"
-    )
-    also: list[Text] = Field(
-        default=[],
-        max_length=1_000,
-        description="With `search`: accounts to list, too, such as those that billing has found by name",
-    )
 
 
 def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
@@ -85,7 +58,7 @@ def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
         return Response(status_code=204)
 
     @routes.delete("/contacts/{contact}")
-    def erase(contact: ContactId) -> erase_contact.ErasedContact:
+    def erase(contact: ContactId) -> ErasedContact:
         """Erase a person: name, addresses, emails. Events hold only ids and stay as they are. Whatever comes
         from the person later is erased by its address."""
         return erase_contact.erase_contact(engine, contact, clock)
@@ -104,7 +77,7 @@ def contact_routes(engine: Engine, clock: Clock) -> APIRouter:
             return list_remaining_quotas(connection, clock(), account=account)
 
     @routes.delete("/senders/{address}")
-    def erase_sender(address: Annotated[EmailAddress, Path()]) -> erase_contact.ErasedContact:
+    def erase_sender(address: Annotated[EmailAddress, Path()]) -> ErasedContact:
         """Erase somebody who wrote from this address and is not a contact."""
         return erase_contact.erase_sender(engine, address, clock)
 

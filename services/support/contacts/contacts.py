@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import groupby
 from typing import Any
 
@@ -10,41 +10,14 @@ from sqlalchemy import Connection, Row, delete, insert, select, true, update
 
 from services.support.sign_in.end_access import end_access
 from services.support.tables import addresses, contacts
+from shared.contracts.support.contacts import Contact
 from shared.database import Clock, lock_name, upsert
 from shared.errors import Conflict, InvalidRequest, NotFound
-from shared.locales.locale import Language
 from shared.user_input.email_address import InvalidAddress, normalize_address
 from shared.web.author import current_author
 
 IS_CONTACT = contacts.c.erased_at.is_(None) & contacts.c.removed_at.is_(None)
 """The condition of a contact who was neither removed nor erased."""
-
-
-@dataclass(frozen=True)
-class Contact:
-    """A person of a customer.
-
-    `addresses` are in lower case; we write to the first one. `notifications`: whether warnings and notices
-    go to this person. `subscription`: the one this person writes about, where the account has several.
-    """
-
-    contact: str
-    account: str
-    addresses: tuple[str, ...]
-    name: str
-    language: Language
-    notifications: bool = True
-    subscription: str | None = None
-
-
-@dataclass(frozen=True)
-class Recipient:
-    """Somebody to write to. `contact` is None for our own staff, and for people who are not contacts."""
-
-    address: str
-    name: str
-    language: Language
-    contact: str | None = None
 
 
 def put_contact(connection: Connection, wanted: Contact, clock: Clock) -> bool:

@@ -17,7 +17,6 @@ from hashlib import sha256
 from typing import Any
 
 import structlog
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, and_, delete, func, or_, select, update
 
 from services.support.contacts.tagged_addresses import has_any_tag, read_owners
@@ -40,6 +39,7 @@ from services.support.tickets.full_text import index_ticket
 from services.support.tickets.participant_choices import remove_people
 from services.support.tickets.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import email_origin, follow_move
+from shared.contracts.support.contacts import ErasedContact
 from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound
 
@@ -48,21 +48,6 @@ log = structlog.get_logger()
 _ERASED_IF_NAMED = ("sent-by-us", "bounce", "automatic", "repeat", "discarded")
 """States of emails that are erased where they name the person: nobody else's words in them matter."""
 _CHECKPOINT_TIMEOUT_MS = 5_000
-
-
-class ErasedContact(BaseModel):
-    """How much was erased now, and what staff still have to look at."""
-
-    contact: str
-    addresses: int
-    messages: int
-    tickets: int
-    emails: int
-    mentioned: list[int] = Field(
-        description="Emails that are left: they name this person, or somebody unknown wrote them in a ticket "
-        "of this person"
-    )
-    left_on_disk: bool = Field(description="Old pages could not be overwritten now: ask again")
 
 
 def erase_contact(engine: Engine, contact: str, clock: Clock) -> ErasedContact:

@@ -5,53 +5,20 @@ from __future__ import annotations
 import secrets
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import Annotated, Any, Literal
+from typing import Any
 
 from fastapi import APIRouter
-from pydantic import AfterValidator, BaseModel, Field
 from sqlalchemy import Connection, Engine, Row, insert, select, update
 
-from services.support.api_fields import EmailAddress, Id, Line, RequestBody
 from services.support.contacts.contacts import IS_CONTACT
 from services.support.notifications.pending_notifications import PENDING
 from services.support.tables import addresses, contacts, notifications
+from shared.contracts.support.contacts import ContactOutcome, ImportedContacts
+from shared.contracts.support.requests.contacts import ImportContacts, ImportedContact
 from shared.database import Clock, lock_name, read_transaction, write_transaction
-from shared.locales.locale import Language
-from shared.user_input.email_address import normalize_address
 from shared.web.author import current_author
 
 _MAX_IN_QUERY = 500
-
-
-class ImportedContact(RequestBody):
-    """A person of an account. A known contact keeps its language, and its name unless one is given."""
-
-    account: Id
-    address: Annotated[EmailAddress, AfterValidator(lambda text: normalize_address(text).lower())]
-    name: Line = ""
-    language: Language = "en"
-
-
-class ImportContacts(RequestBody):
-    """The contacts to add. With `dry_run` nothing changes."""
-
-    contacts: list[ImportedContact] = Field(max_length=50_000)
-    dry_run: bool = False
-
-
-class ContactOutcome(BaseModel):
-    outcome: Literal["new", "renamed", "unchanged", "taken", "removed"] = Field(
-        description="taken: the address is in another account. removed: staff removed this contact from the "
-        "account. Neither is added"
-    )
-    account: str = Field(description="The account that has the address")
-    name: str = Field(description="The name that the contact had")
-    notifications: list[str] = Field(description="The kinds of those that wait, and that a new contact gets")
-
-
-class ImportedContacts(BaseModel):
-    contacts: list[ContactOutcome] = Field(description="In the order of the request")
-    others: dict[str, int] = Field(description="By account, how many contacts it has that were not sent")
 
 
 def contact_import_routes(engine: Engine, clock: Clock) -> APIRouter:

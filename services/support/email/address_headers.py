@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from services.support.email.encoded_words import CONTROL, decode_words, sanitize_header
 from services.support.email.mime_parts import Headers
 from shared.user_input.email_address import InvalidAddress, normalize_address
+from shared.user_input.encoded_words import CONTROL, decode_words, sanitize_header
 
 _QUOTED = re.compile(r'"(?:[^"\\]|\\.)*+(?:"|\\?\Z)', re.DOTALL)
 _PHRASE = re.compile(r"=\?[^?\s<>]{1,60}\?[bBqQ]\?[^?\s<>,;\"()]{0,2000}\?=")

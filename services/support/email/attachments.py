@@ -9,14 +9,14 @@ from urllib.parse import quote, unquote
 
 from fastapi import Response
 from msgspec.structs import replace
-from pydantic import BaseModel, Field
 
 from services.support.email.compose_email import AttachedFile
-from services.support.email.encoded_words import decode_words, sanitize_header
 from services.support.email.mime_parts import Part, content_parameters, iterate_parts, parse_headers
 from services.support.email.pasted_files import PastedFile, find_pasted_files
 from services.support.email.text_formats import read_signed_content
+from shared.contracts.support.inbox import Attachment
 from shared.errors import NotFound
+from shared.user_input.encoded_words import decode_words, sanitize_header
 
 _NAME_LENGTH = 150
 _FILES_MOST = 1_000
@@ -24,15 +24,6 @@ _SIGNATURES_MOST = 3
 _OPENED_MOST = 50_000_000
 """How many bytes of an email's parts are copied to look for files in them. Other parts stay whole files."""
 _CHARSET_AND_LANGUAGE = re.compile(r"([\w-]*)'[\w-]*'")
-
-
-class Attachment(BaseModel):
-    """A file in an email. `number` counts from 1."""
-
-    number: int
-    name: str = Field(description="As the sender wrote it; may be empty")
-    kind: str = Field(description="The media type that the sender claims, such as image/png")
-    size: int = Field(description="In bytes, approximately")
 
 
 def list_attachments(raw: bytes) -> list[Attachment]:

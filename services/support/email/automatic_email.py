@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Literal
 
-from services.support.email.encoded_words import decode_words
 from services.support.email.mime_parts import Headers, content_type
+from shared.user_input.encoded_words import decode_words
 
 AutomaticKind = Literal["auto-reply", "auto-generated", "bounce", "report", "list", "bulk"]
 

@@ -8,7 +8,6 @@ import re
 
 from msgspec import Struct
 
-from services.support.email.encoded_words import decode_text, decode_words, sanitize_header
 from services.support.email.html_to_text import html_to_text
 from services.support.email.mime_parts import Headers, Part, child_parts, content_type, parse_headers
 from services.support.email.text_formats import (
@@ -17,6 +16,7 @@ from services.support.email.text_formats import (
     read_signed_content,
     unwrap_flowed,
 )
+from shared.user_input.encoded_words import decode_text, decode_words, sanitize_header
 
 _DEPTH_MOST = 20
 _PARTS_MOST = 1_000

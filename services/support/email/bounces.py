@@ -16,9 +16,9 @@ from msgspec.structs import replace
 from services.support.email.address_headers import parse_return_path, parse_sender
 from services.support.email.automatic_email import FAILED, detect_automatic_email, reports_failure
 from services.support.email.body_text import find_body_text
-from services.support.email.encoded_words import sanitize_header
 from services.support.email.mime_parts import Headers, Part, iterate_parts, parse_headers
 from services.support.email.parse_email import parse_email
+from shared.user_input.encoded_words import sanitize_header
 
 _TOKEN = re.compile(r"(?<![0-9a-z])r[0-9a-f]{20}(?![0-9a-z])")
 _ARRIVED_AT = ("to", "delivered-to", "x-original-to", "envelope-to", "x-envelope-to")

@@ -13,8 +13,8 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
-from services.support.email.encoded_words import contains_control, encode_words
 from shared.user_input.email_address import normalize_address
+from shared.user_input.encoded_words import contains_control, encode_words
 
 _PLAIN = re.compile(r"[!-~]{1,70}(?: [!-~]{1,70})*")
 _ATOMS = re.compile(r"[A-Za-z0-9!#$%&'*+/=?^_`{|}~-]+(?: [A-Za-z0-9!#$%&'*+/=?^_`{|}~-]+)*")

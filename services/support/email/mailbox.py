@@ -15,7 +15,6 @@ import structlog
 from imapclient.exceptions import IMAPClientError, LoginError
 from msgspec import Struct
 
-from services.support.email.encoded_words import sanitize_header
 from services.support.email.imap_folder import (
     FolderEntry,
     FolderUnavailable,
@@ -26,6 +25,7 @@ from services.support.email.imap_folder import (
 from services.support.email.mail_login import NotEncrypted, advise_login, hide_secrets
 from shared.runtime.failpoints import failpoint
 from shared.time import Instant
+from shared.user_input.encoded_words import sanitize_header
 from shared.web.oauth import TokenError
 
 log = structlog.get_logger()

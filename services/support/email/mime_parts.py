@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from services.support.email.encoded_words import decode_base64_pieces, decode_text
+from shared.user_input.encoded_words import decode_base64_pieces, decode_text
 
 _HEAD_MOST = 4_194_304
 _PART_HEAD_MOST = 65_536

@@ -8,10 +8,9 @@ from typing import Literal, Protocol
 from pydantic import SecretStr
 
 from services.support.email.mail_providers import PROVIDERS
+from shared.contracts.support.setup import Login
 from shared.settings import SettingsInvalid
 from shared.web.oauth import AccessTokens, ClientCredentials, Grant, RefreshToken, ServiceAccount
-
-Login = Literal["password", "client-credentials", "refresh-token", "service-account"]
 
 _PREFIX = "GARANT_SUPPORT_OAUTH_"
 

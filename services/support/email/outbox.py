@@ -7,14 +7,12 @@ the return address that each email has for itself (VERP): only its recipient's m
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from typing import Any, Literal
+from typing import Any
 
 from msgspec import Struct
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Row, case, select, update
 
-from services.support.api_fields import Time
-from services.support.email.attachments import Attachment, list_attachments
+from services.support.email.attachments import list_attachments
 from services.support.email.bounces import Bounce, new_return_token
 from services.support.email.compose_email import Email, compose_email
 from services.support.email.parse_email import parse_email
@@ -29,13 +27,10 @@ from services.support.email.smtp_client import Accepted, Deferred, Refused, Smtp
 from services.support.sign_in.secret_values import PURPOSE as SIGN_IN
 from services.support.sign_in.secret_values import hide_link_secrets
 from services.support.tables import ERASED, outgoing_emails
+from shared.contracts.support.outbox import DeliveryState, EmailWithText, ListedEmail
 from shared.database import Clock, insert_missing
 from shared.errors import InvalidRequest, NotFound
 from shared.time import HOUR, MINUTE, SECOND, Instant
-
-DeliveryState = Literal["waiting", "accepted", "refused", "bounced", "cancelled"]
-"""`accepted`: our relay has it. `refused`: our relay will never take it. `bounced`: it came back.
-`cancelled`: there was no reason any more to send it, staff gave it up, or its recipient was erased."""
 
 UNDELIVERED: tuple[DeliveryState, ...] = ("refused", "bounced")
 """The states of emails that staff have to look at."""
@@ -48,33 +43,6 @@ GIVE_UP_MS = 5 * 24 * HOUR
 
 _HEAD_START_MS = {SIGN_IN: 24 * HOUR, "alert": 24 * HOUR}
 """By purpose. These are needed in an outage, when many acknowledgements may be in the queue."""
-
-
-class ListedEmail(BaseModel):
-    """An email that we send, without its text."""
-
-    id: str
-    purpose: str
-    account: str | None
-    ticket: str | None
-    contact: str | None
-    recipient: str | None = Field(description="null where it was erased")
-    state: DeliveryState
-    attempts: int
-    created_at: Time
-    sent_at: Time | None
-    next_attempt_at: Time | None
-    bounced_at: Time | None
-    reason: str | None = Field(description="What our mail relay or a bounce says")
-    author: str | None = Field(description="The staff id of whoever wrote it; null for a program")
-
-
-class EmailWithText(ListedEmail):
-    """An email that we send, with its text; null where it was erased, or is a link to sign in."""
-
-    subject: str | None
-    text: str | None
-    attachments: list[Attachment]
 
 
 class DueEmail(Struct, frozen=True):

@@ -17,9 +17,9 @@ from services.support.email.attachments import count_attachments
 from services.support.email.automatic_email import AutomaticKind, detect_automatic_email, is_reply_unwanted
 from services.support.email.body_text import find_body_text
 from services.support.email.compose_email import find_message_ids, has_own_form
-from services.support.email.encoded_words import decode_words, sanitize_header
 from services.support.email.mime_parts import Headers, parse_headers
 from services.support.email.reactions import is_reaction
+from shared.user_input.encoded_words import decode_words, sanitize_header
 
 _UNREADABLE = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 _STEP = 1_048_576

@@ -9,9 +9,9 @@ from itertools import islice
 from mimetypes import guess_extension
 from urllib.parse import unquote_to_bytes
 
-from services.support.email.encoded_words import decode_base64_pieces, decode_text
 from services.support.email.html_to_text import find_attribute_values, unescape
 from services.support.email.mime_parts import Headers, Part
+from shared.user_input.encoded_words import decode_base64_pieces, decode_text
 
 _URLS_MOST = 1_000
 _QUOTE = rb"""(?:["']|&(?:quot|apos|#0?3[49]|#x2[27]);)"""

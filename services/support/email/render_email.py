@@ -19,9 +19,9 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined, UndefinedError
 from msgspec import Struct
 
-from services.support.email.encoded_words import sanitize_header
 from services.support.translations import email_locale
 from shared.locales.locale import Language, elide_articles
+from shared.user_input.encoded_words import sanitize_header
 
 _WIDTH = 72
 _LONGEST_LABEL = 32

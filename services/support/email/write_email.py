@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from services.support.contacts.contacts import Recipient
 from services.support.email.compose_email import AttachedFile, Email, make_message_id
-from services.support.email.encoded_words import sanitize_header
 from services.support.email.render_email import RenderedEmail
 from services.support.settings import SupportSettings
+from shared.contracts.support.contacts import Recipient
+from shared.user_input.encoded_words import sanitize_header
 
 AUTOMATIC_HEADERS = (("Auto-Submitted", "auto-generated"), ("X-Auto-Response-Suppress", "All"))
 """Tell mail servers that no machine may answer."""

@@ -6,19 +6,13 @@ from __future__ import annotations
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import AfterValidator, BaseModel, StringConstraints
 from sqlalchemy import Engine, Row
 
-from services.support.api_fields import EmailAddress, Id, RequestBody, check_one_line
 from services.support.contacts.erase_contact import erase_message
 from services.support.email.attachments import download_attachment
 from services.support.inbox import email_commands
 from services.support.inbox.forwards import find_forwarded_sender
 from services.support.inbox.message_queries import (
-    Message,
-    MessageFilter,
-    MessageWithFiles,
-    MessageWithText,
     get_message,
     list_messages,
     list_quarantine,
@@ -27,54 +21,25 @@ from services.support.inbox.message_queries import (
 )
 from services.support.inbox.own_addresses import is_staff
 from services.support.settings import SupportSettings
-from services.support.tickets.ticket_queries import Ticket, read_ticket
+from services.support.tickets.ticket_queries import read_ticket
+from shared.contracts.support.inbox import (
+    DiscardedEmails,
+    ErasedMessage,
+    Message,
+    MessageWithFiles,
+    MessageWithText,
+)
+from shared.contracts.support.requests.inbox import (
+    DiscardEmail,
+    DiscardSender,
+    MessageFilter,
+    ReleaseEmail,
+    SplitEmail,
+)
+from shared.contracts.support.tickets import Ticket
 from shared.database import Clock, read_transaction, write_transaction
-from shared.events import Severity
 
 MessageNumber = Annotated[int, Path(ge=1, le=2**53)]
-
-
-class ReleaseEmail(RequestBody):
-    """Whose email it is. What is left out is found by the sender's address; with `ticket` the email joins
-    that ticket instead of opening one."""
-
-    contact: Id | None = None
-    account: Id | None = None
-    subscription: Id | None = None
-    severity: Severity | None = None
-    ticket: Id | None = None
-
-
-class SplitEmail(RequestBody):
-    """The email gets a ticket of its own. By default the severity is the one in its subject, else the usual
-    one."""
-
-    severity: Severity | None = None
-
-
-class DiscardEmail(RequestBody):
-    """Why nobody answers this email; no names."""
-
-    reason: Annotated[
-        str,
-        StringConstraints(strip_whitespace=True, min_length=3, max_length=1_000),
-        AfterValidator(check_one_line),
-    ]
-
-
-class DiscardSender(DiscardEmail):
-    """The same for everything in quarantine from one address."""
-
-    sender: EmailAddress
-
-
-class DiscardedEmails(BaseModel):
-    discarded: int
-
-
-class ErasedMessage(BaseModel):
-    message: int
-    left_on_disk: bool
 
 
 def message_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:

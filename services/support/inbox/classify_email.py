@@ -8,12 +8,12 @@ from msgspec import Struct
 
 from services.support.email.attachments import list_attachments
 from services.support.inbox.email_context import EmailContext, ReferencedTicket
-from services.support.inbox.message_store import MessageState
 from services.support.inbox.own_addresses import is_colleague, is_our_mailbox, is_staff
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.inbox.staff_email import find_why_internal, is_written_by_program, went_to_customer
 from services.support.settings import SupportSettings
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
+from shared.contracts.support.inbox import MessageState
 from shared.events import FirstResponseSent, TicketEvent, TicketReopened
 from shared.time import DAY, Instant
 from shared.user_input.email_address import domain_of

@@ -7,7 +7,7 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, func, update
 
-from services.support.contacts.contacts import Contact, get_contact
+from services.support.contacts.contacts import get_contact
 from services.support.contacts.tagged_addresses import find_by_sender
 from services.support.email.mailbox import FetchedEmail
 from services.support.inbox.classify_email import classify_email, is_for_outsider
@@ -40,6 +40,7 @@ from services.support.tickets.ticket_events import (
     record_event,
 )
 from shared.clock import Clock
+from shared.contracts.support.contacts import Contact
 from shared.errors import InvalidRequest, NotFound
 from shared.events import Severity, TicketReopened
 from shared.time import Instant

@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, Select, func, select
 
-from services.support.contacts.contacts import Contact, list_contacts
+from services.support.contacts.contacts import list_contacts
 from services.support.contacts.tagged_addresses import find_by_sender, has_any_tag
 from services.support.email.parse_email import ParsedEmail
 from services.support.inbox.own_addresses import is_colleague, is_no_reply, is_staff
@@ -19,6 +19,7 @@ from services.support.tables import messages, notifications, outgoing_emails, ti
 from services.support.tickets.participants import Participants, read_participants
 from services.support.tickets.recipient import BY_CUSTOMER, find_recipient
 from services.support.tickets.ticket_events import follow_move, lock_current_ticket
+from shared.contracts.support.contacts import Contact
 from shared.database import lock_name
 from shared.time import HOUR
 

@@ -14,7 +14,6 @@ from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DBAPIError, OperationalError
 
 from services.support import metrics
-from services.support.contacts.contacts import Contact
 from services.support.email.attachments import read_attachments
 from services.support.email.bounces import Bounce, parse_bounce
 from services.support.email.mailbox import FetchedEmail
@@ -42,6 +41,7 @@ from services.support.tickets.ticket_events import (
     open_ticket,
     record_event,
 )
+from shared.contracts.support.contacts import Contact
 from shared.database import Clock, next_number, write_transaction
 from shared.runtime.failpoints import failpoint
 

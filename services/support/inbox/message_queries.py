@@ -3,79 +3,19 @@
 from __future__ import annotations
 
 import zlib
-from typing import Annotated, Any
+from typing import Any
 
-from pydantic import BaseModel, Field, StringConstraints
 from sqlalchemy import Connection, Row, func, select
 
-from services.support.api_fields import Id, RequestTime, Time
-from services.support.email.attachments import Attachment, list_attachments
-from services.support.inbox.message_store import MessageState
+from services.support.email.attachments import list_attachments
 from services.support.tables import messages, raw_messages
+from shared.contracts.support.inbox import (
+    MessageWithFiles,
+)
+from shared.contracts.support.requests.inbox import MessageFilter
 from shared.errors import NotFound
 
 _QUARANTINE_LENGTH = 500
-
-
-class Message(BaseModel):
-    """An email that came in, and what became of it; what was erased is null."""
-
-    message: int
-    received_at: Time
-    state: str = Field(
-        description="opened (a ticket), joined (a ticket), staff (an answer or note by staff), automatic "
-        "(an automatic reply or report), bounce, sent-by-us (a copy of our own email), repeat, quarantined, "
-        "released, discarded"
-    )
-    reason: str
-    automatic: str | None = Field(
-        description="What kind of automatic email it is: auto-reply, auto-generated, bounce, report, list or "
-        "bulk; null: probably written by a person"
-    )
-    ticket: str | None
-    contact: str | None
-    message_id: str | None
-    sender: str | None
-    sender_name: str | None
-    subject: str | None
-    size: int
-    attachment_count: int
-    decided_at: Time | None = Field(description="When staff released or discarded it")
-    decided_by: str | None = Field(description="The staff id of whoever did")
-    is_note: bool = Field(default=False, description="Whether it is internal: the customer has not got it")
-
-
-class MessageWithText(Message):
-    """The same with its text."""
-
-    text: str | None
-
-
-class MessageWithFiles(MessageWithText):
-    """The same with the files that came with it; none where it was erased."""
-
-    attachments: list[Attachment]
-    forwarded_sender: str | None = Field(
-        default=None, description="Whose email one of our staff forwarded, as its text says; not verified"
-    )
-
-
-class MessageFilter(BaseModel):
-    """Which emails to list: those that match everything given."""
-
-    state: MessageState | None = None
-    contact: Id | None = None
-    sender: Annotated[str, StringConstraints(max_length=254, pattern=r"^[!-~]+$")] | None = Field(
-        default=None, description="An address, in any case"
-    )
-    ticket: Id | None = None
-    message_id: Annotated[str, StringConstraints(max_length=300, pattern=r"^[!-~]+$")] | None = None
-    since: RequestTime | None = Field(default=None, description="Received then or later")
-    until: RequestTime | None = Field(default=None, description="Received before")
-    before: Annotated[int, Field(ge=1, le=2**53)] | None = Field(
-        default=None, description="The number of the last email of the page before"
-    )
-    limit: Annotated[int, Field(ge=1, le=1_000)] = 100
 
 
 def get_message(connection: Connection, message: int) -> Row[Any]:

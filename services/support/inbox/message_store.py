@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Literal
-
 from msgspec import Struct
 from sqlalchemy import Connection, insert, select
 
@@ -11,21 +9,8 @@ from services.support.backlog.tables import remove_waiting
 from services.support.inbox.received_email import ReceivedEmail
 from services.support.tables import PERSONAL, mailbox_positions, messages, raw_messages
 from services.support.tickets.full_text import index_ticket
+from shared.contracts.support.inbox import MessageState
 from shared.database import Clock, lock_name, upsert
-
-MessageState = Literal[
-    "opened",
-    "joined",
-    "staff",
-    "repeat",
-    "automatic",
-    "bounce",
-    "sent-by-us",
-    "quarantined",
-    "released",
-    "discarded",
-]
-"""What became of an email; `Message.state` in `message_queries.py` describes each."""
 
 RELEASABLE = ("quarantined", "automatic", "discarded")
 """The states of emails that a person may still turn into a ticket."""

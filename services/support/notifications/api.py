@@ -6,10 +6,8 @@ from collections.abc import Sequence
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Query
-from pydantic import BaseModel, Field
 from sqlalchemy import Engine
 
-from services.support.api_fields import ID
 from services.support.contacts.erase_contact import erase_emails
 from services.support.email.outbox import erase_statements
 from services.support.notifications.invoice_emails import (
@@ -17,32 +15,25 @@ from services.support.notifications.invoice_emails import (
     list_deliveries,
     queue_invoice_email,
 )
-from services.support.notifications.pending_notifications import PendingNotification, list_pending
+from services.support.notifications.pending_notifications import list_pending
 from services.support.notifications.staff_alerts import queue_alert
 from services.support.notifications.status_page import queue_status_notifications
 from services.support.settings import SupportSettings
-from shared.alerts.messages import AlertReceipt, StaffAlert
-from shared.contracts.support.invoice_email import (
-    NUMBER,
-    InvoiceEmail,
+from shared.contracts.fields import ID
+from shared.contracts.support.notifications import (
+    AlertReceipt,
+    ErasedEmails,
     InvoiceEmailDelivery,
     InvoiceEmailState,
+    NotificationState,
+    PendingNotification,
 )
-from shared.contracts.support.status_notifications import NotificationState, StatusNotifications
+from shared.contracts.support.requests.invoice_email import DeliveryQuery, InvoiceEmail
+from shared.contracts.support.requests.status_notifications import StatusNotifications
+from shared.contracts.support.staff_alerts import StaffAlert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.runtime.failpoints import failpoint
-from shared.web.paging import PAGED, CutPage, PageById
-
-
-class ErasedEmails(BaseModel):
-    contact: str
-    emails: int = Field(description="How many emails' recipient and text were erased")
-
-
-class DeliveryQuery(PageById):
-    """The emails with invoices and credit notes to list."""
-
-    number: str | None = Field(default=None, pattern=NUMBER, description="All emails with this document")
+from shared.web.paging import PAGED, CutPage
 
 
 def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:

@@ -9,7 +9,7 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, Row, func, select
 
-from services.support.contacts.contacts import Contact, Recipient, list_notified_contacts
+from services.support.contacts.contacts import list_notified_contacts
 from services.support.email.compose_email import AttachedFile, HeaderInjection
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
@@ -18,12 +18,9 @@ from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
 from services.support.tables import announced_credits, outgoing_emails
 from services.support.translations import email_locale
-from shared.contracts.support.customer_emails import (
-    AnnouncedCredit,
-    CreditEmail,
-    QueuedEmails,
-    StatementEmail,
-)
+from shared.contracts.support.contacts import Contact, Recipient
+from shared.contracts.support.notifications import QueuedEmails
+from shared.contracts.support.requests.customer_emails import AnnouncedCredit, CreditEmail, StatementEmail
 from shared.database import lock_name, upsert
 from shared.locales.locale import Locale
 from shared.money import format_amount

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from sqlalchemy import ColumnElement, Connection, or_, select, update
 
-from services.support.contacts.contacts import Recipient
 from services.support.email.compose_email import AttachedFile
 from services.support.email.outbox import UNDELIVERED, get_email, queue_email
 from services.support.email.render_email import render_email
@@ -16,7 +15,9 @@ from services.support.email.write_email import write_email
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock
-from shared.contracts.support.invoice_email import InvoiceEmail, InvoiceEmailDelivery, InvoiceEmailState
+from shared.contracts.support.contacts import Recipient
+from shared.contracts.support.notifications import InvoiceEmailDelivery, InvoiceEmailState
+from shared.contracts.support.requests.invoice_email import InvoiceEmail
 
 _KINDS = ("invoice", "credit-note")
 

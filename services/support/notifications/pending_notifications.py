@@ -6,23 +6,17 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from hashlib import sha256
-from typing import Literal
 
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, select, update
 
-from services.support.api_fields import Time
 from services.support.email.outbox import cancel_emails
 from services.support.tables import counters, notifications, terms
 from services.support.tickets.apply_events import DeadlineEvent
 from shared import events
+from shared.contracts.support.notifications import Kind, PendingNotification, State
 from shared.database import Clock, insert_missing, upsert
 from shared.events.codec import encode
 from shared.time import SECOND, Instant
-
-Kind = Literal["quota", "at-risk", "missed", "terms"]
-State = Literal["pending", "no-recipient", "written", "cancelled"]
-"""`no-recipient`: the account has nobody to write to; it is tried again. `written`: its emails are queued."""
 
 PENDING: tuple[State, ...] = ("pending", "no-recipient")
 
@@ -47,19 +41,6 @@ highest."""
 
 class ObsoleteNotification(Exception):
     """Why nobody has to be notified any more."""
-
-
-class PendingNotification(BaseModel):
-    """A notification whose emails are not written yet."""
-
-    notification: str
-    kind: Kind
-    account: str
-    ticket: str | None
-    state: State = Field(description="pending, or no-recipient: the account has nobody to write to")
-    recorded_at: Time
-    next_attempt_at: Time
-    reason: str
 
 
 def ensure_notifications_start(connection: Connection, clock: Clock) -> Instant:

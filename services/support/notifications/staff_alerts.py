@@ -6,7 +6,6 @@ import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
-from services.support.contacts.contacts import Recipient
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
@@ -14,8 +13,10 @@ from services.support.notifications.pending_notifications import make_id
 from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from shared.alerts.kinds import parse_kinds
-from shared.alerts.messages import AlertReceipt, StaffAlert, UrgentTickets
 from shared.alerts.wording import AlertText, alert_locale, describe_alert
+from shared.contracts.support.contacts import Recipient
+from shared.contracts.support.notifications import AlertReceipt
+from shared.contracts.support.staff_alerts import StaffAlert, UrgentTickets
 from shared.database import Clock, lock_name
 
 log = structlog.get_logger()

@@ -11,7 +11,8 @@ from services.support.notifications.customer_emails import queue_credit_emails, 
 from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import read_own_subjects
-from shared.contracts.support.customer_emails import CreditEmail, QueuedEmails, StatementEmail
+from shared.contracts.support.notifications import QueuedEmails
+from shared.contracts.support.requests.customer_emails import CreditEmail, StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
 from shared.web.api import AnyId
 

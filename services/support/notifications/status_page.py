@@ -12,7 +12,6 @@ from typing import Any
 import structlog
 from sqlalchemy import Connection, func, select
 
-from services.support.contacts.contacts import Recipient
 from services.support.email.compose_email import Email
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
@@ -21,7 +20,9 @@ from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.translations import email_locale, format_instant
 from shared.clock import Clock
-from shared.contracts.support.status_notifications import (
+from shared.contracts.support.contacts import Recipient
+from shared.contracts.support.notifications import NotificationState
+from shared.contracts.support.requests.status_notifications import (
     MAX_NAME_LENGTH,
     MAX_TEXT_LENGTH,
     About,
@@ -31,7 +32,6 @@ from shared.contracts.support.status_notifications import (
     HistoryCorrected,
     IncidentUpdate,
     MaintenanceUpdate,
-    NotificationState,
     StatusNotification,
 )
 from shared.locales.durations import format_minutes_nowrap

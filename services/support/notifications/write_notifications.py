@@ -11,7 +11,7 @@ from sqlalchemy import Connection, Engine, Row, select
 
 from services.support import metrics
 from services.support.accepted_terms import accepted_terms, local_zone
-from services.support.contacts.contacts import Recipient, list_notified_contacts
+from services.support.contacts.contacts import list_notified_contacts
 from services.support.email.compose_email import HeaderInjection
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
@@ -29,6 +29,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import notifications, quotas, subscriptions, tickets
 from shared import events
 from shared.calendar import add_months, local_date, term_of
+from shared.contracts.support.contacts import Recipient
 from shared.database import Clock, WriteWatch, lock_name, read_transaction, write_transaction
 from shared.events.codec import decode_emitted_event
 from shared.locales.locale import Language

@@ -6,28 +6,13 @@ from collections.abc import Sequence
 from typing import Annotated
 
 from fastapi import APIRouter, Query
-from pydantic import Field
 from sqlalchemy import Engine
 
-from services.support.api_fields import RequestBody
-from services.support.rejections.rejection_store import (
-    Rejection,
-    RejectionState,
-    list_rejections,
-    resolve_rejections,
-)
+from services.support.rejections.rejection_store import list_rejections, resolve_rejections
+from shared.contracts.support.rejections import Rejection
+from shared.contracts.support.requests.rejections import RejectionNumbers, RejectionPage
 from shared.database import Clock, read_transaction, write_transaction
-from shared.web.api import AnyId
-from shared.web.paging import PAGED, CutPage, PageByNumber
-
-
-class RejectionPage(PageByNumber):
-    state: RejectionState = "open"
-    topic: AnyId | None = Field(None, description="Only events of this topic, such as ticket.events")
-
-
-class RejectionNumbers(RequestBody):
-    rejections: list[Annotated[int, Field(ge=1, lt=2**63, strict=True)]] = Field(max_length=1_000)
+from shared.web.paging import PAGED, CutPage
 
 
 def rejection_routes(engine: Engine, clock: Clock) -> APIRouter:

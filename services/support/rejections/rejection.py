@@ -8,15 +8,14 @@ from __future__ import annotations
 
 import re
 from hashlib import sha256
-from typing import Any, Literal
+from typing import Any
 
 import msgspec
 from msgspec import Struct
 
+from shared.contracts.support.rejections import RejectionKind
 from shared.events import Source
 from shared.events.codec import compact, type_of
-
-RejectionKind = Literal["rejected", "unreadable"]
 
 _IDS = ("type", "account", "subscription", "ticket", "target", "version")
 """All that is kept of an event. The rest of a foreign record may be personal data."""

@@ -3,39 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, select, update
 
-from services.support.api_fields import Time
-from services.support.rejections.rejection import NewRejection, RejectionKind
+from services.support.rejections.rejection import NewRejection
 from services.support.tables import rejection_offsets, rejections
+from shared.contracts.support.rejections import Rejection, RejectionState
 from shared.database import insert_missing, lock_name, read_transaction, upsert, write_transaction
 from shared.errors import NotFound
 from shared.web.author import current_author
-
-RejectionState = Literal["open", "resolved"]
-
-
-class Rejection(BaseModel):
-    """An event that had no effect. Its type and ids are null where it does not name them."""
-
-    rejection: int
-    kind: RejectionKind = Field(description="rejected: by the SLA service; unreadable: a dead letter")
-    rejected_at: Time
-    reason: str
-    type: str | None
-    account: str | None
-    subscription: str | None
-    ticket: str | None
-    target: str | None
-    version: str | None = Field(description="Of terms")
-    topic: str | None = Field(description="Where the event is; null if it was imported into the journal")
-    partition: int | None
-    offset: int | None
-    resolved_at: Time | None
-    resolved_by: str | None = Field(description="A staff id; null for a program")
 
 
 class LastRecord(NamedTuple):

@@ -2,23 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Literal
-
 from fastapi import APIRouter, Response
-from pydantic import BaseModel, Field
 from sqlalchemy import BigInteger, Column, Engine, String, Table, select
 
 from services.support.accepted_terms import accepted_terms
-from services.support.email.oauth_grant import Login
 from services.support.email.sending_limits import TO_CUSTOMERS, TO_SUBSCRIBERS, count_over_budget
 from services.support.settings import SupportSettings
 from services.support.tables import metadata
+from shared.contracts.support.setup import SetupResponse, SkippableStep
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.runtime.demonstration import DEMO_MAIL_DOMAIN
 from shared.user_input.email_address import domain_of
 from shared.web.author import author_column
-
-SkippableStep = Literal["terms", "seller", "targets", "mailbox"]
 
 skipped_steps = Table(
     "skipped_steps",
@@ -27,27 +22,6 @@ skipped_steps = Table(
     Column("skipped_at", BigInteger, nullable=False),
     author_column(),
 )
-
-
-class SetupResponse(BaseModel):
-    address: str | None = Field(description="What customers write to; null until one of your own is set")
-    sends: bool = Field(description="Whether there is a mail relay")
-    receives: bool = Field(description="Whether a mailbox is read, or SMTP or LMTP listen")
-    authenticates: bool = Field(description="false: every email that arrives waits in quarantine")
-    has_help_desk: bool = Field(description="Whether Zammad's webhooks are accepted")
-    skipped: list[str] = Field(description="The steps that staff do not need")
-    provider: str | None = Field(default=None, description="The preset: `microsoft` or `google`")
-    imap_login: Login | None = Field(default=None, description="null where no mailbox is read")
-    smtp_login: Login | None = Field(default=None, description="null where there is no login to a relay")
-    terms_zone: str | None = Field(
-        default=None, description="The time zone of the terms; null until there are any"
-    )
-    daily_limit: int = Field(
-        default=0, description="How many emails the relay takes in 24 hours; 0: no limit"
-    )
-    over_budget: int = Field(
-        default=0, description="How many emails to customers and subscribers wait because of that limit"
-    )
 
 
 def setup_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:

@@ -4,43 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from typing import Annotated
 
 import structlog
 from fastapi import APIRouter, BackgroundTasks, Response
-from pydantic import BaseModel, Field
 from sqlalchemy import Engine
 from sqlalchemy.exc import SQLAlchemyError
 
 from services.support.accepted_terms import local_zone
-from services.support.api_fields import EmailAddress, RequestBody
 from services.support.settings import SupportSettings
 from services.support.sign_in import links, sessions
+from shared.contracts.support.portal import NewSession, SignedInContact, Vendor
+from shared.contracts.support.requests.portal import LinkRequest, Secret
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict
 
 log = structlog.get_logger()
-
-
-class Vendor(BaseModel):
-    """Whose portal it is."""
-
-    name: str
-    address: str = Field(description="The address that customers write to")
-    zone: str
-
-
-class LinkRequest(RequestBody):
-    """What somebody typed, and the page of the portal that the link is to lead to."""
-
-    address: EmailAddress
-    page: Annotated[str, Field(max_length=1_000, pattern=r"^/[!-~]*$")] = "/"
-
-
-class Secret(RequestBody):
-    """The secret of a link or a session."""
-
-    secret: Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,100}$")]
 
 
 def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
@@ -76,13 +54,13 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
         afterwards.add_task(send_link, body.address.lower(), body.page)
 
     @routes.post("/sessions", status_code=201)
-    def start_session(body: Secret) -> sessions.NewSession:
+    def start_session(body: Secret) -> NewSession:
         """Exchange the secret of a link for that of a session, once."""
         with write_transaction(engine) as connection:
             return sessions.start_session(connection, body.secret, clock())
 
     @routes.post("/sessions/check")
-    def check_session(body: Secret) -> sessions.SignedInContact:
+    def check_session(body: Secret) -> SignedInContact:
         """Whose a session is; 404 once it has ended."""
         with read_transaction(engine) as connection:
             return sessions.check_session(connection, body.secret, clock())

@@ -11,13 +11,14 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, delete, func, insert, select, update
 
-from services.support.contacts.contacts import Contact, Recipient, find_by_address
+from services.support.contacts.contacts import find_by_address
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
 from services.support.settings import SupportSettings
 from services.support.sign_in.secret_values import LINK_SECRET, PURPOSE, digest_of, new_link_secret
 from services.support.tables import outgoing_emails, sign_in_links
+from shared.contracts.support.contacts import Contact, Recipient
 from shared.database import lock_name
 from shared.time import DAY, HOUR, MINUTE
 

@@ -5,39 +5,20 @@ from __future__ import annotations
 import secrets
 from typing import Any
 
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Row, delete, insert, select
 
 from services.support.contacts.contacts import get_contact
 from services.support.sign_in.links import use_link
 from services.support.sign_in.secret_values import digest_of
 from services.support.tables import portal_sessions
+from shared.contracts.support.portal import NewSession, SignedInContact
 from shared.database import lock_name
 from shared.errors import NotFound
-from shared.locales.locale import Language
 from shared.time import HOUR
 
 SESSION_MS = 12 * HOUR
 _ENDED = "this link or session is unknown or has ended; ask for a new link"
 _c = portal_sessions.c
-
-
-class SignedInContact(BaseModel):
-    """Whose a session is."""
-
-    contact: str
-    account: str
-    name: str = Field(description="The address, if the contact has no name")
-    language: Language
-
-
-class NewSession(BaseModel):
-    """A session that has just begun."""
-
-    secret: str
-    contact: str
-    lasts_ms: int
-    page: str = Field(description="The page of the portal that was asked for with the link")
 
 
 def start_session(connection: Connection, link_secret: str, now: int) -> NewSession:

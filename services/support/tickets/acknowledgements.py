@@ -11,7 +11,6 @@ from typing import Any, Literal
 from sqlalchemy import Connection, Row, func, select, update
 
 from services.support.accepted_terms import local_zone
-from services.support.contacts.contacts import Recipient
 from services.support.email.render_email import RenderedEmail, render_email
 from services.support.inbox.threads import reply_subject
 from services.support.settings import SupportSettings
@@ -22,6 +21,7 @@ from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.translations import format_instant, severity_keywords, severity_names
 from shared.clock import Clock
+from shared.contracts.support.contacts import Recipient
 from shared.time import HOUR
 
 AcknowledgementResult = Literal["written", "unwanted", "too-many", "nobody"]

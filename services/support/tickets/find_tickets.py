@@ -2,56 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
-
-from pydantic import BaseModel, Field, StringConstraints
 from sqlalchemy import ColumnElement, Connection, and_, func, or_, select, tuple_
 
-from services.support.api_fields import Id, StaffId
 from services.support.tables import messages, ticket_words, tickets
 from services.support.tickets.full_text import has_words
 from services.support.tickets.ticket_events import get_ticket
-from services.support.tickets.ticket_queries import Ticket, ticket_at
-from shared import events
+from services.support.tickets.ticket_queries import ticket_at
+from shared.contracts.support.requests.tickets import TicketFilter
+from shared.contracts.support.tickets import Ticket, TicketCounts
 
 _c = tickets.c
 _OPEN = _c.status == "open"
-
-
-class TicketFilter(BaseModel):
-    """Which tickets to list: those that match everything given."""
-
-    status: Literal["open", "closed", "withdrawn"] | None = None
-    account: Id | None = None
-    subscription: Id | None = None
-    severity: events.Severity | None = None
-    kind: events.TicketKind | None = None
-    assignee: StaffId | None = Field(default=None, description="Who takes care of it")
-    assigned: bool | None = Field(default=None, description="Whether anybody takes care of it")
-    overdue: bool | None = Field(
-        default=None, description="Whether it is open, and its first response is late and still missing"
-    )
-    waiting_for_customer: bool | None = Field(
-        default=None, description="Whether it is open, and we wrote last"
-    )
-    q: Annotated[str, StringConstraints(max_length=200, pattern=r"^[^\x00]*$")] = Field(
-        default="",
-        description="Words, or parts of words, that all stand in the ticket: in its id, account, subject, "
-        "emails or notes, or in the name or address of somebody who wrote",
-    )
-    before: Id | None = Field(default=None, description="The last ticket of the page before")
-    limit: Annotated[int, Field(ge=1, le=1_000)] = 100
-
-
-class TicketCounts(BaseModel):
-    """How many tickets there are of each kind that somebody looks for."""
-
-    open: int
-    unassigned: int = Field(description="Open, and nobody takes care of them")
-    mine: int = Field(description="Open, and assigned to whoever asks (the header Garant-Author)")
-    overdue: int
-    waiting_for_customer: int
-    quarantined: int = Field(description="Emails that wait for a decision by staff")
 
 
 def list_tickets(connection: Connection, wanted: TicketFilter, now: int) -> list[Ticket]:

@@ -6,29 +6,19 @@ import secrets
 from collections.abc import Sequence
 
 from fastapi import Response
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, func, insert, select
 
-from services.support.api_fields import Time
-from services.support.email.attachments import Attachment, make_download
+from services.support.email.attachments import make_download
 from services.support.email.compose_email import AttachedFile, media_type
 from services.support.tables import note_attachments, notes
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.ticket_events import lock_ticket
+from shared.contracts.support.inbox import Attachment
+from shared.contracts.support.tickets import Note
 from shared.database import insert_missing
 from shared.errors import Conflict, NotFound
 
 _files = note_attachments.c
-
-
-class Note(BaseModel):
-    """What staff wrote down; no customer sees it."""
-
-    note: str
-    at: Time
-    author: str | None
-    text: str | None = Field(description="null where it was erased")
-    attachments: list[Attachment]
 
 
 def add_note(

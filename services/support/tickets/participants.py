@@ -12,7 +12,6 @@ from typing import Any
 from msgspec import Struct
 from sqlalchemy import Connection, Row, func, select
 
-from services.support.contacts.contacts import Recipient
 from services.support.contacts.tagged_addresses import read_owners
 from services.support.inbox.own_addresses import (
     is_colleague,
@@ -28,6 +27,7 @@ from services.support.tickets.recipient import find_recipient
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.tickets.thread_emails import ThreadEmail, read_thread_emails
 from services.support.tickets.ticket_events import email_origin, lock_ticket
+from shared.contracts.support.contacts import Recipient
 from shared.errors import InvalidRequest, NotFound
 
 MOST_COPIES = 20

@@ -10,11 +10,9 @@ import re
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine, Row, select
 
-from services.support.api_fields import Time
-from services.support.email.attachments import Attachment, download_attachment
+from services.support.email.attachments import download_attachment
 from services.support.email.outbox import get_email, with_text
 from services.support.inbox.message_queries import get_message, read_raw_message, with_files
 from services.support.inbox.threads import ticket_ids_in
@@ -23,63 +21,17 @@ from services.support.tables import tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.translations import severity_keywords
+from shared.contracts.support.portal import HowToWrite, OwnEmail, OwnThread, OwnTickets
+from shared.contracts.support.requests.portal import OwnTicketQuery
 from shared.database import read_transaction
 from shared.errors import NotFound
 from shared.locales.locale import LANGUAGES
 from shared.web.api import AnyId
-from shared.web.paging import PageByNumber
 
 _FOOTER = re.compile(r"\n-- ?\n(?!.*\n-- ?\n).*", re.DOTALL)
 """What we put below a reply: that one can answer the email."""
 _EMAILS_MOST = 50
 """How many emails of a ticket are read: a machine may write thousands."""
-
-
-class OwnTicket(BaseModel):
-    ticket: str
-    subscription: str | None
-    subject: str | None = Field(description="null also where another customer's ticket gave it")
-    severity: str
-    status: str = Field(description="open or closed")
-    received_at: Time
-    due_at: Time | None = Field(description="When the first response is due")
-    responded_at: Time | None
-    response: str = Field(description="waiting, met, missed or late")
-    waiting_for_customer: bool
-
-
-class HowToWrite(BaseModel):
-    address: str
-    reopen_days: int
-    keywords: dict[str, dict[str, str]] = Field(description="What sets each severity, by language")
-
-
-class OwnTickets(BaseModel):
-    tickets: list[OwnTicket]
-    next: int | None = Field(description="The `after` of the next page")
-    write_to: HowToWrite
-
-
-class OwnEmail(BaseModel):
-    id: str
-    at: Time
-    is_ours: bool
-    author: str | None = Field(description="null for ours")
-    text: str
-    attachments: list[Attachment]
-
-
-class OwnThread(OwnTicket):
-    closed_at: Time | None
-    tag: str | None = Field(description="What leads an email here from its subject; null: only a reply does")
-    emails: list[OwnEmail] = Field(description="The oldest first")
-    left_out: int = Field(description="How many earlier ones there are")
-    write_to: HowToWrite
-
-
-class OwnTicketQuery(PageByNumber):
-    after: int = Field(default=0, ge=0, lt=2**63, description="`next` of the page before")
-    ticket: list[AnyId] = Field(default=[], max_length=200, description="Only these; may be repeated")
 
 
 def portal_ticket_routes(engine: Engine, settings: SupportSettings) -> APIRouter:

@@ -5,30 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import date
 
-from pydantic import BaseModel, Field
 from sqlalchemy import ColumnElement, Connection, case, func, select
 
 from services.support.accepted_terms import accepted_terms
 from services.support.plans import is_always_promised, plan_on, read_plans
 from services.support.tables import quotas, subscriptions, work_entries
 from shared.calendar import local_date, term_of
+from shared.contracts.support.contacts import RemainingQuota
 
 _FULL = 1e9
 """The used share of a quota of nothing."""
-
-
-class RemainingQuota(BaseModel):
-    """What is left of a subscription's year; `left_minutes` is negative where more was worked than is
-    included."""
-
-    account: str
-    subscription: str
-    year_starts_on: date
-    year_ends_on: date = Field(description="Exclusive")
-    quota_minutes: int
-    used_minutes: int
-    left_minutes: int
-    warned_percent: int | None
 
 
 def list_remaining_quotas(

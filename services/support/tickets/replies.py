@@ -7,7 +7,6 @@ from hashlib import sha256
 
 from sqlalchemy import Connection, select
 
-from services.support.contacts.contacts import Recipient
 from services.support.email.compose_email import AttachedFile
 from services.support.email.render_email import render_reply
 from services.support.settings import SupportSettings
@@ -18,6 +17,7 @@ from services.support.tickets.ticket_commands import record_response
 from services.support.tickets.ticket_emails import queue_ticket_email
 from services.support.tickets.ticket_events import get_ticket, lock_ticket
 from shared.clock import Clock
+from shared.contracts.support.contacts import Recipient
 from shared.errors import Conflict, InvalidRequest
 
 _PURPOSE = "reply"

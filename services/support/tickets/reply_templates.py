@@ -6,36 +6,15 @@ from itertools import groupby
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Response
-from pydantic import BaseModel, Field, StringConstraints
 from sqlalchemy import Connection, Engine, delete, insert, select
 
-from services.support.api_fields import ID, Line, RequestBody
 from services.support.tables import reply_templates
+from shared.contracts.fields import ID
+from shared.contracts.support.requests.staff import PutReplyTemplate
+from shared.contracts.support.staff import ReplyTemplate, TemplateText
 from shared.database import lock_name, read_transaction, write_transaction
-from shared.locales.locale import Language
 
 TemplateId = Annotated[str, Path(pattern=ID)]
-
-
-class TemplateText(RequestBody):
-    """The template in one language. In `text`, {name} stands for the name of the person who asked, and
-    {ticket} for the ticket's id."""
-
-    title: Annotated[Line, StringConstraints(min_length=1, max_length=100)]
-    text: Annotated[str, StringConstraints(min_length=1, max_length=20_000, pattern=r"^[^\x00]*$")]
-
-
-class PutReplyTemplate(RequestBody):
-    """The template in every language in which it exists."""
-
-    texts: dict[Language, TemplateText] = Field(min_length=1)
-
-
-class ReplyTemplate(BaseModel):
-    """A text to begin an answer with."""
-
-    template: str
-    texts: dict[Language, TemplateText]
 
 
 def reply_template_routes(engine: Engine) -> APIRouter:

@@ -10,10 +10,11 @@ from msgspec import Struct
 from sqlalchemy import Connection, Row, select
 
 from services.support.accepted_terms import local_zone
-from services.support.contacts.contacts import Contact, get_contact
+from services.support.contacts.contacts import get_contact
 from services.support.settings import SupportSettings
 from services.support.tables import subscriptions
 from shared.calendar import local_date
+from shared.contracts.support.contacts import Contact
 from shared.errors import InvalidRequest, NotFound
 
 UNKNOWN_ACCOUNT = "unknown"

@@ -11,7 +11,6 @@ from typing import Any
 from msgspec.structs import replace
 from sqlalchemy import Connection, Row, select
 
-from services.support.contacts.contacts import Recipient
 from services.support.email.compose_email import AttachedFile, HeaderInjection
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import RenderedEmail
@@ -24,6 +23,7 @@ from services.support.tickets.recipient import BY_CUSTOMER as BY_CUSTOMER
 from services.support.tickets.recipient import find_recipient as find_recipient
 from services.support.tickets.ticket_events import get_ticket
 from shared.clock import Clock
+from shared.contracts.support.contacts import Recipient
 from shared.user_input.email_address import InvalidAddress
 
 _MOST_REFERENCES = 20

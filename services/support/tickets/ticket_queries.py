@@ -2,99 +2,25 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Any
 
-from pydantic import BaseModel, Field, Json
 from sqlalchemy import Connection, Row, select
 
-from services.support.api_fields import Time
-from services.support.contacts.contacts import Recipient
-from services.support.email.outbox import EmailWithText, with_text
-from services.support.inbox.message_queries import MessageWithFiles, with_files
+from services.support.email.outbox import with_text
+from services.support.inbox.message_queries import with_files
 from services.support.settings import SupportSettings
 from services.support.tables import messages, outbox, outgoing_emails, ticket_events, work_entries
-from services.support.tickets.notes import Note, list_notes
+from services.support.tickets.notes import list_notes
 from services.support.tickets.participants import read_participants
-from services.support.tickets.remaining_quota import RemainingQuota, list_remaining_quotas
+from services.support.tickets.remaining_quota import list_remaining_quotas
 from services.support.tickets.ticket_events import get_ticket
-from services.support.tickets.viewers import Viewer, list_viewers
-
-SlaStatus = Literal[
-    "overdue", "at-risk", "waiting", "no-deadline", "uncovered", "answered", "closed", "withdrawn"
-]
-
-
-class Ticket(BaseModel):
-    """A ticket as it is now."""
-
-    ticket: str
-    account: str
-    subscription: str | None
-    contact: str | None
-    subject: str | None
-    severity: str
-    kind: str
-    status: str = Field(description="open, closed or withdrawn")
-    sla_status: SlaStatus = Field(
-        description="How the ticket stands against its deadline. no-deadline: it is not worked out yet; "
-        "uncovered: no response time is promised"
-    )
-    received_at: Time
-    due_at: Time | None
-    responded_at: Time | None
-    language: str
-    origin: str
-    covered: bool | None = Field(description="Whether a first response is promised; null: not known yet")
-    without_support: bool = Field(
-        default=False,
-        description="Its subscription is active and its work counts, but its terms promise no response time",
-    )
-    deadline_revision: int = Field(
-        description="How many deadlines the SLA service has worked out for it; 0: none yet"
-    )
-    at_risk_at: Time | None
-    response: str = Field(description="waiting, at-risk, met, missed or late, as the SLA service says")
-    late_by_ms: int | None = Field(
-        description="Open time after the due instant; elapsed time where its severity is always open"
-    )
-    waiting_for_customer: bool = Field(description="Whether we wrote last")
-    assignee: str | None = Field(description="The staff id of whoever takes care of it")
-    assigned_at: Time | None
-    assigned_by: str | None
-    moved_to: str | None = Field(description="The ticket that has its emails, notes and work now")
-
-
-class RecordedEvent(BaseModel):
-    """An event, when it was recorded and when Kafka acknowledged it (null: not yet)."""
-
-    sequence: int
-    recorded_at: Time
-    published_at: Time | None
-    author: str | None = Field(description="The staff id of whoever caused it; null for a program")
-    event: Json[dict[str, Any]]
-
-
-class WorkEntry(BaseModel):
-    """Minutes of work as they stand after corrections."""
-
-    entry: str
-    minutes: int
-    at: Time
-
-
-class TicketDetails(Ticket):
-    """A ticket with everything about it: `messages` came in, `emails` are ours."""
-
-    recipient: Recipient | None = Field(description="null: nobody is known, so no answer can be emailed")
-    others: list[str] = Field(description="Who else is in the thread on the customer's side")
-    copies_to: list[str] = Field(default=[], description="Those of `others` who get replies, too")
-    quota: RemainingQuota | None = Field(description="What is left of its subscription's support quota")
-    work: list[WorkEntry]
-    events: list[RecordedEvent]
-    messages: list[MessageWithFiles]
-    emails: list[EmailWithText]
-    notes: list[Note]
-    viewers: list[Viewer] = Field(description="Who of our staff looks at it now")
+from services.support.tickets.viewers import list_viewers
+from shared.contracts.support.contacts import RemainingQuota
+from shared.contracts.support.tickets import (
+    SlaStatus,
+    Ticket,
+    TicketDetails,
+)
 
 
 def read_ticket(connection: Connection, ticket: str, now: int) -> Ticket:

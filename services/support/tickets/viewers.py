@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from pydantic import BaseModel
 from sqlalchemy import Connection, delete, select
 
 from services.support.tables import viewers
+from shared.contracts.support.tickets import Viewer
 from shared.database import upsert
 from shared.time import SECOND
 
 _GONE_AFTER_MS = 15 * SECOND
 """Open pages report every 5 seconds."""
 _TYPING_MS = 8 * SECOND
-
-
-class Viewer(BaseModel):
-    """Somebody who looks at a ticket: a staff id."""
-
-    person: str
-    is_typing: bool
 
 
 def list_viewers(connection: Connection, ticket: str, now: int) -> list[Viewer]:

@@ -5,21 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from pydantic import BaseModel, Field
 from sqlalchemy import ColumnElement, Connection, case, func, or_, select
 
 from services.support.accepted_terms import accepted_terms
-from services.support.api_fields import Time
-from services.support.email.outbox import UNDELIVERED, ListedEmail
+from services.support.email.outbox import UNDELIVERED
 from services.support.plans import is_always_promised
 from services.support.tables import messages, outgoing_emails, subscriptions, tickets, work_entries
-from services.support.tickets.remaining_quota import (
-    RemainingQuota,
-    list_remaining_quotas,
-    read_quota_promises,
-)
-from services.support.tickets.ticket_queries import Ticket, ticket_at
+from services.support.tickets.remaining_quota import list_remaining_quotas, read_quota_promises
+from services.support.tickets.ticket_queries import ticket_at
 from shared.calendar import local_date
+from shared.contracts.support.outbox import ListedEmail
+from shared.contracts.support.tickets import Ticket
+from shared.contracts.support.worklist import OpenTickets, UnclassifiedWork, Worklist
 from shared.time import MINUTE
 
 LIST_LENGTH = 200
@@ -32,44 +29,6 @@ _WITHOUT_DEADLINE = (
 )
 _UNDELIVERED = outgoing_emails.c.state.in_(UNDELIVERED) & outgoing_emails.c.account.is_not(None)
 _STUCK_MS = 5 * MINUTE
-
-
-class UnclassifiedWork(BaseModel):
-    """Work that does not count towards a quota until somebody classifies its ticket."""
-
-    ticket: str
-    account: str
-    subject: str | None
-    status: str
-    minutes: int
-
-
-class OpenTickets(BaseModel):
-    """The tickets that are due next; the counts are of all, the lists hold the first 200 of each."""
-
-    now: Time
-    waiting: list[Ticket] = Field(description="Without a first response")
-    waiting_count: int
-    answered: list[Ticket] = Field(
-        description="Answered, and still open; first those whose customer wrote again"
-    )
-    answered_count: int
-
-
-class Worklist(OpenTickets):
-    """The same with everything else that staff have to look at."""
-
-    quotas: list[RemainingQuota] = Field(description="The fullest first")
-    unclassified: list[UnclassifiedWork]
-    unclassified_count: int
-    unclassified_minutes: int
-    quarantined: int
-    quarantined_automatic: int = Field(description="How many of them are automatic")
-    quarantined_since: Time | None
-    without_deadline: int
-    without_deadline_since: Time | None
-    emails: list[ListedEmail] = Field(description="Ours that may not have arrived")
-    emails_count: int
 
 
 def read_open_tickets(connection: Connection, now: int) -> OpenTickets:

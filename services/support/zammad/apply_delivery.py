@@ -12,7 +12,6 @@ from __future__ import annotations
 import hmac
 from typing import Any, get_args
 
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Row, select
 
 from services.support.contacts.tagged_addresses import find_by_sender
@@ -34,6 +33,7 @@ from services.support.zammad.delivery_record import ADVICE, DeliveryProblem, not
 from services.support.zammad.payload import ZammadArticle, ZammadDelivery, ZammadTicket
 from services.support.zammad.staff_changes import delivery_key
 from shared import events
+from shared.contracts.support.zammad import DeliveryResult
 from shared.database import Clock, lock_name, upsert
 from shared.errors import InvalidRequest
 from shared.time import Instant
@@ -56,15 +56,6 @@ _REACHES_CUSTOMER = {
 nobody is told of it. Zammad counts the same as a first response."""
 _SAME_CHANGE_MS = 1_000
 """How far apart two times may be that Zammad has set in one change of a ticket."""
-
-
-class DeliveryResult(BaseModel):
-    """What a delivery changed."""
-
-    ticket: str | None
-    events: list[str] = Field(description="The names of the events that were recorded, in order")
-    reason: str
-    warnings: list[str] = Field(default=[], description="What was not understood, and what to change")
 
 
 def signature_matches(body: bytes, signature: str | None, secret: str) -> bool:

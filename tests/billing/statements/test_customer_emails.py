@@ -15,11 +15,12 @@ from services.billing.customers.email_switches import read_switches, set_switch,
 from services.billing.statements.emails import sender
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import email_switches
-from services.support.contacts.contacts import Contact, put_contact
+from services.support.contacts.contacts import put_contact
 from services.support.contacts.erase_contact import erase_contact
 from services.support.notifications import customer_emails
 from services.support.tables import outgoing_emails
 from shared.contracts.client import send_request
+from shared.contracts.support.contacts import Contact
 from shared.database import write_transaction
 from shared.events import CreditApproved
 from shared.time import MINUTE

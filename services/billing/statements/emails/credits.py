@@ -25,7 +25,12 @@ from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import credit_queue
 from shared.calendar import day_start, local_date, next_month
 from shared.contracts.support.client import SupportClient
-from shared.contracts.support.customer_emails import MOST_CREDITS, AnnouncedCredit, CreditEmail, CreditOutcome
+from shared.contracts.support.requests.customer_emails import (
+    MOST_CREDITS,
+    AnnouncedCredit,
+    CreditEmail,
+    CreditOutcome,
+)
 from shared.database import Clock, read_transaction, write_transaction
 from shared.locales.locale import LANGUAGES
 from shared.terms.credit_periods import credit_day, period_dates

@@ -31,7 +31,7 @@ from services.billing.tables import (
 )
 from shared.calendar import day_start, local_date, month_of, next_month
 from shared.contracts.support.client import REFUSED, SupportClient
-from shared.contracts.support.customer_emails import StatementEmail
+from shared.contracts.support.requests.customer_emails import StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Unavailable
 from shared.locales.locale import LANGUAGES, Language

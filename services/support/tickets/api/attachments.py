@@ -8,10 +8,8 @@ from fastapi import APIRouter, Path, Response
 from sqlalchemy import Engine
 
 from services.support.settings import SupportSettings
-from services.support.tickets.api.models import (
-    Limits,
-)
 from services.support.tickets.notes import download_note_attachment
+from shared.contracts.support.tickets import Limits
 from shared.database import read_transaction
 
 

@@ -13,28 +13,10 @@ from fastapi import APIRouter, Path, Query, Response
 from msgspec.structs import replace
 from sqlalchemy import Connection, Engine
 
-from services.support.api_fields import ID
 from services.support.email.compose_email import AttachedFile
 from services.support.settings import SupportSettings
 from services.support.tickets import ticket_commands
-from services.support.tickets.api.models import (
-    AddNote,
-    AssignTicket,
-    ChangeSeverity,
-    ChangeTicket,
-    ChooseParticipant,
-    ClassifyTicket,
-    CorrectWork,
-    LoggedWork,
-    LogWork,
-    MergeTickets,
-    NewAttachment,
-    OpenTicket,
-    ReassignTicket,
-    ReportViewer,
-    Respond,
-)
-from services.support.tickets.find_tickets import TicketFilter, list_tickets
+from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
 from services.support.tickets.notes import add_note
@@ -50,9 +32,28 @@ from services.support.tickets.ticket_events import (
     opening_note,
     record_event,
 )
-from services.support.tickets.ticket_queries import Ticket, TicketDetails, read_ticket, read_ticket_details
-from services.support.tickets.viewers import Viewer, list_viewers, report_viewer
+from services.support.tickets.ticket_queries import read_ticket, read_ticket_details
+from services.support.tickets.viewers import list_viewers, report_viewer
 from shared import events
+from shared.contracts.fields import ID
+from shared.contracts.support.requests.tickets import (
+    AddNote,
+    AssignTicket,
+    ChangeSeverity,
+    ChangeTicket,
+    ChooseParticipant,
+    ClassifyTicket,
+    CorrectWork,
+    LogWork,
+    MergeTickets,
+    NewAttachment,
+    OpenTicket,
+    ReassignTicket,
+    ReportViewer,
+    Respond,
+    TicketFilter,
+)
+from shared.contracts.support.tickets import LoggedWork, Ticket, TicketDetails, Viewer
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict, InvalidRequest
 from shared.time import Instant

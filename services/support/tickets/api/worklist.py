@@ -5,15 +5,11 @@ from __future__ import annotations
 from fastapi import APIRouter
 from sqlalchemy import Engine
 
-from services.support.email.outbox import ListedEmail
-from services.support.tickets.find_tickets import TicketCounts, count_tickets
-from services.support.tickets.worklist import (
-    OpenTickets,
-    Worklist,
-    read_open_tickets,
-    read_undelivered,
-    read_worklist,
-)
+from services.support.tickets.find_tickets import count_tickets
+from services.support.tickets.worklist import read_open_tickets, read_undelivered, read_worklist
+from shared.contracts.support.outbox import ListedEmail
+from shared.contracts.support.tickets import TicketCounts
+from shared.contracts.support.worklist import OpenTickets, Worklist
 from shared.database import Clock, read_transaction
 from shared.web.author import current_author
 

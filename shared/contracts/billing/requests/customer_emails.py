@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shared.contracts.billing.requests.fields import RequestBody
+from shared.contracts.request_body import RequestBody
 
 
 class SwitchCustomerEmails(RequestBody):

@@ -11,7 +11,9 @@ from pydantic import (
     model_validator,
 )
 
-from shared.contracts.billing.requests.fields import Day, Id, Money, PlanName, RequestBody, Targets
+from shared.contracts.billing.requests.fields import Day, Money, PlanName, Targets
+from shared.contracts.fields import Id
+from shared.contracts.request_body import RequestBody
 from shared.customer_import.columns import ADDRESS_COLUMNS
 from shared.locales.locale import Language
 from shared.web.api import AnyId, Text

@@ -10,7 +10,9 @@ from pydantic import (
     StringConstraints,
 )
 
-from shared.contracts.billing.requests.fields import Day, Id, Line, Money, Reason, RequestBody, SignedMoney
+from shared.contracts.billing.requests.fields import Day, Line, Money, Reason, SignedMoney
+from shared.contracts.fields import Id
+from shared.contracts.request_body import RequestBody
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageById
 

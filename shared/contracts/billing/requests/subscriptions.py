@@ -11,7 +11,9 @@ from pydantic import (
     StringConstraints,
 )
 
-from shared.contracts.billing.requests.fields import Day, Id, Money, PlanName, RequestBody, Targets
+from shared.contracts.billing.requests.fields import Day, Money, PlanName, Targets
+from shared.contracts.fields import Id
+from shared.contracts.request_body import RequestBody
 from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionStarted
 from shared.money import parse_amount
 from shared.web.api import AnyId

@@ -1,15 +1,16 @@
-"""The bodies of requests and responses about tickets."""
+"""The bodies and queries about tickets."""
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 from pydantic import AfterValidator, Base64Bytes, BaseModel, Field, StringConstraints, model_validator
 
-from services.support.api_fields import EmailAddress, Id, Line, RequestBody, RequestTime, StaffId
-from services.support.email.encoded_words import sanitize_header
-from services.support.tickets.ticket_queries import Ticket
 from shared import events
+from shared.contracts.fields import Id
+from shared.contracts.request_body import RequestBody
+from shared.contracts.support.fields import EmailAddress, Line, RequestTime, StaffId
+from shared.user_input.encoded_words import sanitize_header
 
 Minutes = Annotated[int, Field(ge=0, le=100_000, strict=True)]
 
@@ -160,16 +161,26 @@ class AssignTicket(RequestBody):
     assignee: StaffId | None = None
 
 
-class Limits(BaseModel):
-    """What requests may hold."""
+class TicketFilter(BaseModel):
+    """Which tickets to list: those that match everything given."""
 
-    max_attachment_bytes: int = Field(description="How large the files of an answer or a note may be in all")
-
-
-class LoggedWork(Ticket):
-    """A ticket, and the entry that was logged."""
-
-    entry: str
-    has_quota: bool = Field(
-        default=True, description="Whether the terms give a quota in the year of the work"
+    status: Literal["open", "closed", "withdrawn"] | None = None
+    account: Id | None = None
+    subscription: Id | None = None
+    severity: events.Severity | None = None
+    kind: events.TicketKind | None = None
+    assignee: StaffId | None = Field(default=None, description="Who takes care of it")
+    assigned: bool | None = Field(default=None, description="Whether anybody takes care of it")
+    overdue: bool | None = Field(
+        default=None, description="Whether it is open, and its first response is late and still missing"
     )
+    waiting_for_customer: bool | None = Field(
+        default=None, description="Whether it is open, and we wrote last"
+    )
+    q: Annotated[str, StringConstraints(max_length=200, pattern=r"^[^\x00]*$")] = Field(
+        default="",
+        description="Words, or parts of words, that all stand in the ticket: in its id, account, subject, "
+        "emails or notes, or in the name or address of somebody who wrote",
+    )
+    before: Id | None = Field(default=None, description="The last ticket of the page before")
+    limit: Annotated[int, Field(ge=1, le=1_000)] = 100

@@ -132,10 +132,3 @@ class StaffAlert(Figures):
     def is_among(self, kinds: tuple[str, ...] | list[str]) -> bool:
         """Whether somebody who chose these kinds gets it."""
         return bool(kinds) and self.about.type.partition(".")[0] in (*kinds, "test")
-
-
-class AlertReceipt(Figures):
-    """What support did with an alert."""
-
-    state: Literal["queued", "no recipient", "off"]
-    emails: list[str] = Field(default=[], description="Their ids in the outbox")

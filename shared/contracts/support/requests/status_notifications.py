@@ -1,5 +1,4 @@
-"""The emails that the status page asks support to send to its subscribers: `POST /notifications` and its
-answer.
+"""The emails that the status page asks support to send to its subscribers: `POST /notifications`.
 
 Instants are RFC 3339 in UTC, texts are in the subscriber's language already. `to` is personal data: it is
 never logged, and `DELETE /contacts/CONTACT` makes support erase it.
@@ -11,8 +10,9 @@ from typing import Annotated, Literal
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 
+from shared.choices import Language
 from shared.time import parse_instant
-from shared.user_input.email_address import InvalidAddress, normalize_address
+from shared.user_input.email_address import normalize_address
 
 MAX_NAME_LENGTH = 200
 """Characters of a name in an email; a page shows all of it."""
@@ -21,19 +21,10 @@ MAX_TEXT_LENGTH = 4_000
 MAX_NOTIFICATIONS = 100
 """Notifications in one request."""
 
-Language = Literal["fr", "de", "it", "en"]
-
 
 def _instant(text: str) -> str:
     parse_instant(text)
     return text
-
-
-def _sendable(text: str) -> str:
-    try:
-        return normalize_address(text)
-    except InvalidAddress as error:
-        raise ValueError(str(error)) from None
 
 
 def _link(text: str) -> str:
@@ -127,7 +118,7 @@ class StatusNotification(_Part):
 
     id: str = Field(pattern=r"^[a-z0-9/_-]{1,200}$")
     contact: str = Field(pattern=r"^status-[0-9a-z]{1,100}$")
-    to: Annotated[str, AfterValidator(_sendable)]
+    to: Annotated[str, AfterValidator(normalize_address)]
     language: Language
     vendor: Name
     product: Name
@@ -141,11 +132,3 @@ class StatusNotifications(BaseModel):
     """The body of the request."""
 
     notifications: list[StatusNotification] = Field(min_length=1, max_length=MAX_NOTIFICATIONS)
-
-
-class NotificationState(BaseModel):
-    """The state of a notification's email in support's outbox. "bouncing": emails to this subscriber keep
-    coming back, so no more are sent."""
-
-    id: str
-    state: str

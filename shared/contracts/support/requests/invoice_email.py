@@ -11,17 +11,11 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Base64Bytes, BaseModel, ConfigDict, Field
 
 from shared.locales.locale import Language
-from shared.user_input.email_address import InvalidAddress, normalize_address
+from shared.user_input.email_address import normalize_address
+from shared.web.paging import PageById
 
 MAX_PDF_BYTES = 1_000_000
 NUMBER = r"^[A-Z0-9-]{1,20}$"
-
-
-def _check_address(text: str) -> str:
-    try:
-        return normalize_address(text)
-    except InvalidAddress as error:
-        raise ValueError(str(error)) from None
 
 
 class InvoiceEmail(BaseModel):
@@ -37,7 +31,7 @@ class InvoiceEmail(BaseModel):
     kind: Literal["invoice", "credit-note"]
     number: str = Field(pattern=NUMBER)
     account: str = Field(max_length=200)
-    to: Annotated[str, AfterValidator(_check_address)]
+    to: Annotated[str, AfterValidator(normalize_address)]
     language: Language
     total: str = Field(max_length=100)
     due_on: str = Field(default="", max_length=100)
@@ -46,15 +40,7 @@ class InvoiceEmail(BaseModel):
     resent_at: int | None = Field(default=None, ge=0, lt=2**63)
 
 
-class InvoiceEmailState(BaseModel):
-    """The state of the email in support's outbox."""
+class DeliveryQuery(PageById):
+    """The emails with invoices and credit notes to list."""
 
-    id: str
-    state: str
-
-
-class InvoiceEmailDelivery(InvoiceEmailState):
-    """The same, with the document that the email has and the request for which it was sent."""
-
-    number: str
-    resent_at: int | None
+    number: str | None = Field(default=None, pattern=NUMBER, description="All emails with this document")

@@ -1,27 +1,16 @@
-"""The kinds of fields that several routes of the API have."""
+"""The kinds of fields that several routes of support's API have."""
 
 from __future__ import annotations
 
 from typing import Annotated, Any
 
-from pydantic import (
+from shared.contracts.answer import (
     AfterValidator,
-    BaseModel,
     BeforeValidator,
-    ConfigDict,
-    Field,
-    PlainSerializer,
     StringConstraints,
     WithJsonSchema,
 )
-
-from shared.time import format_instant, parse_instant
-
-ID = r"^[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}$"
-Id = Annotated[str, StringConstraints(pattern=ID)]
-"""An account, subscription, ticket, work entry or contact: letters, digits and `._:@-`. Events hold these ids
-forever, so an id must not say who somebody is."""
-
+from shared.time import parse_instant
 
 StaffId = Annotated[str, StringConstraints(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f\x7f]+$")]
 """A member of our own staff, as the identity provider and the header `Garant-Author` name them."""
@@ -46,19 +35,7 @@ RequestTime = Annotated[
     WithJsonSchema({"type": "string", "format": "date-time", "examples": ["2026-11-01T08:00:00.000Z"]}),
 ]
 """An instant that a caller sends as text; here it is in ms."""
-Time = Annotated[
-    int,
-    PlainSerializer(format_instant, return_type=str, when_used="json"),
-    Field(json_schema_extra={"type": "string", "format": "date-time"}),
-]
-"""An instant in ms that a caller gets as text."""
 Line = Annotated[
     str, StringConstraints(strip_whitespace=True, max_length=300), AfterValidator(check_one_line)
 ]
 EmailAddress = Annotated[str, StringConstraints(max_length=254, pattern=r"^[!-~]+@[!-~]+$")]
-
-
-class RequestBody(BaseModel):
-    """The body of a request. A field that it does not know is an error, not ignored."""
-
-    model_config = ConfigDict(extra="forbid")

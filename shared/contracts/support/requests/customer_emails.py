@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 
 from pydantic import Base64Bytes, BaseModel, Field
 
-from shared.contracts.support.invoice_email import MAX_PDF_BYTES
+from shared.contracts.support.requests.invoice_email import MAX_PDF_BYTES
 from shared.locales.locale import Language
 from shared.web.api import AnyId
 
@@ -51,8 +51,3 @@ class CreditEmail(BaseModel):
 
     account: AnyId
     credits: list[AnnouncedCredit] = Field(max_length=MOST_CREDITS)
-
-
-class QueuedEmails(BaseModel):
-    queued: int
-    is_busy: bool = Field(default=False, description="Too many wait for the mail relay: ask again later")

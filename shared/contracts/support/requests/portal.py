@@ -1,0 +1,30 @@
+"""The bodies and queries that the customer portal sends."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import Field
+
+from shared.contracts.request_body import RequestBody
+from shared.contracts.support.fields import EmailAddress
+from shared.web.api import AnyId
+from shared.web.paging import PageByNumber
+
+
+class LinkRequest(RequestBody):
+    """What somebody typed, and the page of the portal that the link is to lead to."""
+
+    address: EmailAddress
+    page: Annotated[str, Field(max_length=1_000, pattern=r"^/[!-~]*$")] = "/"
+
+
+class Secret(RequestBody):
+    """The secret of a link or a session."""
+
+    secret: Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,100}$")]
+
+
+class OwnTicketQuery(PageByNumber):
+    after: int = Field(default=0, ge=0, lt=2**63, description="`next` of the page before")
+    ticket: list[AnyId] = Field(default=[], max_length=200, description="Only these; may be repeated")

@@ -1,0 +1,28 @@
+"""The bodies that set the names of staff and their reply templates."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import AfterValidator, Field, StringConstraints
+
+from shared.contracts.request_body import RequestBody
+from shared.contracts.support.fields import check_one_line
+from shared.contracts.support.staff import TemplateText
+from shared.locales.locale import Language
+
+
+class StaffName(RequestBody):
+    """What colleagues call somebody."""
+
+    name: Annotated[
+        str,
+        StringConstraints(strip_whitespace=True, min_length=1, max_length=200),
+        AfterValidator(check_one_line),
+    ]
+
+
+class PutReplyTemplate(RequestBody):
+    """The template in every language in which it exists."""
+
+    texts: dict[Language, TemplateText] = Field(min_length=1)

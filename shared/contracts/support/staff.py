@@ -1,0 +1,43 @@
+"""The names of support's staff, and their reply templates."""
+
+from __future__ import annotations
+
+from types import NoneType
+from typing import Annotated
+
+from shared.choices import Language
+from shared.contracts.answer import Answer, ConfigDict, StringConstraints
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.support.fields import Line
+
+
+class StaffMember(Answer):
+    """A member of staff."""
+
+    person: str
+    name: str
+
+
+class TemplateText(Answer):
+    """The template in one language. In `text`, {name} stands for the name of the person who asked, and
+    {ticket} for the ticket's id."""
+
+    model_config = ConfigDict(extra="forbid")
+
+    title: Annotated[Line, StringConstraints(min_length=1, max_length=100)]
+    text: Annotated[str, StringConstraints(min_length=1, max_length=20_000, pattern=r"^[^\x00]*$")]
+
+
+class ReplyTemplate(Answer):
+    """A text to begin an answer with."""
+
+    template: str
+    texts: dict[Language, TemplateText]
+
+
+LIST_STAFF = Endpoint("GET", "/staff", list[StaffMember])
+PUT_STAFF_MEMBER = Endpoint("PUT", "/staff/{person}", StaffMember)
+ERASE_STAFF_MEMBER = Endpoint("DELETE", "/staff/{person}", NoneType)
+LIST_REPLY_TEMPLATES = Endpoint("GET", "/reply-templates", list[ReplyTemplate])
+PUT_REPLY_TEMPLATE = Endpoint("PUT", "/reply-templates/{template}", ReplyTemplate)
+DELETE_REPLY_TEMPLATE = Endpoint("DELETE", "/reply-templates/{template}", NoneType)

@@ -1,0 +1,53 @@
+"""The work list: everything that support staff have to look at."""
+
+from __future__ import annotations
+
+from shared.contracts.answer import Answer, Field
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.fields import Time
+from shared.contracts.support.contacts import RemainingQuota
+from shared.contracts.support.outbox import ListedEmail
+from shared.contracts.support.tickets import Ticket
+
+
+class UnclassifiedWork(Answer):
+    """Work that does not count towards a quota until somebody classifies its ticket."""
+
+    ticket: str
+    account: str
+    subject: str | None
+    status: str
+    minutes: int
+
+
+class OpenTickets(Answer):
+    """The tickets that are due next; the counts are of all, the lists hold the first 200 of each."""
+
+    now: Time
+    waiting: list[Ticket] = Field(description="Without a first response")
+    waiting_count: int
+    answered: list[Ticket] = Field(
+        description="Answered, and still open; first those whose customer wrote again"
+    )
+    answered_count: int
+
+
+class Worklist(OpenTickets):
+    """The same with everything else that staff have to look at."""
+
+    quotas: list[RemainingQuota] = Field(description="The fullest first")
+    unclassified: list[UnclassifiedWork]
+    unclassified_count: int
+    unclassified_minutes: int
+    quarantined: int
+    quarantined_automatic: int = Field(description="How many of them are automatic")
+    quarantined_since: Time | None
+    without_deadline: int
+    without_deadline_since: Time | None
+    emails: list[ListedEmail] = Field(description="Ours that may not have arrived")
+    emails_count: int
+
+
+GET_WORKLIST = Endpoint("GET", "/worklist", Worklist)
+GET_OPEN_TICKETS = Endpoint("GET", "/worklist/tickets", OpenTickets)
+LIST_UNDELIVERED_EMAILS = Endpoint("GET", "/worklist/emails", list[ListedEmail])
