@@ -7,7 +7,7 @@ import contextlib
 import errno
 import socket
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 import uvicorn
 from starlette.types import ASGIApp
@@ -69,6 +69,37 @@ async def serve(app: ASGIApp, host: str, port: int, max_bytes: Mapping[str, int]
     )
     on_stop_signal(lambda number: server.handle_exit(number, None))
     await server.serve()
+
+
+async def serve_until_cancelled(
+    app: ASGIApp,
+    where: tuple[str, int] | socket.socket,
+    finish_s: int,
+    end_streams: Callable[[], None] = lambda: None,
+) -> None:
+    """Serves `app` at a host and port, or on a listening socket. When cancelled, it calls `end_streams` and
+    gives open requests `finish_s` seconds."""
+    config = uvicorn.Config(
+        app,
+        log_config=None,
+        access_log=False,
+        lifespan="off",
+        server_header=False,
+        timeout_graceful_shutdown=finish_s,
+    )
+    sockets = None
+    if isinstance(where, socket.socket):
+        sockets = [where]
+    else:
+        config.host, config.port = where
+    server = Server(config)
+    serving = asyncio.create_task(server.serve(sockets))
+    try:
+        await asyncio.shield(serving)
+    finally:
+        end_streams()
+        server.should_exit = True
+        await asyncio.wait({serving})
 
 
 def check_port(host: str, port: int, setting: str) -> None:

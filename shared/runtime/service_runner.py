@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from typing import Any
 
 import structlog
-import uvicorn
 from faststream.kafka import KafkaBroker
 from starlette.types import ASGIApp
 
@@ -19,7 +18,7 @@ from shared.kafka.publish import service_broker
 from shared.kafka.security import watch_connection
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import reach_broker
-from shared.runtime.health import Server
+from shared.runtime.health import serve_until_cancelled
 from shared.runtime.stop_signal import on_stop_signal
 from shared.settings import KafkaSettings
 from shared.web.api_wrapper import wrap_api
@@ -117,24 +116,7 @@ async def run_service(
 
 async def serve_http(app: ASGIApp, address: tuple[str, int]) -> None:
     """Serves `app` until it is cancelled; then it finishes the requests under way."""
-    host, port = address
-    config = uvicorn.Config(
-        app,
-        host=host,
-        port=port,
-        log_config=None,
-        access_log=False,
-        lifespan="off",
-        server_header=False,
-        timeout_graceful_shutdown=_FINISH_S,
-    )
-    server = Server(config)
-    serving = asyncio.create_task(server.serve())
-    try:
-        await asyncio.shield(serving)
-    finally:
-        server.should_exit = True
-        await asyncio.wait({serving})
+    await serve_until_cancelled(app, address, _FINISH_S)
 
 
 async def _run_then_wait(task: Task) -> None:

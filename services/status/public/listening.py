@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import socket
 from collections.abc import Callable
 
-import uvicorn
 from starlette.types import ASGIApp
 
-from shared.runtime.health import Server
+from shared.runtime.health import serve_until_cancelled
 
 _FINISH_S = 5
 
@@ -27,20 +25,4 @@ async def serve_on(
     listener: socket.socket, app: ASGIApp, end_streams: Callable[[], None] = lambda: None
 ) -> None:
     """Serves `app` until it is cancelled; then it calls `end_streams`, and finishes open requests."""
-    server = Server(
-        uvicorn.Config(
-            app,
-            log_config=None,
-            access_log=False,
-            lifespan="off",
-            server_header=False,
-            timeout_graceful_shutdown=_FINISH_S,
-        )
-    )
-    serving = asyncio.create_task(server.serve([listener]))
-    try:
-        await asyncio.shield(serving)
-    finally:
-        end_streams()
-        server.should_exit = True
-        await asyncio.wait({serving})
+    await serve_until_cancelled(app, listener, _FINISH_S, end_streams)
