@@ -41,6 +41,7 @@ def parse_instant(text: str) -> Instant:
     Raises ValueError for any other form than `YYYY-MM-DDTHH:MM:SS[.mmm]Z`, since it would be written again in
     other bytes, and for an implausible year.
     """
+    # The usual form takes a shortcut, since every event has instants. `_parse` handles all others.
     if len(text) == 24 and text[4:20:3] == "--T::." and text[23] == "Z":
         try:
             ms = (datetime.fromisoformat(text) - _EPOCH) // _MILLISECOND

@@ -11,7 +11,7 @@ from cli.archive.manifest import ArchivedFile, ArchivedPartition, Manifest, read
 from cli.archive.record_files import ArchivedRecord, extend_digest, read_records
 from cli.archive.storage import ArchiveDamaged, Storage
 from services.sla.audit.journal import JournalMissing
-from shared.kafka.blocking_reader import Record
+from shared.kafka.blocking_reader import Record, decode_headers
 from shared.topics import JOURNAL, PROBE_RESULTS, Topic
 
 
@@ -75,7 +75,7 @@ class ArchivedJournal:
 
 def to_record(partition: int, record: ArchivedRecord) -> Record:
     """Returns an archived record as it is read from Kafka."""
-    headers = {name: (value or b"").decode("utf-8", "replace") for name, value in record.headers}
+    headers = decode_headers(record.headers)
     return Record(partition, record.offset, record.timestamp, record.key, record.value, headers)
 
 

@@ -57,7 +57,7 @@ def check_chain(options: ChainOptions, progress: ReplayProgress) -> Findings:
         source = _open_source(options.archive)
         now_ms = time.time_ns() // 1_000_000 if source.archived_at is None else source.archived_at
         settled_ms = now_ms - int(options.settle_s * 1000)
-        blocked = _note_open_transactions(findings, source)
+        blocked = set() if options.from_snapshot else _note_open_transactions(findings, source)
         findings.add(
             compare_replay(source, billing, settled_ms, progress, options.from_snapshot, options.processes)
         )

@@ -6,7 +6,7 @@ The records come through `shared.kafka.topic_reader`; kafka-python-ng looks up p
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, contextmanager, nullcontext
 from functools import partial
@@ -121,9 +121,9 @@ def read_partition(settings: KafkaSettings, topic: Topic, partition: int, start:
         await check_next_offsets(consumer, {place: first})
         return first, (await consumer.end_offsets([place]))[place]
 
-    with _blocking_reader(settings) as (reader, run):
+    with open_blocking_reader(settings) as (reader, run):
         found = run(find_range(reader.consumer))
-        yield from map(to_record, _read_range(settings, reader, run, place, *found))
+        yield from map(to_record, read_range(settings, reader, run, place, *found))
 
 
 def read_ranges(
@@ -132,19 +132,19 @@ def read_ranges(
     """Reads each partition in `ranges` from its first offset up to the second one, without it. The records
     are the client's own, with their headers as they were sent. Raises like `read_topic`."""
     if wanted := {number: (start, end) for number, (start, end) in ranges.items() if start < end}:
-        with _blocking_reader(settings) as (reader, run):
+        with open_blocking_reader(settings) as (reader, run):
             for number, (start, end) in wanted.items():
                 place = AsyncTopicPartition(settings.topic(topic), number)
-                yield from _read_range(settings, reader, run, place, start, end)
+                yield from read_range(settings, reader, run, place, start, end)
 
 
-_Run: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
+RunCoroutine: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
 
 
 @contextmanager
-def _blocking_reader(
+def open_blocking_reader(
     settings: KafkaSettings, fetch_bytes: int = MAX_RECORD_BYTES
-) -> Iterator[tuple[TopicReader, _Run]]:
+) -> Iterator[tuple[TopicReader, RunCoroutine]]:
     """A reader, and a function that runs its coroutines to their end."""
     runner, stack = asyncio.Runner(loop_factory=asyncio.new_event_loop), AsyncExitStack()
     run = partial(_outside_event_loop, _run_to_end, runner)
@@ -190,9 +190,17 @@ def _is_in_event_loop() -> bool:
     return True
 
 
-def _read_range(
-    settings: KafkaSettings, reader: TopicReader, run: _Run, place: AsyncTopicPartition, start: int, end: int
+def read_range(
+    settings: KafkaSettings,
+    reader: TopicReader,
+    run: RunCoroutine,
+    place: AsyncTopicPartition,
+    start: int,
+    end: int,
 ) -> Iterator[KafkaRecord]:
+    """Yields the records of `place` from offset `start` up to `end`, without it. `reader` and `run` come from
+    `open_blocking_reader`."""
+
     async def assign() -> None:
         reader.assign({place: start})
 
@@ -284,5 +292,21 @@ def _list_partitions(consumer: OffsetLookup, settings: KafkaSettings, name: str)
 
 def to_record(one: KafkaRecord) -> Record:
     """A record of the client's, with its headers as text."""
-    headers = {name: (value or b"").decode("utf-8", "replace") for name, value in one.headers}
-    return Record(one.partition, one.offset, one.timestamp, one.key, one.value, headers)
+    return Record(one.partition, one.offset, one.timestamp, one.key, one.value, decode_headers(one.headers))
+
+
+class NotUtf8(str):
+    """A header that was not UTF-8, with U+FFFD for its bad bytes. A valid header may have U+FFFD, too."""
+
+    __slots__ = ()
+
+
+def decode_headers(headers: Iterable[tuple[str, bytes | None]]) -> dict[str, str]:
+    """Headers as text. Of two with the same name the last counts."""
+    texts = {}
+    for name, value in headers:
+        try:
+            texts[name] = (value or b"").decode()
+        except UnicodeDecodeError as error:
+            texts[name] = NotUtf8(error.object, "utf-8", "replace")
+    return texts

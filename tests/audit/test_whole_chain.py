@@ -302,8 +302,9 @@ def test_what_an_open_transaction_hides_neither_agrees_nor_is_missing(topics, pu
     ((_, offset),) = send(producer, topics.topic(UPTIME_CHANGES), [Raw(b"{}", partition=2)])
     for event, origin in publish_results(topics)[1]:
         publish(UPTIME_CHANGES, encode(event), 2, {"origin": origin})
-    result = verify()
+    result, from_snapshot = verify(), verify("--from-snapshot")
     producer.abort_transaction(WITHIN_S)
+    assert "transaction open" not in from_snapshot.stdout
     assert result.exit_code == 0, result.stdout
     assert f"uptime.changes/2 from offset {offset} on: a producer has a transaction open" in result.stdout
     assert "Everything agrees" not in result.stdout

@@ -158,3 +158,13 @@ async def test_the_dead_letter_of_an_origin_in_another_encoding_is_no_difference
     async with sla_service(topics) as service:
         await service.until(lambda: values(topics, DEAD_LETTERS) and values(topics, JOURNAL))
     assert compare(topics).missing == compare(topics).unexpected == []
+
+
+async def test_only_an_origin_that_is_not_utf8_makes_a_record_unreadable(topics):
+    origins = ["crm\N{REPLACEMENT CHARACTER}/0/0/0".encode(), b"crm\xff/0/1/0"]
+    records = [Raw(encode(started("A-1")), partition=OWN, headers=[("origin", one)]) for one in origins]
+    produce(topics, SUBSCRIPTION_EVENTS, records)
+    async with sla_service(topics) as service:
+        await service.until(lambda: len(values(topics, DEAD_LETTERS)) == 1)
+    compared = compare(topics)
+    assert compared.missing == compared.unexpected == []

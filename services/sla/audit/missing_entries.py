@@ -12,7 +12,7 @@ from services.sla.journal_routing import ACCOUNT_TOPICS, INPUT_TOPICS, JournalRo
 from services.sla.projections.sla_projection import journal_corrupted
 from shared.events import JournalEntry
 from shared.events.codec import Undecodable, compact, decode_entry, type_of
-from shared.kafka.blocking_reader import Record
+from shared.kafka.blocking_reader import NotUtf8, Record
 from shared.kafka.cloudevents import ORIGIN, Origin, origin_scope, parse_origin, remember_origin
 from shared.topics import JOURNAL, Topic
 
@@ -140,7 +140,7 @@ def _summarize(record: Record, topic: Topic) -> InputRecord:
         origin = parse_origin(record.headers[ORIGIN]) if ORIGIN in record.headers else None
     except ValueError:
         is_event = False
-    if origin is not None and "\N{REPLACEMENT CHARACTER}" in origin.stream:  # it was not UTF-8
+    if isinstance(record.headers.get(ORIGIN), NotUtf8):
         origin, is_event = None, False
     digest = _digest(compact(data) if is_event else CLOCK_ADVANCED)
     account = account_of(data) if topic in ACCOUNT_TOPICS else None

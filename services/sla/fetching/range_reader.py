@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from aiokafka import TopicPartition
 
-from shared.kafka.blocking_reader import Record, _blocking_reader, _read_range, _Run, to_record
+from shared.kafka.blocking_reader import Record, RunCoroutine, open_blocking_reader, read_range, to_record
 from shared.kafka.topic_reader import TopicReader, list_partitions
 from shared.settings import KafkaSettings
 from shared.topics import Topic
@@ -19,7 +19,7 @@ _FETCH_BYTES = 256 * 1024
 class RangeReader:
     """Reads one range at a time: a range that is begun ends the one before."""
 
-    def __init__(self, settings: KafkaSettings, reader: TopicReader, run: _Run) -> None:
+    def __init__(self, settings: KafkaSettings, reader: TopicReader, run: RunCoroutine) -> None:
         self.settings = settings
         self._reader = reader
         self._run = run
@@ -45,12 +45,12 @@ class RangeReader:
         """Yields the records from offset `start` up to `end`, without it. The partition must reach `end`."""
         if start < end:
             place = TopicPartition(self.settings.topic(topic), partition)
-            yield from map(to_record, _read_range(self.settings, self._reader, self._run, place, start, end))
+            yield from map(to_record, read_range(self.settings, self._reader, self._run, place, start, end))
 
 
 @contextmanager
 def open_range_reader(settings: KafkaSettings) -> Iterator[RangeReader]:
     """Opens a reader. Raises like `shared.kafka.blocking_reader.read_topic`; after an error it cannot be used
     again."""
-    with _blocking_reader(settings, _FETCH_BYTES) as (reader, run):
+    with open_blocking_reader(settings, _FETCH_BYTES) as (reader, run):
         yield RangeReader(settings, reader, run)
