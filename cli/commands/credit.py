@@ -2,16 +2,34 @@
 
 from __future__ import annotations
 
-from operator import itemgetter
-from typing import Any
+from collections.abc import Callable, Sequence
 
 import click
 
 from cli.commands.invoice import print_invoices
 from cli.commands.options import account_option, author_option, json_option, required_key_option
-from cli.commands.output import print_json, print_rows
+from cli.commands.output import print_json, print_table
 from cli.commands.typed_values import AMOUNT, DATE
-from shared.contracts.client import BILLING, quote_path
+from shared.contracts.billing.credits import (
+    CLAIM_CREDIT,
+    DECLINE_CREDITS,
+    LIST_CLAIMS,
+    LIST_CREDITS,
+    LIST_HELD_CREDITS,
+    LIST_LEDGER_ENTRIES,
+    LIST_QUARANTINED,
+    LIST_SUBSCRIPTION_CREDITS,
+    MAX_CREDITS_AT_ONCE,
+    RELEASE_CREDIT,
+    RELEASE_CREDITS,
+    RESOLVE_QUARANTINED,
+    SETTLE_CREDIT,
+    CreditResponse,
+    HeldCreditResponse,
+)
+from shared.contracts.billing.invoices import LIST_UNSETTLED
+from shared.contracts.billing.transfers import LIST_TRANSFERS, RETRY_TRANSFERS
+from shared.contracts.client import BILLING
 from shared.errors import OperatorError
 from shared.money import format_amount, parse_amount
 
@@ -21,8 +39,6 @@ _REVIEWS = {
     "unpromised": "the credit follows from the built-in terms, which never applied to your customers. "
     "`garant credit decline` writes it off.",
 }
-_RELEASED_AT_ONCE = 500
-"""The most that billing takes in one request."""
 
 _STATUSES = ("held", "open", "deducted", "claimable", "expired", "written-off")
 
@@ -36,17 +52,22 @@ app = click.Group(help="View, claim, release and settle credits.")
 def list_credits(subscription: str | None, as_json: bool, status: str | None = None) -> None:
     """List credits and how much of each is open."""
     if subscription is None:
-        rows = BILLING.get_all("/credits", status=status)
+        rows: Sequence[CreditResponse] = BILLING.read_all(LIST_CREDITS, status=status)
     else:
-        every = BILLING.get_all(f"/subscriptions/{quote_path(subscription)}/credits")
-        rows = [row for row in every if status in (None, row["status"])]
-    amounts = {"unclaimed": "claimable", "written_off": "written_off"}
-    in_use = [
-        name for name, field in amounts.items() if any(row.get(field, "0.00") != "0.00" for row in rows)
-    ]
-    why = "note" if "unclaimed" in in_use else "held"
-    columns = ("credit", "granted", "used", "settled", *in_use, "open", "currency", why)
-    print_rows(rows, columns, as_json, unclaimed=itemgetter("claimable"), **{why: _why_not_deducted})
+        every = BILLING.read_all(LIST_SUBSCRIPTION_CREDITS, subscription)
+        rows = [row for row in every if status in (None, row.status)]
+    columns: dict[str, Callable[[CreditResponse], object]] = {
+        "credit": lambda one: one.credit,
+        "granted": lambda one: one.granted,
+        "used": lambda one: one.used,
+        "settled": lambda one: one.settled,
+    }
+    if any(row.claimable != "0.00" for row in rows):
+        columns["unclaimed"] = lambda one: one.claimable
+    if any(row.written_off != "0.00" for row in rows):
+        columns["written_off"] = lambda one: one.written_off
+    why = {"note" if "unclaimed" in columns else "held": _why_not_deducted}
+    print_table(rows, as_json, **columns, open=lambda one: one.open, currency=lambda one: one.currency, **why)
 
 
 @app.command("ledger")
@@ -54,9 +75,19 @@ def list_credits(subscription: str | None, as_json: bool, status: str | None = N
 @json_option
 def show_ledger(subscription: str, as_json: bool) -> None:
     """Show every ledger entry of a subscription."""
-    rows = BILLING.get_all(f"/subscriptions/{quote_path(subscription)}/ledger")
-    columns = ("sequence", "kind", "credit", "revision", "amount", "currency", "invoice", "booked_at")
-    print_rows(rows, columns, as_json)
+    rows = BILLING.read_all(LIST_LEDGER_ENTRIES, subscription)
+    print_table(
+        rows,
+        as_json,
+        sequence=lambda one: one.sequence,
+        kind=lambda one: one.kind,
+        credit=lambda one: one.credit,
+        revision=lambda one: one.revision,
+        amount=lambda one: one.amount,
+        currency=lambda one: one.currency,
+        invoice=lambda one: one.invoice,
+        booked_at=lambda one: one.booked_at,
+    )
 
 
 @app.command("claimable")
@@ -68,12 +99,15 @@ def list_claimable_credits(expired: bool, account: str | None, as_json: bool) ->
 
     Those whose last day comes first are at the top.
     """
-    rows = BILLING.get_all("/credits", status="expired" if expired else "claimable", account=account)
-    print_rows(
-        sorted(rows, key=lambda row: (row["claim_until"] is None, row["claim_until"], row["credit"])),
-        ("account", "credit", "claimable", "currency", "claim_until"),
+    rows = BILLING.read_all(LIST_CREDITS, status="expired" if expired else "claimable", account=account)
+    print_table(
+        sorted(rows, key=lambda row: (row.claim_until is None, row.claim_until, row.credit)),
         as_json,
-        claim_until=lambda row: row["claim_until"] or "any time",
+        account=lambda one: one.account,
+        credit=lambda one: one.credit,
+        claimable=lambda one: one.claimable,
+        currency=lambda one: one.currency,
+        claim_until=lambda one: one.claim_until or "any time",
     )
 
 
@@ -92,15 +126,14 @@ def claim_credit(
     A month or quarter, such as S-1/uptime/2027-06, can be claimed before its credit is granted.
     """
     body = {"claim": key, "credit": credit, "asked_on": asked_on, "reference": reference, "reason": reason}
-    path = f"/subscriptions/{_subscription_of(credit)}/claims"
-    credits = {row["credit"]: row for row in BILLING.post(path, body | {"author": author})}
-    accepted = [
-        row for row in BILLING.get(path) if row["accepted"] and credit in (row["credit"], row["made_for"])
-    ]
-    for row in (credits[one["credit"]] for one in accepted):
-        hold = "; on hold until `garant credit release`" if row["held"] else ""
-        click.echo(f"claimed: {row['credit']} (open: {row['open']}{hold})")
-        if row["forfeits"]:
+    subscription = _subscription_of(credit)
+    answer = BILLING.call(CLAIM_CREDIT, subscription, body=body | {"author": author})
+    credits, claims = {row.credit: row for row in answer}, BILLING.call(LIST_CLAIMS, subscription)
+    accepted = [one for one in claims if one.accepted and credit in (one.credit, one.made_for)]
+    for row in (credits[one.credit] for one in accepted):
+        hold = "; on hold until `garant credit release`" if row.held else ""
+        click.echo(f"claimed: {row.credit} (open: {row.open}{hold})")
+        if row.forfeits:
             click.echo("What no invoice deducts is written off once the subscription has ended.")
     if not accepted:
         click.echo(f"noted: there is no credit {credit}. If one is granted, this claim counts by its date")
@@ -111,9 +144,18 @@ def claim_credit(
 @json_option
 def list_claims(subscription: str, as_json: bool) -> None:
     """Show who recorded which claim of a subscription."""
-    rows = BILLING.get(f"/subscriptions/{quote_path(subscription)}/claims")
-    columns = ("credit", "asked_on", "accepted", "reference", "reason", "author", "recorded_at")
-    print_rows(rows, columns, as_json, accepted=lambda row: "yes" if row["accepted"] else "before its credit")
+    rows = BILLING.call(LIST_CLAIMS, subscription)
+    print_table(
+        rows,
+        as_json,
+        credit=lambda one: one.credit,
+        asked_on=lambda one: one.asked_on,
+        accepted=lambda one: "yes" if one.accepted else "before its credit",
+        reference=lambda one: one.reference,
+        reason=lambda one: one.reason,
+        author=lambda one: one.author,
+        recorded_at=lambda one: one.recorded_at,
+    )
 
 
 @app.command("held")
@@ -123,20 +165,27 @@ def list_held_credits(as_json: bool) -> None:
 
     No invoice deducts them until they are released.
     """
-    columns = ("account", "credit", "amount", "currency", "because", "limit", "granted", "day", "held_at")
-    held = BILLING.get_all("/held")
+    held = BILLING.read_all(LIST_HELD_CREDITS)
     if not as_json:
-        held = [
-            row | {"because": row["review"], "limit": "", "granted": ""} if row.get("review") else row
-            for row in held
-        ]
         _explain_reviews(held)
-    print_rows(held, columns, as_json)
+    print_table(
+        held,
+        as_json,
+        account=lambda one: one.account,
+        credit=lambda one: one.credit,
+        amount=lambda one: one.amount,
+        currency=lambda one: one.currency,
+        because=lambda one: one.review or one.because,
+        limit=lambda one: "" if one.review else one.limit,
+        granted=lambda one: "" if one.review else one.granted,
+        day=lambda one: one.day,
+        held_at=lambda one: one.held_at,
+    )
 
 
-def _explain_reviews(held: list[dict[str, Any]]) -> None:
+def _explain_reviews(held: list[HeldCreditResponse]) -> None:
     for reason, advice in _REVIEWS.items():
-        if count := sum(row.get("review") == reason for row in held):
+        if count := sum(row.review == reason for row in held):
             click.echo(f"warning: {count} held as {reason}: {advice}", err=True)
 
 
@@ -149,8 +198,8 @@ def _explain_reviews(held: list[dict[str, Any]]) -> None:
 def release_credit(credit: str, key: str, reason: str, author: str, amount: str | None) -> None:
     """Release a held credit for deduction from the next invoice."""
     body = {"release": key, "credit": credit, "author": author, "reason": reason, "amount": amount}
-    credits = BILLING.post(f"/subscriptions/{_subscription_of(credit)}/releases", body)
-    left = next(row["open"] for row in credits if row["credit"] == credit)
+    credits = BILLING.call(RELEASE_CREDIT, _subscription_of(credit), body=body)
+    left = next(row.open for row in credits if row.credit == credit)
     click.echo(f"released: {credit} (open: {left})")
 
 
@@ -170,27 +219,27 @@ def release_all_credits(
     """
     held = [
         row
-        for row in BILLING.get_all("/held")
-        if match in row["credit"] and (currency is None or currency.upper() == row["currency"])
+        for row in BILLING.read_all(LIST_HELD_CREDITS)
+        if match in row.credit and (currency is None or currency.upper() == row.currency)
     ]
     if not held:
         click.echo("nothing to release; see `garant credit held`")
         return
     _explain_reviews(held)
-    currencies = sorted({row["currency"] for row in held})
+    currencies = sorted({row.currency for row in held})
     if len(currencies) > 1:
         raise OperatorError(f"credits in {', '.join(currencies)} are held; choose one with --currency")
-    total = sum(parse_amount(row["amount"]) for row in held)
+    total = sum(parse_amount(row.amount) for row in held)
     if amount is None or parse_amount(amount) != total:
         raise OperatorError(
             f"nothing was released. Credits on hold: {len(held)}, in total {currencies[0]} "
             f"{format_amount(total)}; to release them, repeat with --amount {format_amount(total)}"
         )
     released = 0
-    for start in range(0, len(held), _RELEASED_AT_ONCE):
-        credits = {row["credit"]: row["amount"] for row in held[start : start + _RELEASED_AT_ONCE]}
+    for start in range(0, len(held), MAX_CREDITS_AT_ONCE):
+        credits = {row.credit: row.amount for row in held[start : start + MAX_CREDITS_AT_ONCE]}
         body = {"release": key, "credits": credits, "author": author, "reason": reason}
-        released += len(BILLING.post("/releases", body)["credits"])
+        released += len(BILLING.call(RELEASE_CREDITS, body=body).credits)
     click.echo(f"released: {released} of {len(held)}")
     if released < len(held):
         raise OperatorError(
@@ -206,13 +255,13 @@ def decline_credits(credits: tuple[str, ...], is_all: bool, author: str) -> None
     """Write off held credits of built-in terms that never applied."""
     if is_all == bool(credits):
         raise click.UsageError("Name the credits, or give --all.")
-    unpromised = [row["credit"] for row in BILLING.get_all("/held") if row.get("review") == "unpromised"]
+    unpromised = [row.credit for row in BILLING.read_all(LIST_HELD_CREDITS) if row.review == "unpromised"]
     if others := sorted(set(credits).difference(unpromised)):
         raise OperatorError(f"{others[0]} is not held as unpromised; see `garant credit held`")
     chosen, declined = credits or unpromised, 0
-    for start in range(0, len(chosen), _RELEASED_AT_ONCE):
-        body = {"credits": chosen[start : start + _RELEASED_AT_ONCE], "author": author}
-        declined += len(BILLING.post("/declines", body)["credits"])
+    for start in range(0, len(chosen), MAX_CREDITS_AT_ONCE):
+        body = {"credits": chosen[start : start + MAX_CREDITS_AT_ONCE], "author": author}
+        declined += len(BILLING.call(DECLINE_CREDITS, body=body).credits)
     click.echo(f"declined: {declined}")
 
 
@@ -230,7 +279,7 @@ def settle_credit(credit: str, amount: str, key: str, reason: str | None, docume
     What was written off can be paid out all the same.
     """
     body = {"settlement": key, "credit": credit, "amount": amount, "reason": reason, "document": document}
-    BILLING.post(f"/subscriptions/{_subscription_of(credit)}/settlements", body)
+    BILLING.call(SETTLE_CREDIT, _subscription_of(credit), body=body)
     click.echo(f"settled: {amount} of {credit}")
 
 
@@ -241,8 +290,16 @@ def list_credit_transfers(as_json: bool) -> None:
 
     The `problem` column says why a credit has not reached that system yet, or what a person must do.
     """
-    columns = ("credit", "account", "amount", "currency", "problem", "changed_at")
-    print_rows(BILLING.get_all("/transfers", waiting="true"), columns, as_json)
+    print_table(
+        BILLING.read_all(LIST_TRANSFERS, waiting="true"),
+        as_json,
+        credit=lambda one: one.credit,
+        account=lambda one: one.account,
+        amount=lambda one: one.amount,
+        currency=lambda one: one.currency,
+        problem=lambda one: one.problem,
+        changed_at=lambda one: one.changed_at,
+    )
 
 
 @app.command("retry")
@@ -252,7 +309,7 @@ def retry_credit_transfers(credit: str | None) -> None:
 
     Without CREDIT, about all that have a problem. `garant credit transfers` shows the result within a minute.
     """
-    number = BILLING.post("/transfers/retry", {"credit": credit})["transfers"]
+    number = BILLING.call(RETRY_TRANSFERS, body={"credit": credit}).transfers
     if credit is not None and not number:
         raise click.ClickException(f"no transfer of {credit} is open; see `garant credit transfers`")
     click.echo(f"to be tried again: {number}")
@@ -265,14 +322,22 @@ def list_unsettled_credits(as_json: bool) -> None:
 
     No future invoice settles them. Held credits come first.
     """
-    pages = list(BILLING.get_pages("/unsettled"))
-    credits = [row for page in pages for row in page["credits"]]
-    credits.sort(key=lambda row: row["reason"] != "over-limit")
-    invoices = [row for page in pages for row in page["invoices_after_end"]]
+    pages = list(BILLING.read_pages(LIST_UNSETTLED))
+    credits = [row for page in pages for row in page.credits]
+    credits.sort(key=lambda row: row.reason != "over-limit")
+    invoices = [row for page in pages for row in page.invoices_after_end]
     if as_json:
         print_json({"credits": credits, "invoices_after_end": invoices})
         return
-    print_rows(credits, ("account", "subscription", "credit", "amount", "currency", "reason"))
+    print_table(
+        credits,
+        account=lambda one: one.account,
+        subscription=lambda one: one.subscription,
+        credit=lambda one: one.credit,
+        amount=lambda one: one.amount,
+        currency=lambda one: one.currency,
+        reason=lambda one: one.reason,
+    )
     if invoices:
         click.echo(
             "Invoices for terms after the end of the subscription (void them with `garant invoice void`):"
@@ -287,8 +352,18 @@ def list_quarantine(as_json: bool) -> None:
 
     They are not booked until they are resolved.
     """
-    columns = ("id", "credit", "revision", "amount", "reason", "origin", "times_seen", "first_seen_at")
-    print_rows(BILLING.get_all("/quarantine"), columns, as_json)
+    print_table(
+        BILLING.read_all(LIST_QUARANTINED),
+        as_json,
+        id=lambda one: one.id,
+        credit=lambda one: one.credit,
+        revision=lambda one: one.revision,
+        amount=lambda one: one.amount,
+        reason=lambda one: one.reason,
+        origin=lambda one: one.origin,
+        times_seen=lambda one: one.times_seen,
+        first_seen_at=lambda one: one.first_seen_at,
+    )
 
 
 @app.command("resolve")
@@ -296,20 +371,20 @@ def list_quarantine(as_json: bool) -> None:
 @click.option("--resolution", required=True, help="What was decided.")
 def resolve_quarantined_credit(id: int, resolution: str) -> None:
     """Record what was decided about a credit in quarantine."""
-    BILLING.post(f"/quarantine/{id}/resolution", {"resolution": resolution})
+    BILLING.call(RESOLVE_QUARANTINED, id, body={"resolution": resolution})
     click.echo(f"resolved: {id}")
 
 
 def _subscription_of(credit: str) -> str:
-    """The subscription that a credit's id begins with, as a part of a path."""
-    return quote_path(credit.partition("/")[0])
+    """The subscription that a credit's id begins with."""
+    return credit.partition("/")[0]
 
 
-def _why_not_deducted(credit: dict[str, Any]) -> str:
-    if credit["status"] == "expired":
-        return f"expired after {credit['claim_until']}"
-    if credit["status"] == "claimable":
-        return f"to be claimed by {credit['claim_until']}" if credit["claim_until"] else "to be claimed"
-    if credit["held"]:
-        return credit.get("review") or "beyond a limit"
-    return "incomplete" if credit["incomplete"] else ""
+def _why_not_deducted(credit: CreditResponse) -> str:
+    if credit.status == "expired":
+        return f"expired after {credit.claim_until}"
+    if credit.status == "claimable":
+        return f"to be claimed by {credit.claim_until}" if credit.claim_until else "to be claimed"
+    if credit.held:
+        return credit.review or "beyond a limit"
+    return "incomplete" if credit.incomplete else ""

@@ -9,10 +9,35 @@ from typing import Any
 import click
 
 from cli.commands.options import LANGUAGES, account_option, author_option, json_option
-from cli.commands.output import print_json, print_rows
+from cli.commands.output import print_json, print_table
 from cli.commands.seller import fetch_seller
 from cli.commands.typed_values import AMOUNT, DATE
-from shared.contracts.client import BILLING, quote_path
+from shared.contracts.billing.imports import (
+    LIST_WAITING_INVOICES,
+    MARK_INVOICED_ELSEWHERE,
+    RELEASE_WAITING,
+    TermCountResponse,
+)
+from shared.contracts.billing.invoices import (
+    GET_INVOICE,
+    GET_NEXT_INVOICE,
+    ISSUE_FINAL_INVOICE,
+    ISSUE_INVOICES,
+    LIST_CREDIT_NOTES,
+    LIST_DRAFTS,
+    LIST_INVOICES,
+    LIST_UNDELIVERED,
+    LIST_WAIVERS,
+    RESEND_INVOICE,
+    VOID_INVOICE,
+    WAIVE_PRICE_RISES,
+    DraftResponse,
+    InvoiceResponse,
+    PendingInvoiceResponse,
+)
+from shared.contracts.client import BILLING
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.reading import takes_json
 from shared.locales.locale import Language
 
 app = click.Group(help="View, issue and void invoices.")
@@ -30,7 +55,7 @@ app = click.Group(help="View, issue and void invoices.")
 @json_option
 def list_invoices(as_json: bool, **filters: Any) -> None:
     """List invoices that match all filters, oldest first."""
-    print_invoices(BILLING.get_all("/invoices", **filters), as_json)
+    print_invoices(BILLING.read_all(LIST_INVOICES, **filters), as_json)
 
 
 @app.command("show")
@@ -42,12 +67,11 @@ def show_invoice(number: str, pdf: Path | None, as_json: bool) -> None:
 
     With --pdf NUMBER may also be that of a credit note.
     """
-    path = f"/invoices/{quote_path(number)}"
     if pdf is not None:
-        pdf.write_bytes(BILLING.request("GET", f"{path}/pdf").body)
+        pdf.write_bytes(BILLING.request("GET", f"{GET_INVOICE.path_to(number)}/pdf").body)
         click.echo(f"written: {pdf}")
         return
-    print_invoice(BILLING.get(path), as_json)
+    print_invoice_or_draft(BILLING.call(GET_INVOICE, number), as_json)
 
 
 @app.command("preview")
@@ -90,8 +114,16 @@ def list_credit_notes(account: str | None, as_json: bool) -> None:
 
     They are for voided invoices, and for what was left when a subscription ended.
     """
-    columns = ("number", "subscription", "issued_on", "total", "currency", "invoice")
-    print_rows(BILLING.get_all("/credit-notes", account=account), columns, as_json)
+    print_table(
+        BILLING.read_all(LIST_CREDIT_NOTES, account=account),
+        as_json,
+        number=lambda one: one.number,
+        subscription=lambda one: one.subscription,
+        issued_on=lambda one: one.issued_on,
+        total=lambda one: one.total,
+        currency=lambda one: one.currency,
+        invoice=lambda one: one.invoice,
+    )
 
 
 @app.command("next")
@@ -99,19 +131,29 @@ def list_credit_notes(account: str | None, as_json: bool) -> None:
 @json_option
 def show_next_invoice(subscription: str, as_json: bool) -> None:
     """Show a subscription's next invoice as it would be issued now."""
-    draft = BILLING.get(f"/subscriptions/{quote_path(subscription)}/next-invoice")
-    if draft is None and not as_json:
+    draft = BILLING.call(GET_NEXT_INVOICE, subscription)
+    if as_json:
+        print_json(draft)
+    elif draft is None:
         click.echo(f"{subscription} ends before another term begins: no next invoice")
-        return
-    print_invoice(draft, as_json)
+    else:
+        print_invoice_or_draft(draft)
 
 
 @app.command("drafts")
 @json_option
 def list_drafts(as_json: bool) -> None:
     """List invoices that are due, and what they wait for."""
-    columns = ("subscription", "term_start", "total", "currency", "waits_for", "issue_at")
-    print_rows(BILLING.get_all("/drafts"), columns, as_json, waits_for=_waits_for)
+    print_table(
+        BILLING.read_all(LIST_DRAFTS),
+        as_json,
+        subscription=lambda one: one.subscription,
+        term_start=lambda one: one.term_start,
+        total=lambda one: one.total,
+        currency=lambda one: one.currency,
+        waits_for=_waits_for,
+        issue_at=lambda one: one.issue_at,
+    )
 
 
 @app.command("waiting")
@@ -123,9 +165,18 @@ def list_waiting(account: str | None, as_json: bool) -> None:
     Their billing periods began before the import. Decide with `garant invoice invoiced-elsewhere` or `garant
     invoice release`.
     """
-    columns = ("subscription", "account", "invoices", "term_start", "term_end", "total", "currency")
-    rows = BILLING.get_all("/waiting-invoices", account=account)
-    print_rows(rows, columns, as_json, invoices=lambda row: row["terms"])
+    rows = BILLING.read_all(LIST_WAITING_INVOICES, account=account)
+    print_table(
+        rows,
+        as_json,
+        subscription=lambda one: one.subscription,
+        account=lambda one: one.account,
+        invoices=lambda one: one.terms,
+        term_start=lambda one: one.term_start,
+        term_end=lambda one: one.term_end,
+        total=lambda one: one.total,
+        currency=lambda one: one.currency,
+    )
 
 
 @app.command("release")
@@ -134,7 +185,7 @@ def list_waiting(account: str | None, as_json: bool) -> None:
 @author_option
 def release_waiting(subscription: str | None, every: bool, author: str) -> None:
     """Have invoices that wait after an import issued and emailed."""
-    click.echo(f"released: {_decide_waiting('release', subscription, every, author)}")
+    click.echo(f"released: {_decide_waiting(RELEASE_WAITING, subscription, every, author)}")
 
 
 @app.command("invoiced-elsewhere")
@@ -146,15 +197,17 @@ def mark_invoiced_elsewhere(subscription: str | None, every: bool, author: str) 
 
     To have some of a subscription's billing periods invoiced here, use `garant subscription invoice-from`.
     """
-    click.echo(f"invoiced elsewhere: {_decide_waiting('invoiced-elsewhere', subscription, every, author)}")
+    click.echo(f"invoiced elsewhere: {_decide_waiting(MARK_INVOICED_ELSEWHERE, subscription, every, author)}")
 
 
-def _decide_waiting(decision: str, subscription: str | None, every: bool, author: str) -> str:
+def _decide_waiting(
+    decision: Endpoint[TermCountResponse], subscription: str | None, every: bool, author: str
+) -> str:
     if every == (subscription is not None):
         raise click.UsageError("Give a subscription, or --all.")
     body = {"subscription": subscription, "all": every}
-    decided = BILLING._replace(author=author).post(f"/waiting-invoices/{decision}", body)
-    return f"{decided['terms']} billing period(s) of {decided['subscriptions']} subscription(s)"
+    decided = BILLING._replace(author=author).call(decision, body=body)
+    return f"{decided.terms} billing period(s) of {decided.subscriptions} subscription(s)"
 
 
 def _today() -> date:
@@ -176,16 +229,16 @@ def issue_invoices(through: str | None, subscription: str | None, final: bool = 
     if final:
         if subscription is None or through is not None:
             raise click.UsageError("--final needs --subscription, and takes no --through")
-        invoice = BILLING.post(f"/subscriptions/{quote_path(subscription)}/final-invoice", {})
-        click.echo(f"issued: {invoice['number']}")
+        invoice = BILLING.call(ISSUE_FINAL_INVOICE, subscription, body={})
+        click.echo(f"issued: {invoice.number}")
         return
     last = through or _today().isoformat()
-    answer = BILLING.post("/invoices", {"through": last, "subscription": subscription})
-    click.echo(f"issued: {', '.join(answer['issued'])}" if answer["issued"] else "nothing to issue")
-    if answer["waiting"]:
-        waiting = ", ".join(answer["waiting"])
+    answer = BILLING.call(ISSUE_INVOICES, body={"through": last, "subscription": subscription})
+    click.echo(f"issued: {', '.join(answer.issued)}" if answer.issued else "nothing to issue")
+    if answer.waiting:
+        waiting = ", ".join(answer.waiting)
         click.echo(f"More than two terms are due. Issue these one by one with --subscription: {waiting}")
-    for reason in answer["blocked"]:
+    for reason in answer.blocked:
         click.echo(f"not issued: {reason}")
 
 
@@ -195,11 +248,11 @@ def issue_invoices(through: str | None, subscription: str | None, final: bool = 
 @click.option("--replace", is_flag=True, help="Issue a replacement for the same billing period now.")
 def void_invoice(number: str, reason: str, replace: bool) -> None:
     """Void an invoice and reopen the credits that it deducted."""
-    answer = BILLING.post(f"/invoices/{quote_path(number)}/void", {"reason": reason, "replace": replace})
-    replacement = answer["replaced_by"]
+    answer = BILLING.call(VOID_INVOICE, number, body={"reason": reason, "replace": replace})
+    replacement = answer.replaced_by
     click.echo(f"voided: {number}" + (f", replaced by {replacement}" if replacement else ""))
-    if replacement is None and (voided := BILLING.get(f"/invoices/{quote_path(number)}"))["is_final"]:
-        click.echo(f"Its price rise is open again; see `garant invoice next {voided['subscription']}`.")
+    if replacement is None and (voided := BILLING.call(GET_INVOICE, number)).is_final:
+        click.echo(f"Its price rise is open again; see `garant invoice next {voided.subscription}`.")
 
 
 @app.command("waive")
@@ -211,13 +264,21 @@ def void_invoice(number: str, reason: str, replace: bool) -> None:
 )
 def waive_price_rise(subscription: str, reason: str, author: str, amount: str | None) -> None:
     """Waive the price increase that a final invoice would charge."""
-    path = f"/subscriptions/{quote_path(subscription)}/waivers"
-    waived = BILLING.post(path, {"author": author, "reason": reason, "amount": amount})["waived"]
+    body = {"author": author, "reason": reason, "amount": amount}
+    waived = BILLING.call(WAIVE_PRICE_RISES, subscription, body=body).waived
     if waived != "0.00":
         click.echo(f"waived: {waived}; {subscription} gets no final invoice")
         return
     click.echo("Nothing is left to waive. Before:")
-    print_rows(BILLING.get(path), ("credit", "amount", "currency", "booked_at", "author", "note"))
+    print_table(
+        BILLING.call(LIST_WAIVERS, subscription),
+        credit=lambda one: one.credit,
+        amount=lambda one: one.amount,
+        currency=lambda one: one.currency,
+        booked_at=lambda one: one.booked_at,
+        author=lambda one: one.author,
+        note=lambda one: one.note,
+    )
 
 
 @app.command("undelivered")
@@ -227,8 +288,17 @@ def list_undelivered(as_json: bool) -> None:
 
     `garant outbox list --account ACCOUNT` has what the mail server said.
     """
-    columns = ("number", "kind", "account", "issued_on", "total", "currency", "problem")
-    print_rows(BILLING.get_all("/undelivered-invoices"), columns, as_json)
+    print_table(
+        BILLING.read_all(LIST_UNDELIVERED),
+        as_json,
+        number=lambda one: one.number,
+        kind=lambda one: one.kind,
+        account=lambda one: one.account,
+        issued_on=lambda one: one.issued_on,
+        total=lambda one: one.total,
+        currency=lambda one: one.currency,
+        problem=lambda one: one.problem,
+    )
 
 
 @app.command("resend")
@@ -238,63 +308,68 @@ def resend_invoice(number: str) -> None:
 
     It goes to the address that the customer has now.
     """
-    answer = BILLING.post(f"/invoices/{quote_path(number)}/resend")
-    click.echo(f"{number} will be sent to {answer['to']}")
+    answer = BILLING.call(RESEND_INVOICE, number)
+    click.echo(f"{number} will be sent to {answer.to}")
 
 
-def print_invoices(invoices: list[dict[str, Any]], as_json: bool = False) -> None:
+@takes_json
+def print_invoices(invoices: list[InvoiceResponse], as_json: bool = False) -> None:
     """Prints invoices, a line each."""
-    columns = (
-        "number",
-        "subscription",
-        "term_start",
-        "total",
-        "currency",
-        "carried_over",
-        "state",
-        "email_problem",
+    print_table(
+        invoices,
+        as_json,
+        number=lambda one: one.number,
+        subscription=lambda one: one.subscription,
+        term_start=lambda one: one.term_start,
+        total=lambda one: one.total,
+        currency=lambda one: one.currency,
+        carried_over=lambda one: one.carried_over,
+        state=lambda one: "void" if one.voided_at else "issued",
+        email_problem=lambda one: one.email_problem,
     )
-    print_rows(invoices, columns, as_json, state=lambda row: "void" if row["voided_at"] else "issued")
 
 
-def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:
-    """Prints an invoice, line by line."""
+def print_invoice_or_draft(invoice: DraftResponse, as_json: bool = False) -> None:
+    """Prints an invoice or a draft, line by line."""
     if as_json:
         print_json(invoice)
         return
-    number = invoice.get("number")
-    click.echo(f"Invoice {number} of {invoice['issued_on']}" if number else "Next invoice (draft)")
-    if invoice.get("voided_at"):
-        click.secho(f"void since {invoice['voided_at']}: {invoice['void_reason']}", fg="red")
-    term = f"{invoice['term_start']} to {invoice['term_end']} (exclusive)"
-    about = (
-        f"final invoice at its end on {invoice['term_end']}" if invoice.get("is_final") else f"term {term}"
+    issued = invoice if isinstance(invoice, InvoiceResponse) else None
+    click.echo(f"Invoice {issued.number} of {issued.issued_on}" if issued else "Next invoice (draft)")
+    if issued and issued.voided_at:
+        click.secho(f"void since {issued.voided_at}: {issued.void_reason}", fg="red")
+    term = f"{invoice.term_start} to {invoice.term_end} (exclusive)"
+    about = f"final invoice at its end on {invoice.term_end}" if invoice.is_final else f"term {term}"
+    click.echo(f"{invoice.subscription}, {about}")
+    if invoice.is_final and not issued:
+        click.echo(f"`garant invoice waive {invoice.subscription} --reason ...` waives it")
+    if issued and issued.due_on:
+        click.echo(f"due on {issued.due_on}")
+    if issued and issued.email_problem:
+        click.echo(f"not emailed: {issued.email_problem}")
+    rounding = [line for line in invoice.lines if line.kind == "rounding"]
+    print_table(
+        [line for line in invoice.lines if line not in rounding],
+        kind=lambda one: one.kind,
+        credit=lambda one: one.credit,
+        amount=lambda one: one.amount,
     )
-    click.echo(f"{invoice['subscription']}, {about}")
-    if invoice.get("is_final") and not number:
-        click.echo(f"`garant invoice waive {invoice['subscription']} --reason ...` waives it")
-    if invoice.get("due_on"):
-        click.echo(f"due on {invoice['due_on']}")
-    if invoice.get("email_problem"):
-        click.echo(f"not emailed: {invoice['email_problem']}")
-    rounding = [line for line in invoice["lines"] if line["kind"] == "rounding"]
-    print_rows([line for line in invoice["lines"] if line not in rounding], ("kind", "credit", "amount"))
-    for one in invoice["vat"]:
-        click.echo(f"VAT {one['percent']} % on {one['net']}: {one['vat']}")
+    for one in invoice.vat:
+        click.echo(f"VAT {one.percent} % on {one.net}: {one.vat}")
     for line in rounding:
-        click.echo(f"rounding: {line['amount']}")
-    click.echo(f"total {invoice['currency']} {invoice['total']}; carried over {invoice['carried_over']}")
-    if invoice["held"] != "0.00":
-        click.echo(f"held, not deducted: {invoice['held']} (see `garant credit held`)")
+        click.echo(f"rounding: {line.amount}")
+    click.echo(f"total {invoice.currency} {invoice.total}; carried over {invoice.carried_over}")
+    if invoice.held != "0.00":
+        click.echo(f"held, not deducted: {invoice.held} (see `garant credit held`)")
 
 
-def _waits_for(draft: dict[str, Any]) -> str:
-    if draft["blocked_by"]:
-        return str(draft["blocked_by"])
-    if draft.get("is_final"):
-        if draft["needs_approval"]:
+def _waits_for(draft: PendingInvoiceResponse) -> str:
+    if draft.blocked_by:
+        return draft.blocked_by
+    if draft.is_final:
+        if draft.needs_approval:
             return "approval: final invoice, voided before (`issue --final`, or `waive`)"
         return "final invoice: `garant invoice waive` stops it"
-    if draft["needs_approval"]:
-        return f"approval: {draft['uninvoiced_terms']} terms at once"
-    return f"the end of {draft['waits_for_month']}" if draft["waits_for_month"] else ""
+    if draft.needs_approval:
+        return f"approval: {draft.uninvoiced_terms} terms at once"
+    return f"the end of {draft.waits_for_month}" if draft.waits_for_month else ""

@@ -8,15 +8,26 @@ from typing import Any, BinaryIO
 import click
 
 from cli.commands.options import DEPLOYMENTS, LANGUAGES, account_option, json_option, key_option
-from cli.commands.output import is_interactive, print_json, print_rows
+from cli.commands.output import is_interactive, print_json, print_table
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from cli.commands.typed_values import AMOUNT, CURRENCY, DATE
-from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused, quote_path
+from shared.contracts.billing.imports import GET_WAITING_SUMMARY
+from shared.contracts.billing.subscriptions import (
+    CANCEL_SUBSCRIPTION,
+    CHANGE_SUBSCRIPTION,
+    CHECK_CHANGE,
+    GET_SUBSCRIPTION,
+    LIST_QUOTA_WARNINGS,
+    LIST_SUBSCRIPTIONS,
+    SET_INVOICE_FROM,
+    START_SUBSCRIPTION,
+    WITHDRAW_CANCELLATION,
+    SubscriptionResponse,
+)
+from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
 from shared.terms.plan_names import fetch_plans, promises_uptime
 
 app = click.Group(help="Start, change and end subscriptions.")
-
-_COLUMNS = ("subscription", "account", "price", "currency", "term", "starts_on", "ends_on", "targets")
 
 
 @app.command("list")
@@ -28,7 +39,7 @@ def list_subscriptions(
     account: str | None, as_json: bool, plan: str | None = None, no_plan: bool = False
 ) -> None:
     """List subscriptions as they are today."""
-    rows = BILLING.get_all("/subscriptions", account=account, plan=_choose_plan(plan, no_plan))
+    rows = BILLING.read_all(LIST_SUBSCRIPTIONS, account=account, plan=_choose_plan(plan, no_plan))
     _print(*rows, as_json=as_json)
 
 
@@ -37,7 +48,7 @@ def list_subscriptions(
 @json_option
 def show_subscription(subscription: str, as_json: bool) -> None:
     """Show a subscription as it is today."""
-    details = BILLING.get(f"/subscriptions/{quote_path(subscription)}")
+    details = BILLING.call(GET_SUBSCRIPTION, subscription)
     if as_json:
         print_json(details)
     else:
@@ -83,11 +94,11 @@ def start_subscription(**subscription: Any) -> None:
         raise click.UsageError("Missing option '--target': this subscription has a promise of uptime.")
     if not subscription.get("currency") and is_interactive():
         subscription["currency"] = _choose_currency()
-    started = BILLING.post("/subscriptions", subscription)
+    started = BILLING.call(START_SUBSCRIPTION, body=subscription)
     _print(started)
-    _warn_of_entry(started["subscription"], subscription, starts_on)
+    _warn_of_entry(started.subscription, subscription, starts_on)
     if not subscription.get("currency"):
-        click.echo(f"warning: without --currency, the price is in {started['currency']}", err=True)
+        click.echo(f"warning: without --currency, the price is in {started.currency}", err=True)
 
 
 def _choose_currency(*, may_be_swiss: bool = True) -> str:
@@ -167,7 +178,7 @@ def import_subscriptions(
 
 
 def _mention_waiting_invoices() -> None:
-    if count := BILLING.get("/waiting-invoices/summary", totals=False)["terms"]:
+    if count := BILLING.call(GET_WAITING_SUMMARY, totals=False).terms:
         click.echo(f"Invoices that wait for your decision: {count}. See `garant invoice waiting`.", err=True)
 
 
@@ -208,11 +219,10 @@ def change_subscription(
         "targets": targets or None,
         "plan": _choose_plan(plan, no_plan),
     }
-    path = f"/subscriptions/{quote_path(subscription)}/changes"
     if dry_run:
-        _print_credits(BILLING.post(f"{path}/check", body))
+        _print_credits(BILLING.call(CHECK_CHANGE, subscription, body=body))
     else:
-        _print(BILLING.post(path, body, key))
+        _print(BILLING.call(CHANGE_SUBSCRIPTION, subscription, body=body, key=key))
     _warn_of_entry(subscription, body, effective_on)
 
 
@@ -224,9 +234,16 @@ def _warn_of_entry(subscription: str, entered: dict[str, Any], day: str) -> None
     warn_of_unmonitored(entered["targets"] or (), UNMONITORED_EFFECT)
     if priced := {name: entered[name] for name in ("price", "plan") if entered.get(name) is not None}:
         try:
-            stored = BILLING.get(f"/subscriptions/{quote_path(subscription)}", on=day)
-            if mismatch := fetch_quota_mismatch(BILLING, stored | priced, day):
-                click.echo(f"warning: {QUOTA_WARNING.format(**mismatch)}.", err=True)
+            stored = BILLING.call(GET_SUBSCRIPTION, subscription, on=day)
+            sold = {
+                "price": stored.price,
+                "currency": stored.currency,
+                "term": stored.term,
+                "starts_on": stored.starts_on,
+                "plan": stored.plan,
+            }
+            if mismatch := fetch_quota_mismatch(BILLING, sold | priced, day):
+                click.echo(f"warning: {QUOTA_WARNING.format(**dict(mismatch))}.", err=True)
         except RequestRefused as error:
             click.echo(f"warning: the support hours were not checked: {error}", err=True)
 
@@ -254,8 +271,10 @@ def cancel_subscription(subscription: str, ends_on: str | None, withdraw: bool, 
     """
     if withdraw == (ends_on is not None):
         raise click.UsageError("Give the date on which it ends, or --withdraw.")
-    path = f"/subscriptions/{quote_path(subscription)}/cancellation"
-    _print(BILLING.delete(path, key) if withdraw else BILLING.post(path, {"ends_on": ends_on}, key))
+    if withdraw:
+        _print(BILLING.call(WITHDRAW_CANCELLATION, subscription, key=key))
+    else:
+        _print(BILLING.call(CANCEL_SUBSCRIPTION, subscription, body={"ends_on": ends_on}, key=key))
 
 
 @app.command("invoice-from")
@@ -266,7 +285,7 @@ def set_invoice_from(subscription: str, date: str) -> None:
 
     Use this if another system has invoiced the earlier terms.
     """
-    BILLING.put(f"/subscriptions/{quote_path(subscription)}/invoice-from", {"invoice_from": date})
+    BILLING.call(SET_INVOICE_FROM, subscription, body={"invoice_from": date})
     click.echo(f"{subscription} is invoiced from the first term that starts on or after {date}")
 
 
@@ -275,8 +294,16 @@ def set_invoice_from(subscription: str, date: str) -> None:
 @json_option
 def list_quota_warnings(subscription: str, as_json: bool) -> None:
     """List the warnings about a subscription's support hours."""
-    columns = ("year_starts_on", "kind", "percent", "used_minutes", "quota_minutes", "recorded_at")
-    print_rows(BILLING.get(f"/subscriptions/{quote_path(subscription)}/quota-warnings"), columns, as_json)
+    print_table(
+        BILLING.call(LIST_QUOTA_WARNINGS, subscription),
+        as_json,
+        year_starts_on=lambda one: one.year_starts_on,
+        kind=lambda one: one.kind,
+        percent=lambda one: one.percent,
+        used_minutes=lambda one: one.used_minutes,
+        quota_minutes=lambda one: one.quota_minutes,
+        recorded_at=lambda one: one.recorded_at,
+    )
 
 
 def _choose_plan(plan: str | None, no_plan: bool) -> str | None:
@@ -286,17 +313,29 @@ def _choose_plan(plan: str | None, no_plan: bool) -> str | None:
     return "" if no_plan else plan
 
 
-def _print(*subscriptions: dict[str, Any], as_json: bool = False) -> None:
-    has_plans = any(_describe_plan(one) for one in subscriptions)
-    print_rows(subscriptions, (*_COLUMNS, "plan") if has_plans else _COLUMNS, as_json, plan=_describe_plan)
+def _print(*subscriptions: SubscriptionResponse, as_json: bool = False) -> None:
+    plan = {"plan": _describe_plan} if any(map(_describe_plan, subscriptions)) else {}
+    print_table(
+        subscriptions,
+        as_json,
+        subscription=lambda one: one.subscription,
+        account=lambda one: one.account,
+        price=lambda one: one.price,
+        currency=lambda one: one.currency,
+        term=lambda one: one.term,
+        starts_on=lambda one: one.starts_on,
+        ends_on=lambda one: one.ends_on,
+        targets=lambda one: one.targets,
+        **plan,
+    )
 
 
-def _describe_plan(subscription: dict[str, Any]) -> str:
+def _describe_plan(subscription: SubscriptionResponse) -> str:
     """Such as "silver, gold from 2027-03-01"."""
-    plan = subscription.get("plan")
-    parts = [f"{plan} (not in the terms: the base applies)" if subscription.get("plan_unknown") else plan]
-    for change in subscription.get("coming", ()):
-        if change.get("plan") != plan:
-            plan = change.get("plan")
-            parts.append(f"{plan or 'none'} from {change['effective_on']}")
+    plan = subscription.plan
+    parts = [f"{plan} (not in the terms: the base applies)" if subscription.plan_unknown else plan]
+    for change in subscription.coming:
+        if change.plan != plan:
+            plan = change.plan
+            parts.append(f"{plan or 'none'} from {change.effective_on}")
     return ", ".join(filter(None, parts))

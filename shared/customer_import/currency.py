@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from msgspec import structs
 
+from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS
 from shared.contracts.client import ServiceClient
 from shared.customer_import.findings import finding
 from shared.customer_import.sheet import Sheet, SheetRow
@@ -15,7 +16,7 @@ def find_rows_without_currency(sheet: Sheet, billing: ServiceClient) -> list[She
     """The rows that would start a subscription with a price in no currency. Raises RequestRefused."""
     priced = (row for row in sheet.rows if "price" in row.values and not row.problems)
     rows = [row for row in priced if "currency" not in row.values]
-    known = {one["subscription"] for one in billing.get_all("/subscriptions")} if rows else set()
+    known = {one.subscription for one in billing.read_all(LIST_SUBSCRIPTIONS)} if rows else set()
     return [row for row in rows if row.subscription not in known]
 
 

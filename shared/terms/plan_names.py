@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from shared.contracts.billing.subscriptions import GET_UPTIME_PROMISE, LIST_PLANS
 from shared.contracts.client import RequestRefused, ServiceClient
 
 
 def fetch_plans(billing: ServiceClient) -> list[str]:
     """The plans of the terms of today and of later dates. Raises RequestRefused and TokenMissing."""
     try:
-        return [one["plan"] for one in billing.get("/plans")]
+        return [one.plan for one in billing.call(LIST_PLANS)]
     except RequestRefused as refusal:
         if refusal.status == 404:  # billing is of a release without plans
             return []
@@ -19,7 +20,7 @@ def promises_uptime(billing: ServiceClient, plan: str | None, day: str) -> bool:
     """Whether a plan, or with None the base of the terms, promises uptime on a date. Raises like
     `fetch_plans`."""
     try:
-        return billing.get("/uptime-promise", plan=plan, on=day)["promised_percent"] is not None
+        return billing.call(GET_UPTIME_PROMISE, plan=plan, on=day).promised_percent is not None
     except RequestRefused as refusal:
         if refusal.status == 404:
             return True

@@ -112,7 +112,7 @@ def test_a_credit_beyond_a_limit_waits_until_it_is_released(engine: Engine) -> N
 
 
 def test_many_held_credits_are_released_by_their_total(engine: Engine, monkeypatch) -> None:
-    monkeypatch.setattr("cli.commands.credit._RELEASED_AT_ONCE", 2)
+    monkeypatch.setattr("cli.commands.credit.MAX_CREDITS_AT_ONCE", 2)
     for number in range(3):
         book(engine, credit("20000.00", subscription=f"S-{number}"), CLOCK)
     book(engine, credit("30000.00", period="2025-10"), CLOCK)

@@ -8,11 +8,11 @@ import time
 from msgspec.structs import replace
 
 from services.sla.audit.credit_preview import CreditPreview
+from shared.contracts.billing.credits import PREVIEW_LIMITS
 from shared.contracts.client import ServiceClient
 from shared.errors import OperatorError
 from shared.money import format_amount, parse_amount
 
-_ROUTE = "/credit-limits/preview"
 _WAIT_S = 30.0
 
 
@@ -22,7 +22,7 @@ def wait_for_subscriptions(billing: ServiceClient, wait_s: float = _WAIT_S) -> i
     deadline = time.monotonic() + wait_s
     try:
         while True:
-            missing = int(billing.post(_ROUTE, {"revisions": []})["unpublished_events"])
+            missing = billing.call(PREVIEW_LIMITS, body={"revisions": []}).unpublished_events
             if not missing or time.monotonic() >= deadline:
                 return missing
             time.sleep(0.2)
@@ -44,15 +44,15 @@ def mark_held(billing: ServiceClient, preview: CreditPreview) -> CreditPreview:
     }
     body = {"revisions": revisions} | ({"conditions": conditions} if conditions else {})
     try:
-        answer = billing.post(_ROUTE, body) if revisions else {}
+        answer = billing.call(PREVIEW_LIMITS, body=body) if revisions else PREVIEW_LIMITS.read({"held": []})
     except OperatorError:
         return preview
-    held, changes = set(answer.get("held", ())), []
+    held, unclaimed, changes = set(answer.held), answer.unclaimed, []
     for one in preview.changes:
         needs_claim, is_expired = one.needs_claim, one.is_expired
-        if one.credit in (unclaimed := answer.get("unclaimed", {})):
+        if one.credit in unclaimed:
             needs_claim, is_expired = unclaimed[one.credit] is not None, unclaimed[one.credit] == "expired"
-        payable = int(parse_amount(answer.get("payable", {}).get(one.credit, "0"))) if one.before else 0
+        payable = int(parse_amount(answer.payable.get(one.credit, "0"))) if one.before else 0
         # A credit that needs a claim uses up the limits when it is booked, but is held only once claimed.
         needs_review = (one.is_due_to_gaps or not one.is_promised) and one.after > 0
         is_held = (one.credit in held or needs_review) and not needs_claim

@@ -10,6 +10,7 @@ from typing import Any
 
 from msgspec import Struct
 
+from shared.contracts.billing.subscriptions import GET_QUOTA_MISMATCH, QuotaMismatchResponse
 from shared.contracts.client import RequestRefused, ServiceClient
 from shared.money import UNITS_PER_EURO
 from shared.terms.model import QuotaTerms
@@ -49,14 +50,13 @@ def find_quota_mismatch(
 
 def fetch_quota_mismatch(
     billing: ServiceClient, subscription: dict[str, Any], on: str
-) -> dict[str, Any] | None:
-    """The fields of the `QuotaMismatch` that a subscription, in the form of billing's API, has from the date
-    `on`. Raises RequestRefused and TokenMissing."""
+) -> QuotaMismatchResponse | None:
+    """The mismatch that a subscription, given as the body of a request, would have from the date `on`.
+    Raises RequestRefused and TokenMissing."""
     query = {name: subscription.get(name) for name in ("price", "currency", "term", "starts_on", "plan")}
     try:
-        mismatch: dict[str, Any] | None = billing.get("/quota-mismatch", **query, on=on)
+        return billing.call(GET_QUOTA_MISMATCH, **query, on=on)
     except RequestRefused as refusal:
         if refusal.status not in (404, 422):  # an older billing, or values that saving will refuse
             raise
         return None
-    return mismatch
