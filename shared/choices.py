@@ -10,3 +10,13 @@ from typing import Literal
 Language = Literal["fr", "de", "it", "en"]
 Severity = Literal["down", "serious", "moderate", "limited"]
 State = Literal["up", "down", "unmeasured"]
+CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
+"""What became of a credit:
+
+- claimable: nothing is deducted until the customer asks for it.
+- expired: the same, but its last day is over.
+- held: beyond a daily limit or under review, so nothing is deducted until somebody releases it.
+- open: the next invoice deducts it, or takes it back.
+- deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
+- written-off: nothing is left, and some or all of it was forfeited.
+"""

@@ -21,8 +21,8 @@ from services.billing import metrics
 from services.billing.api import build_api
 from services.billing.backlog import Backlog, read_backlog
 from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
+from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.store import review_built_in_credits
-from services.billing.credits.limit_preview_api import limit_preview_routes
 from services.billing.customers.parties import InvoicingRules
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
 from services.billing.imports.contact_handovers import hand_over_contacts

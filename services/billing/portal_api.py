@@ -15,7 +15,7 @@ from fastapi import APIRouter, Query, Response
 from msgspec.structs import asdict, replace
 from sqlalchemy import Connection, Engine, select
 
-from services.billing.credits.api import CreditPath
+from services.billing.credits.api.credits import CreditPath
 from services.billing.credits.balances import CreditBalance, LedgerEntry
 from services.billing.credits.claims.store import Claim, list_claims, record_claim
 from services.billing.credits.holds.unpromised import find_hidden_credits

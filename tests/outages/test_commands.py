@@ -10,7 +10,7 @@ from aiokafka.errors import KafkaConnectionError
 
 from cli.outages import review
 from services.billing.api import build_api
-from services.billing.credits.limit_preview_api import limit_preview_routes
+from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
 from services.sla.audit.credit_preview import preview_credits
 from shared.errors import OperatorError

@@ -29,7 +29,7 @@ CHANGES = [
         "command garant verify: has lost --settle",
     ),
     (
-        "services/billing/credits/api.py",
+        "services/billing/credits/api/review.py",
         '"/held"',
         '"/waiting"',
         "route billing GET /held: is gone",

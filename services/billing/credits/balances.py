@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from shared.contracts.billing.credits import CreditStatus
+from shared.choices import CreditStatus
 from shared.money import Amount
 from shared.time import Instant
 

@@ -20,7 +20,7 @@ from services.billing.credits.sums import (
 )
 from services.billing.customers.store import has_name
 from services.billing.tables import credit_conditions, ledger_entries, releases, write_offs
-from shared.contracts.billing.credits import CreditStatus
+from shared.choices import CreditStatus
 from shared.errors import NotFound
 
 

@@ -15,6 +15,7 @@ from services.billing.customers.parties import InvoicingRules
 from services.billing.imports.contact_handovers import finish_handover, list_contacts, queue_handover
 from services.billing.imports.plan_rows import plan_import
 from services.billing.imports.preview_documents import preview_import
+from services.billing.imports.quota_check import check_quota
 from services.billing.imports.store import import_rows
 from services.billing.invoices.waiting_terms import (
     Decision,
@@ -23,6 +24,7 @@ from services.billing.invoices.waiting_terms import (
     list_waiting_terms,
     sum_waiting,
 )
+from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.currencies import find_default_currencies
 from shared.calendar import local_date
 from shared.contracts.billing.imports import (
@@ -34,8 +36,11 @@ from shared.contracts.billing.imports import (
     WaitingSummaryResponse,
 )
 from shared.contracts.billing.requests.imports import DecideWaiting, ImportRows, WaitingQuery
+from shared.contracts.billing.requests.subscriptions import PricedSubscription
+from shared.contracts.billing.subscriptions import QuotaMismatchResponse
 from shared.database import Clock, read_transaction, write_transaction
 from shared.events.codec import encode
+from shared.terms.drafts.quota_currency import QuotaMismatch
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage
 
@@ -140,3 +145,16 @@ def waiting_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) 
 
 def _count(waiting: list[WaitingTerms]) -> dict[str, Any]:
     return {"subscriptions": len(waiting), "terms": sum(len(one.terms) for one in waiting)}
+
+
+def quota_check_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["subscriptions"])
+
+    @routes.get("/quota-mismatch", response_model=QuotaMismatchResponse | None)
+    def quota_mismatch(sold: Annotated[PricedSubscription, Query()]) -> QuotaMismatch | None:
+        """Shows `currency`, `annual_price`, `per_hour` and the resulting `hours` where the support quota of
+        the terms seems meant for another currency; else null."""
+        with read_transaction(engine) as connection:
+            return check_quota(sold, accepted_terms(connection), local_date(clock(), rules.zone))
+
+    return routes

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from datetime import date
 from types import NoneType
-from typing import Any, Literal
+from typing import Any
 
+from shared.choices import CreditStatus
 from shared.contracts.answer import Answer, Field
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import MoneyText, TimeText
@@ -13,16 +14,6 @@ from shared.contracts.fields import MoneyText, TimeText
 MAX_CREDITS_AT_ONCE = 500
 """The most credits that one request may release or decline."""
 
-CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "written-off"]
-"""What became of a credit:
-
-- claimable: nothing is deducted until the customer asks for it.
-- expired: the same, but its last day is over.
-- held: beyond a daily limit or under review, so nothing is deducted until somebody releases it.
-- open: the next invoice deducts it, or takes it back.
-- deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
-- written-off: nothing is left, and some or all of it was forfeited.
-"""
 
 _REVIEW = "Why it is held whatever its amount, such as unmeasured: it rests on gaps in the monitoring"
 

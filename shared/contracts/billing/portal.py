@@ -8,8 +8,8 @@ from __future__ import annotations
 from datetime import date
 from typing import Any, Literal
 
+from shared.choices import CreditStatus
 from shared.contracts.answer import Answer, Field
-from shared.contracts.billing.credits import CreditStatus
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import MoneyText, TimeText
 

@@ -12,8 +12,8 @@ from cli.audit.billing_credits import compare_billing_credits
 from cli.outages.credit_report import print_credits
 from services.billing import metrics
 from services.billing.app import issue_and_update_gauges
+from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.claims.store import list_claims
-from services.billing.credits.limit_preview_api import limit_preview_routes
 from services.billing.credits.limits import CreditLimits
 from services.billing.credits.search import find_credits, list_statuses
 from services.billing.runtime.change_cache import ChangeCache

@@ -12,9 +12,9 @@ from sqlalchemy import Engine, text
 from sqlalchemy.exc import DBAPIError
 
 from services.billing.credits import ledger as credit_ledger
+from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import lock_bookings, read_entries
-from services.billing.credits.limit_preview_api import limit_preview_routes
 from services.billing.credits.limits import (
     CreditLimits,
     GrantedToday,

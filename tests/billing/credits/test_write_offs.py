@@ -22,7 +22,7 @@ from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.store import read_document
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.runtime.change_cache import ChangeCache
-from shared.contracts.billing.credits import CreditStatus
+from shared.choices import CreditStatus
 from shared.errors import InvalidRequest
 from shared.events import CreditSettled
 from shared.money import format_amount, parse_amount

@@ -11,7 +11,8 @@ from pydantic import (
     model_validator,
 )
 
-from shared.contracts.billing.credits import MAX_CREDITS_AT_ONCE, CreditStatus
+from shared.choices import CreditStatus
+from shared.contracts.billing.credits import MAX_CREDITS_AT_ONCE
 from shared.contracts.billing.requests.fields import Day, Id, Line, Money, Reason, RequestBody, SignedMoney
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageByNumber

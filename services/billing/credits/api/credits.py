@@ -1,0 +1,110 @@
+"""The routes for the credits of all subscriptions, and for the links that explain them."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Path, Query, Response
+from sqlalchemy import Connection, Engine, Row
+
+from services.billing.credits.balances import CreditBalance
+from services.billing.credits.claims.store import list_claims
+from services.billing.credits.describe import credit_fields
+from services.billing.credits.holds.release import (
+    list_held_credits,
+)
+from services.billing.credits.links import create_link, end_link, find_link, read_link
+from services.billing.credits.search import (
+    find_credits,
+    list_releases,
+    list_statuses,
+    read_credit,
+    read_last_revisions,
+)
+from services.billing.transfers.api import transfer_routes
+from services.billing.transfers.store import read_problem, read_references
+from shared.calendar import local_date
+from shared.choices import CreditStatus
+from shared.contracts.billing.credits import (
+    BookedCreditResponse,
+    CreditRecordResponse,
+    LinkResponse,
+)
+from shared.contracts.billing.requests.credits import (
+    CreditQuery,
+)
+from shared.database import Clock, read_transaction
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage
+
+CreditPath = Annotated[AnyId, Path(description="The credit's id, like S-1/uptime/2026-11")]
+
+
+def credit_routes(engine: Engine, clock: Clock, zone: str = "UTC") -> APIRouter:
+    """Lists and shows credits, and switches their links on and off."""
+    routes = APIRouter(tags=["credits"])
+
+    @routes.get("/credits", responses=PAGED, response_model=list[BookedCreditResponse])
+    def list_all(page: Annotated[CreditQuery, Query()], cut: CutPage) -> list[dict[str, Any]]:
+        """Lists the credits of all subscriptions, the newest first."""
+        today = local_date(clock(), zone)
+        with read_transaction(engine) as connection:
+            credits = find_credits(
+                connection, page.status, page.account, page.search, page.after, page.limit + 1, today
+            )
+            references = read_references(connection, {one.subscription for one in credits})
+        return [_credit_fields(one, references, today) for one in cut(credits, page, lambda one: one.number)]
+
+    @routes.get("/credit-statuses")
+    def statuses() -> list[CreditStatus]:
+        """Lists the statuses that are worth filtering by: those of claims and write-offs only once there are
+        such credits."""
+        with read_transaction(engine) as connection:
+            return list_statuses(connection)
+
+    routes.include_router(transfer_routes(engine, clock))
+
+    @routes.put("/credits/{credit:path}/link", response_model=LinkResponse)
+    def link(credit: CreditPath) -> Row[Any]:
+        """Makes a link to the page that explains the credit to the customer; a credit has one at most."""
+        return create_link(engine, credit, clock)
+
+    @routes.delete("/credits/{credit:path}/link", status_code=204)
+    def unlink(credit: CreditPath) -> Response:
+        """Switches the link off, for good."""
+        end_link(engine, credit, clock)
+        return Response(status_code=204)
+
+    @routes.get("/credits/{credit:path}", response_model=CreditRecordResponse)
+    def show(credit: CreditPath) -> dict[str, Any]:
+        """Shows a credit: its ledger entries, who released it, and how it was calculated."""
+        with read_transaction(engine) as connection:
+            return _record(connection, credit, local_date(clock(), zone))
+
+    @routes.get("/credit-links/{number}", response_model=LinkResponse)
+    def show_link(number: Annotated[int, Path(ge=1, lt=2**63)]) -> Row[Any]:
+        """Shows which credit a link leads to; 404 where it was switched off."""
+        with read_transaction(engine) as connection:
+            return read_link(connection, number)
+
+    return routes
+
+
+def _credit_fields(balance: CreditBalance, references: dict[str, str], today: date) -> dict[str, Any]:
+    return {**credit_fields(balance, today), "reference": references.get(balance.credit)}
+
+
+def _record(connection: Connection, credit: str, today: date) -> dict[str, Any]:
+    balance, entries = read_credit(connection, credit)
+    held = list_held_credits(connection, subscription=balance.subscription) if balance.held else []
+    return {
+        **_credit_fields(balance, read_references(connection, [balance.subscription]), today),
+        "entries": entries,
+        "releases": list_releases(connection, balance.subscription, credit),
+        "claims": [one for one in list_claims(connection, balance.subscription) if one.credit == credit],
+        "hold": next((one for one in held if one.credit == credit), None),
+        "link": find_link(connection, credit),
+        "transfer_problem": read_problem(connection, credit),
+        "event": read_last_revisions(connection, [credit])[credit],
+    }

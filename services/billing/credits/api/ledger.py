@@ -1,0 +1,106 @@
+"""The routes for a subscription's ledger."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Query
+from sqlalchemy import Engine, Row
+
+from services.billing.credits.balances import LedgerEntry, compute_balances
+from services.billing.credits.describe import credit_fields
+from services.billing.credits.holds.release import (
+    release_credit,
+)
+from services.billing.credits.ledger import read_entries
+from services.billing.invoices.settlements import settle_credit
+from services.billing.subscriptions.quota_warnings import list_warnings
+from services.billing.subscriptions.store import check_subscription
+from services.billing.transfers.connectors.connector import Connector
+from services.billing.transfers.jobs import ask_before_payout
+from shared.calendar import local_date
+from shared.contracts.billing.credits import (
+    CreditResponse,
+    LedgerEntryResponse,
+)
+from shared.contracts.billing.requests.credits import (
+    ReleaseCredit,
+    SettleCredit,
+)
+from shared.contracts.billing.subscriptions import QuotaWarningResponse
+from shared.database import Clock, read_transaction
+from shared.money import parse_amount
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage, PageByNumber
+
+
+def ledger_routes(
+    engine: Engine, clock: Clock, connector: Connector | None = None, zone: str = "UTC"
+) -> APIRouter:
+    """Shows the credits of a subscription, and settles and releases them. `connector` leads to the system
+    that issues the invoices."""
+    routes = APIRouter(tags=["credits"])
+
+    def balances_of(subscription: str) -> list[dict[str, Any]]:
+        with read_transaction(engine) as connection:
+            check_subscription(connection, subscription)
+            balances = compute_balances(read_entries(connection, subscription))
+        return [credit_fields(one, local_date(clock(), zone)) for one in balances]
+
+    @routes.get("/subscriptions/{subscription}/credits", response_model=list[CreditResponse])
+    def credits(subscription: AnyId) -> list[dict[str, Any]]:
+        """Lists a subscription's credits: what was granted, used by invoices and settled by hand, and what is
+        open."""
+        return balances_of(subscription)
+
+    @routes.get(
+        "/subscriptions/{subscription}/ledger",
+        responses=PAGED,
+        response_model=list[LedgerEntryResponse],
+    )
+    def ledger(
+        subscription: AnyId, page: Annotated[PageByNumber, Query()], cut: CutPage
+    ) -> list[LedgerEntry]:
+        """Lists a subscription's ledger entries, in the order in which they were booked."""
+        with read_transaction(engine) as connection:
+            check_subscription(connection, subscription)
+            entries = read_entries(connection, subscription)
+        rest = [entry for entry in entries if entry.sequence > page.after]
+        return list(cut(rest, page, lambda entry: entry.sequence))
+
+    @routes.get("/subscriptions/{subscription}/quota-warnings", response_model=list[QuotaWarningResponse])
+    def quota_warnings(subscription: AnyId) -> Sequence[Row[Any]]:
+        """Lists when a subscription's support quota ran low, and when it recovered; oldest first."""
+        with read_transaction(engine) as connection:
+            check_subscription(connection, subscription)
+            return list_warnings(connection, subscription)
+
+    @routes.post("/subscriptions/{subscription}/settlements", response_model=list[CreditResponse])
+    def settle(subscription: AnyId, body: SettleCredit) -> list[dict[str, Any]]:
+        """Records that another billing system deducted a credit, that it was paid out, or that one which
+        cannot be taken back is waived."""
+        if connector is not None and body.document is None:
+            ask_before_payout(engine, connector, body.credit, body.settlement, zone, clock)
+        settle_credit(
+            engine,
+            subscription,
+            body.credit,
+            parse_amount(body.amount),
+            body.settlement,
+            body.reason or f"deducted by {body.document}",
+            clock,
+            document=body.document,
+        )
+        return balances_of(subscription)
+
+    @routes.post("/subscriptions/{subscription}/releases", response_model=list[CreditResponse])
+    def release(subscription: AnyId, body: ReleaseCredit) -> list[dict[str, Any]]:
+        """Releases a held credit, so that the next invoice deducts it."""
+        amount = None if body.amount is None else parse_amount(body.amount)
+        release_credit(
+            engine, subscription, body.credit, amount, body.release, body.author, body.reason, clock
+        )
+        return balances_of(subscription)
+
+    return routes

@@ -1,0 +1,83 @@
+"""The routes for credits that are held, unsettled or in quarantine."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import islice
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Path, Query, Response
+from sqlalchemy import Engine, Row
+
+from services.billing.credits.holds.release import (
+    HeldCredit,
+    list_held_credits,
+    release_credits,
+)
+from services.billing.credits.quarantine import list_quarantined, resolve_quarantined
+from services.billing.invoices.unsettled import list_unsettled
+from shared.contracts.billing.credits import (
+    HeldCreditResponse,
+    QuarantinedCreditResponse,
+    ReleasedResponse,
+)
+from shared.contracts.billing.invoices import UnsettledResponse
+from shared.contracts.billing.requests.credits import (
+    ReleaseCredits,
+    ResolveQuarantined,
+)
+from shared.database import Clock, read_transaction, write_transaction
+from shared.money import parse_amount
+from shared.web.paging import PAGED, CutPage, PageById, PageByNumber
+
+QuarantineId = Annotated[int, Path(ge=1, lt=2**63)]
+
+
+def review_routes(engine: Engine, clock: Clock, *, credits_only: bool = False) -> APIRouter:
+    """Lists the credits that need a decision by staff."""
+    routes = APIRouter(tags=["review"])
+
+    @routes.get("/held", responses=PAGED, response_model=list[HeldCreditResponse])
+    def held(page: Annotated[PageByNumber, Query()], cut: CutPage) -> list[HeldCredit]:
+        """Lists the credits on hold, which no invoice deducts until they are released."""
+        with read_transaction(engine) as connection:
+            rest = list_held_credits(connection, page.after, page.limit + 1)
+        return list(cut(rest, page, lambda one: one.entry))
+
+    @routes.post("/releases")
+    def release_several(body: ReleaseCredits) -> ReleasedResponse:
+        """Releases held credits of any subscriptions. Passes over those of which nothing, or another amount
+        than the one given, is held by now."""
+        amounts = {credit: parse_amount(amount) for credit, amount in body.credits.items()}
+        released = release_credits(engine, amounts, body.release, body.author, body.reason, clock)
+        return ReleasedResponse(credits=released)
+
+    @routes.get("/unsettled", responses=PAGED, response_model=UnsettledResponse)
+    def unsettled(page: Annotated[PageById, Query()], cut: CutPage) -> dict[str, Any]:
+        """Lists what no coming invoice settles, by subscription; held credits come first. `limit` counts
+        subscriptions."""
+        with read_transaction(engine) as connection:
+            every = list_unsettled(connection, page.after, credits_only=credits_only)
+            next_ones = list(islice(every, page.limit + 1))
+        shown = cut(next_ones, page, lambda one: one.subscription)
+        credits = [credit for one in shown for credit in one.credits]
+        return {
+            "credits": sorted(credits, key=lambda credit: credit.reason != "over-limit"),
+            "invoices_after_end": [invoice for one in shown for invoice in one.invoices_after_end],
+        }
+
+    @routes.get("/quarantine", responses=PAGED, response_model=list[QuarantinedCreditResponse])
+    def quarantine(page: Annotated[PageByNumber, Query()], cut: CutPage) -> Sequence[Row[Any]]:
+        """Lists credits that contradict the ledger and wait for a decision."""
+        with read_transaction(engine) as connection:
+            quarantined = list_quarantined(connection, page.after, page.limit + 1)
+        return list(cut(quarantined, page, lambda one: one.id))
+
+    @routes.post("/quarantine/{id}/resolution", status_code=204)
+    def resolve(id: QuarantineId, body: ResolveQuarantined) -> Response:
+        """Records the decision on a credit in quarantine."""
+        with write_transaction(engine) as connection:
+            resolve_quarantined(connection, id, body.resolution, clock)
+        return Response(status_code=204)
+
+    return routes

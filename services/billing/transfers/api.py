@@ -1,0 +1,40 @@
+"""The routes for credits that a connector transfers to another billing system."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Query
+from sqlalchemy import Engine, Row
+
+from services.billing.transfers.schedule import retry_transfers
+from services.billing.transfers.store import list_transfers
+from shared.contracts.billing.requests.credits import (
+    RetryTransfers,
+    TransferQuery,
+)
+from shared.contracts.billing.transfers import RetriedResponse, TransferResponse
+from shared.database import Clock, read_transaction
+from shared.web.paging import PAGED, CutPage
+
+
+def transfer_routes(engine: Engine, clock: Clock) -> APIRouter:
+    """Lists and retries transfers. `credit_routes` includes them, under its tag."""
+    routes = APIRouter()
+
+    @routes.get("/transfers", responses=PAGED, response_model=list[TransferResponse])
+    def transfers(page: Annotated[TransferQuery, Query()], cut: CutPage) -> Sequence[Row[Any]]:
+        """Lists the credits that a connector transfers to another billing system, and what hinders it."""
+        with read_transaction(engine) as connection:
+            rows = list_transfers(
+                connection, page.after, page.limit + 1, waiting=page.waiting, only_problems=page.only_problems
+            )
+        return cut(rows, page, lambda one: one.number)
+
+    @routes.post("/transfers/retry")
+    def retry(body: RetryTransfers) -> RetriedResponse:
+        """Has the other billing system asked about credits now, rather than when it is their turn."""
+        return RetriedResponse(transfers=retry_transfers(engine, clock(), body.credit))
+
+    return routes
