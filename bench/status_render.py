@@ -21,7 +21,8 @@ from bench.row import Row
 from services.status.pages.page_files import SiteFiles
 from services.status.pages.page_folder import PageFolder
 from services.status.pages.renderer import PageRenderer, asset
-from services.status.site.model import Condition, ConditionChange, Site
+from services.status.site.model import ConditionChange, Site
+from shared.contracts.status.targets import Condition
 from shared.locales.locale import LANGUAGES, Language
 from tests.status import sites
 

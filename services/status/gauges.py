@@ -18,9 +18,9 @@ from services.status import metrics
 from services.status.alerts.target_alerts import AFTER_MAINTENANCE_MS
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
-from services.status.site.model import Condition
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
+from shared.contracts.status.targets import Condition
 from shared.errors import Unavailable
 
 Series = Mapping[tuple[str, ...], float]

@@ -1,1 +1,1 @@
-"""Alerts to staff: what they say (`messages.py`), and in which words (`wording.py`)."""
+"""Alerts to staff: their kinds and their wording."""

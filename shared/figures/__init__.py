@@ -1,1 +1,1 @@
-"""What the status service answers about customers' figures, for it and for those who ask."""
+"""What several services derive from customers' figures: gaps in the monitoring, and the report as CSV."""

@@ -13,7 +13,7 @@ from sqlalchemy import insert
 
 from services.status.alerts.alert_delivery import deliver_waiting
 from services.status.alerts.alert_store import list_alerts
-from services.status.site.model import Condition, Correction, PostedUpdate
+from services.status.site.model import Correction, PostedUpdate
 from services.status.subscribers import webhook_delivery
 from services.status.subscribers.announcements import Announcement
 from services.status.subscribers.webhook_addresses import AddressRules, WebhookAddressRefused, check_reachable
@@ -29,6 +29,7 @@ from services.support.tables import outgoing_emails, tickets
 from shared import events
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.wording import describe_alert
+from shared.contracts.status.targets import Condition
 from shared.contracts.support.client import SupportClient
 from shared.contracts.support.staff_alerts import AlertedTicket, StaffAlert, TrialAlert, UrgentTickets
 from shared.database import read_transaction, write_transaction

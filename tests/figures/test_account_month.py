@@ -9,8 +9,8 @@ import pytest
 
 from services.sla.figures.account_month import read_account_month
 from shared import events
+from shared.contracts.status.account_month import AccountMonth
 from shared.errors import NotFound, Unavailable
-from shared.figures.account_month import AccountMonth
 from shared.time import MINUTE, parse_instant
 from tests.figures.replicas import replica_of
 from tests.oracle.random_plan_histories import plan_history, plan_support_history

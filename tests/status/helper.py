@@ -12,17 +12,17 @@ from sqlalchemy import Engine, select
 from services.status.site.model import (
     Component,
     ComponentOutage,
-    Condition,
     ConditionChange,
     Group,
     Incident,
     MaintenanceWindow,
-    Phase,
     Site,
     Update,
 )
 from services.status.subscribers.subscriptions import Limits, confirm_subscription, request_subscription
 from services.status.tables import notifications, subscribers, webhook_calls
+from shared.contracts.status.maintenance import Phase
+from shared.contracts.status.targets import Condition
 from shared.database import read_transaction, write_transaction
 from shared.time import HOUR, Instant, parse_instant
 from tests.databases import KINDS, SetClock

@@ -10,7 +10,8 @@ from typing import Any
 
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import ComponentConfig, GroupConfig, PageConfig
-from services.status.site.model import Component, Condition, Site
+from services.status.site.model import Component, Site
+from shared.contracts.status.targets import Condition
 from shared.events import TermsPublished
 from shared.events.codec import encode
 from shared.locales.locale import LANGUAGES

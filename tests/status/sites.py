@@ -12,7 +12,6 @@ from services.status.pages.renderer import PageRenderer
 from services.status.site.model import (
     Component,
     ComponentOutage,
-    Condition,
     ConditionChange,
     Day,
     FailureCause,
@@ -21,13 +20,14 @@ from services.status.site.model import (
     Incident,
     MaintenanceWindow,
     Month,
-    Phase,
     Site,
     Texts,
     Update,
     mark_incidents,
 )
 from services.status.terms.public_terms import public_terms
+from shared.contracts.status.maintenance import Phase
+from shared.contracts.status.targets import Condition
 from shared.locales.locale import LANGUAGES
 from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT, Plan
 from shared.terms.versions import TermsVersion

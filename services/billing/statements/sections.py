@@ -10,7 +10,7 @@ from msgspec import Struct
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
 from shared.contracts.billing.statements import CreditPart, StatementCredit
-from shared.figures.account_month import FirstResponse, Outage, Quota, SubscriptionMonth, Uptime
+from shared.contracts.status.account_month import FirstResponse, Outage, Quota, SubscriptionMonth, Uptime
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 from shared.money import format_amount

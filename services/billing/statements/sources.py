@@ -10,9 +10,9 @@ from urllib.parse import urlencode
 from pydantic import ValidationError
 
 from shared.contracts.client import quote_path, send_request
+from shared.contracts.status.account_month import AccountMonth
 from shared.contracts.support.client import REFUSED, SupportClient
 from shared.errors import Unavailable
-from shared.figures.account_month import AccountMonth
 from shared.security.tokens import TokenMissing
 
 _TIMEOUT_S = 10.0

@@ -25,11 +25,11 @@ from services.billing.statements.sources import Sources
 from services.billing.tables import quarantine
 from shared.calendar import local_date, month_of
 from shared.contracts.billing.statements import StatementCredit
+from shared.contracts.fields import Time
+from shared.contracts.status.account_month import AccountMonth, FirstResponse, SubscriptionMonth
 from shared.contracts.support.client import SupportAway
 from shared.database import Clock, read_transaction
 from shared.errors import NotFound, Unavailable
-from shared.figures.account_month import AccountMonth, FirstResponse, SubscriptionMonth
-from shared.figures.fields import Time
 from shared.locales.locale import LANGUAGES, Language
 
 

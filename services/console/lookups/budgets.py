@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from services.console.pages.renderer import read_locale
 from shared.contracts.client import RequestRefused, ServiceClient
-from shared.figures.budget import Budget, BudgetCause
+from shared.contracts.status.budgets import Budget, BudgetCause
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language
 from shared.money import format_amount

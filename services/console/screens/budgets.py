@@ -13,7 +13,7 @@ from fastapi.responses import Response
 from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, read_budgets
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
-from shared.figures.budget import Budget, BudgetCause
+from shared.contracts.status.budgets import Budget, BudgetCause
 
 SCREEN = Screen("budgets", position=7, shortcut="b")
 

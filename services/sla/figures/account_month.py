@@ -27,9 +27,7 @@ from services.sla.projections.subscriptions import MonthFigures, SubscriptionHis
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.uptime import closes_at, month_figures
 from shared import calendar
-from shared.errors import NotFound
-from shared.events import QuarterFigures, State
-from shared.figures.account_month import (
+from shared.contracts.status.account_month import (
     AccountMonth,
     CorrectedTime,
     FirstResponse,
@@ -39,6 +37,8 @@ from shared.figures.account_month import (
     Uptime,
     Work,
 )
+from shared.errors import NotFound
+from shared.events import QuarterFigures, State
 from shared.terms.model import UptimeTerms
 from shared.terms.rules import excluded_is_up, measured_time
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
 from services.sla.figures.budgets import BudgetGroup
-from shared.figures.budget import BudgetCause, Stake
+from shared.contracts.status.budgets import BudgetCause, Stake
 
 _MAX_NAMED = 5
 

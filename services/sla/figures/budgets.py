@@ -29,9 +29,9 @@ from services.sla.projections.periods import has_window, month_name, period_boun
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets, is_active
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, add_correction, spans_between
 from shared import calendar
+from shared.contracts.status.budgets import Budget, NextCredit, OngoingOutage, TargetDowntime
 from shared.errors import NotFound
 from shared.events import DowntimeCorrected
-from shared.figures.budget import Budget, NextCredit, OngoingOutage, TargetDowntime
 from shared.time import HOUR, Instant
 
 _LONG_AGO = date(1970, 1, 1)

@@ -10,8 +10,8 @@ from services.sla.figures.report_store import ReportStore, StoredAccount, month_
 from services.sla.figures.report_tally import Tally, figures_of, sum_tallies
 from services.sla.projections.periods import month_name
 from shared.calendar import add_months
+from shared.contracts.status.report import MONTHS_MOST, CustomerReport, MonthReport, Report, ReportFigures
 from shared.errors import InvalidRequest, NotFound
-from shared.figures.report import MONTHS_MOST, CustomerReport, MonthReport, Report, ReportFigures
 
 _REFRESH_S = 0.02
 """How long a request may spend on what has just changed."""

@@ -10,8 +10,8 @@ from typing import Any, get_args
 from msgspec import Struct
 
 from services.sla.projections.uptime import format_percent
+from shared.contracts.status.report import ReportCredits, ReportQuota, ReportResponses, ReportUptime
 from shared.events import Severity
-from shared.figures.report import ReportCredits, ReportQuota, ReportResponses, ReportUptime
 from shared.money import format_amount, round_half_up
 
 _SEVERITIES: tuple[Severity, ...] = get_args(Severity)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from services.sla.projections.deadlines import TicketHistory
-from shared.figures.account_month import ResponseOutcome
+from shared.contracts.status.account_month import ResponseOutcome
 from shared.terms.versions import TermsVersions
 
 

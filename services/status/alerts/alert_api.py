@@ -9,7 +9,8 @@ from typing import Annotated
 from fastapi import APIRouter, Query
 from sqlalchemy import Engine
 
-from services.status.alerts.alert_store import SentAlert, list_alerts, queue_alert
+from services.status.alerts.alert_store import list_alerts, queue_alert
+from shared.contracts.status.alerts import SentAlert
 from shared.contracts.support.staff_alerts import StaffAlert, TrialAlert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import NotFound

@@ -15,9 +15,10 @@ import structlog
 from sqlalchemy import Engine, Row, select, update
 
 from services.status import metrics
-from services.status.alerts.alert_store import EmailState, oldest_waiting
+from services.status.alerts.alert_store import oldest_waiting
 from services.status.alerts.checkpoints import STALE_MS
 from services.status.tables import alerts
+from shared.contracts.status.alerts import EmailState
 from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
 from shared.contracts.support.handover import keep_handing_over
 from shared.contracts.support.notifications import AlertReceipt

@@ -3,39 +3,18 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import Annotated, Literal
 
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, delete, func, select
 
-from services.status.api_responses import Time
 from services.status.subscribers.webhooks import ALERT_PREFIX, queue_alert_calls
 from services.status.tables import alerts, webhook_calls
 from shared.alerts.wording import describe_alert
-from shared.contracts.support.staff_alerts import AlertSubject, StaffAlert
+from shared.contracts.status.alerts import AlertCall, SentAlert
+from shared.contracts.support.staff_alerts import StaffAlert
 from shared.database import insert_missing
 from shared.time import DAY
 
 KEPT_MS = 30 * DAY
-
-EmailState = Literal["waiting", "queued", "no recipient", "off", "refused", "given up"]
-
-
-class AlertCall(BaseModel):
-    hook: str
-    state: str = Field(description="waiting, delivered or given up")
-    reason: str
-
-
-class SentAlert(BaseModel):
-    alert: str
-    at: Time
-    title: str = Field(description="In English")
-    lines: list[str]
-    about: Annotated[AlertSubject, Field(discriminator="type")]
-    email: EmailState = Field(description="queued: support's outbox has its emails")
-    reason: str = Field(description="Why there are none")
-    webhooks: list[AlertCall]
 
 
 def queue_alert(connection: Connection, alert: StaffAlert, console_url: str) -> None:

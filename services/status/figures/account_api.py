@@ -10,7 +10,7 @@ from fastapi import APIRouter, Path
 from services.sla.figures.account_month import read_account_month
 from services.sla.figures.replica import JournalReplica
 from shared.clock import Clock
-from shared.figures.account_month import AccountMonth
+from shared.contracts.status.account_month import AccountMonth
 from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^(current|[12][0-9]{3}-(0[1-9]|1[0-2]))$", examples=["2027-01"])]

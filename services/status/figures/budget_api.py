@@ -11,17 +11,17 @@ from typing import Annotated
 
 import structlog
 from fastapi import APIRouter, Query
-from pydantic import Field
 
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budget_causes import group_by_cause, sum_up
 from services.sla.figures.budgets import BudgetGroup, read_account_budgets
 from services.sla.figures.replica import JournalReplica
 from shared.clock import Clock
+from shared.contracts.status.budgets import Budget, BudgetCause
+from shared.contracts.status.requests.budgets import AccountBudgetPage, BudgetPage
 from shared.errors import Unavailable
-from shared.figures.budget import Budget, BudgetCause
-from shared.web.api import AnyId, Text
-from shared.web.paging import PAGED, CutPage, PageByNumber
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage
 
 log = structlog.get_logger()
 
@@ -30,29 +30,15 @@ _UNTIL_READY_S = 0.25
 _AFTER_FAILURE_S = 60.0
 
 
-class BudgetPage(PageByNumber):
-    after: int = Field(default=0, ge=0, le=10**9, description="Leave out so many of the first")
-    target: Text | None = Field(default=None, description="Only budgets that it has used, or can use now")
-    cause: Text | None = Field(
-        default=None, description="Only those that it is using, or has used most of; empty: unused ones"
-    )
-    used_percent: int = Field(default=0, ge=0, description="Only those of which at least so much is used")
-    or_down: bool = Field(
-        default=False, description="With `used_percent`: also those that are being used now"
-    )
-
-    def select(self, book: BudgetBook) -> Iterator[BudgetGroup]:
-        for group in book.groups():
-            if (
-                (group.time_budget.used_percent >= self.used_percent or (self.or_down and group.is_down))
-                and self.cause in (None, group.cause or "")
-                and (self.target is None or self.target in group.states or self.target in dict(group.used_by))
-            ):
-                yield group
-
-
-class AccountBudgetPage(BudgetPage):
-    account: Text | None = None
+def select_groups(page: BudgetPage, book: BudgetBook) -> Iterator[BudgetGroup]:
+    """The groups of budgets that pass the filters of `page`."""
+    for group in book.groups():
+        if (
+            (group.time_budget.used_percent >= page.used_percent or (page.or_down and group.is_down))
+            and page.cause in (None, group.cause or "")
+            and (page.target is None or page.target in group.states or page.target in dict(group.used_by))
+        ):
+            yield group
 
 
 def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: "") -> APIRouter:
@@ -64,7 +50,7 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
         """The error budgets of the open periods, the tightest first. Their order can change between pages."""
         found = (
             (group, payer)
-            for group in page.select(book)
+            for group in select_groups(page, book)
             for payer in group.payers
             if page.account in (None, payer.account)
         )
@@ -76,7 +62,7 @@ def budget_routes(book: BudgetBook, name_of: Callable[[str], str] = lambda _: ""
     def list_causes(page: Annotated[BudgetPage, Query()], cut: CutPage) -> list[BudgetCause]:
         """The budgets summed up by the target that uses them, the most urgent first."""
         end = page.after + page.limit
-        shown = cut(group_by_cause(page.select(book))[page.after : end + 1], page, lambda _: end)
+        shown = cut(group_by_cause(select_groups(page, book))[page.after : end + 1], page, lambda _: end)
         return [
             one.model_copy(update={"target_name": name_of(one.target) or None}) if one.target else one
             for one in map(sum_up, shown)

@@ -12,8 +12,8 @@ from fastapi import APIRouter, Query, Response
 from services.sla.figures.report import CustomerPage, read_report
 from services.sla.figures.report_store import ReportStore
 from shared.clock import Clock
+from shared.contracts.status.report import Report
 from shared.errors import Unavailable
-from shared.figures.report import Report
 from shared.web.api import AnyId
 
 log = structlog.get_logger()

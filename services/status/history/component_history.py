@@ -39,17 +39,9 @@ from services.status.history.figures import (
 from services.status.history.maintenance import is_running
 from services.status.history.target_history import TargetHistory, is_corrected, staff_corrections
 from services.status.site.config import ComponentConfig
-from services.status.site.model import (
-    DAYS,
-    MONTHS,
-    Component,
-    Condition,
-    ConditionChange,
-    Correction,
-    Day,
-    Month,
-)
+from services.status.site.model import DAYS, MONTHS, Component, ConditionChange, Correction, Day, Month
 from shared import calendar
+from shared.contracts.status.targets import Condition
 from shared.terms.plans import ByDate
 from shared.time import MINUTE
 

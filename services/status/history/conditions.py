@@ -23,7 +23,8 @@ from services.status.history.target_history import (
     staff_corrections,
     state_index,
 )
-from services.status.site.model import ComponentOutage, Condition, ConditionChange, FailureCause
+from services.status.site.model import ComponentOutage, ConditionChange, FailureCause
+from shared.contracts.status.targets import Condition
 
 ConditionSpan = tuple[int, int, Condition]
 """From when until when (ms, half-open) a component had a condition. Neighbours differ."""

@@ -23,11 +23,11 @@ from services.status import metrics
 from services.status.history.projection import PageProjection, ProjectionState, UnusableRecord
 from services.status.history.snapshot import encode_snapshot
 from services.status.history.topic_follower import Records, TopicFollower, TopicReplaced
-from services.status.history.verdicts import Verdict
 from services.status.publishing.event_publisher import until_applied
 from services.status.runtime.cancellation import heed_cancellation
 from services.status.terms.plans_in_use import note_subscription
 from shared.clock import Clock
+from shared.contracts.status.terms import Verdict
 from shared.errors import OperatorError, Unavailable
 from shared.events.codec import decode_event
 from shared.kafka import topic_reader

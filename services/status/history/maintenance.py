@@ -9,8 +9,9 @@ from services.sla.projections.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
 from services.status.site.config import ComponentConfig
-from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, Phase, in_every_language
+from services.status.site.model import Exclusion, MaintenanceText, MaintenanceWindow, in_every_language
 from shared import calendar
+from shared.contracts.status.maintenance import Phase
 from shared.terms.model import UptimeTerms
 from shared.terms.rules import excludes_maintenance, terms_of_month
 

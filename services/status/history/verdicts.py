@@ -8,7 +8,6 @@ projection, which needs no others for this.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Literal
 
 import msgspec
 from msgspec import Struct
@@ -17,11 +16,10 @@ from msgspec.structs import replace
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.terms import TermsVersions, publish_terms
+from shared.contracts.status.terms import Verdict
 from shared.events import EventRejected, Source, TermsPublished, TermsPublishedV2
 from shared.events.codec import decode_entry_with_event
 from shared.topics import TERMS_EVENTS
-
-Verdict = Literal["not judged yet", "accepted", "partly rejected", "rejected"]
 
 
 class TermsRecords(Struct):

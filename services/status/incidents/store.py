@@ -9,10 +9,11 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, insert, or_, select, update
 
-from services.status.api_requests import NewIncident, NewUpdate
 from services.status.publishing.idempotency import digest_request, find_repeated
-from services.status.site.model import Incident, Status, Update, in_every_language
+from services.status.site.model import Incident, Update, in_every_language
 from services.status.tables import incident_updates, incidents
+from shared.contracts.status.incidents import Status
+from shared.contracts.status.requests.page import NewIncident, NewUpdate
 from shared.database import Clock, lock_name
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.time import MINUTE

@@ -9,47 +9,25 @@ from typing import Any
 
 from fastapi import APIRouter, Response
 from msgspec.structs import asdict
-from pydantic import BaseModel, ConfigDict, Field
 from sqlalchemy import Connection, Engine, Row
 
-from services.status.api_requests import MaintenancePlan, NewMaintenance
-from services.status.api_responses import Time
 from services.status.history.maintenance import NO_TEXT
 from services.status.history.projection import PageProjection
 from services.status.incidents.store import check_components
-from services.status.maintenance.texts import Action, plan_maintenance, read_changes, store_change
+from services.status.maintenance.texts import plan_maintenance, read_changes, store_change
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
-from services.status.site.model import MaintenanceText, MaintenanceWindow, Phase
+from services.status.site.model import MaintenanceText, MaintenanceWindow
 from services.status.site.text_watcher import TextWatcher
+from shared.contracts.status.maintenance import MaintenanceResponse, Phase
+from shared.contracts.status.requests.page import MaintenancePlan, NewMaintenance
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import MaintenanceAnnounced, MaintenanceCancelled
-from shared.locales.locale import Language
 from shared.time import Instant
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 
 _OVER = (Phase.DONE, Phase.CANCELLED)
-
-
-class ChangeResponse(BaseModel):
-    model_config = ConfigDict(from_attributes=True)
-    at: Time
-    action: Action
-    author: str | None = Field(description="Staff id; null: a program")
-
-
-class MaintenanceResponse(BaseModel):
-    maintenance: str
-    title: dict[Language, str] = Field(description="As written; empty where only the time was announced")
-    text: dict[Language, str]
-    components: list[str]
-    starts_at: Time
-    ends_at: Time
-    announced_at: Time
-    phase: Phase
-    excluded: bool = Field(description="Whether its time does not count towards uptime")
-    changes: list[ChangeResponse] = Field(description="Who planned and changed it here, the newest first")
 
 
 def maintenance_routes(

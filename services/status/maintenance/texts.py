@@ -4,17 +4,16 @@ on `uptime.changes`."""
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Any, Literal
+from typing import Any
 
 from sqlalchemy import Connection, Row, insert, select
 
-from services.status.api_requests import MaintenancePlan
 from services.status.incidents.store import new_id
 from services.status.publishing.idempotency import digest_request, find_repeated
 from services.status.site.model import MaintenanceText
 from services.status.tables import maintenance_changes
-
-Action = Literal["planned", "changed", "cancelled"]
+from shared.contracts.status.maintenance import Action
+from shared.contracts.status.requests.page import MaintenancePlan
 
 
 def plan_maintenance(

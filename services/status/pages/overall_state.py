@@ -8,7 +8,9 @@ from typing import Literal
 from msgspec import Struct
 
 from services.status.pages.locale import Locale
-from services.status.site.model import IMPACTS, Component, Condition, Impact, Site
+from services.status.site.model import IMPACTS, Component, Site
+from shared.contracts.status.incidents import Impact
+from shared.contracts.status.targets import Condition
 
 State = Literal["up", "down", "unmeasured", "silent", "maintenance", "incident", "critical", "nothing"]
 

@@ -23,12 +23,12 @@ from services.status.site.model import (
     Incident,
     MaintenanceWindow,
     Month,
-    Phase,
     Quarter,
     Site,
     Update,
 )
 from shared.calendar import local_date
+from shared.contracts.status.maintenance import Phase
 from shared.time import format_instant
 
 _STATUS = {

@@ -13,7 +13,8 @@ from markupsafe import Markup, escape
 from msgspec.structs import replace
 
 from services.status.pages.locale import LOCALES, Locale
-from services.status.site.model import DAYS, Component, Condition, Day, Figure
+from services.status.site.model import DAYS, Component, Day, Figure
+from shared.contracts.status.targets import Condition
 from shared.locales.locale import Language
 
 _STEP, _HEIGHT = 5, 32

@@ -18,6 +18,9 @@ from msgspec.structs import replace
 
 from services.sla.projections.uptime import format_percent
 from shared.calendar import local_date, month_of
+from shared.contracts.status.incidents import Impact, Status
+from shared.contracts.status.maintenance import Phase
+from shared.contracts.status.targets import Condition
 from shared.locales.locale import LANGUAGES, Language
 from shared.terms.rules import measured_time
 from shared.terms.wording.sections import Section
@@ -27,7 +30,6 @@ DAYS = 90
 MONTHS = 13
 """How many months are shown, this one included."""
 
-Impact = Literal["none", "minor", "major", "critical"]
 IMPACTS: tuple[Impact, ...] = get_args(Impact)
 """The worst last."""
 
@@ -40,17 +42,6 @@ def in_every_language(texts: Texts) -> dict[Language, str]:
     that there is."""
     fallback = texts.get("en") or next((text for text in texts.values() if text), "")
     return {language: texts.get(language) or fallback for language in LANGUAGES}
-
-
-class Condition(StrEnum):
-    """The condition of a component at an instant: that of its worst target."""
-
-    UP = "up"
-    DOWN = "down"
-    UNMEASURED = "unmeasured"
-    """Nobody could tell whether it was up."""
-    SILENT = "silent"
-    """No report has arrived for too long, or none yet."""
 
 
 class FailureCause(StrEnum):
@@ -213,13 +204,6 @@ class MaintenanceText(Struct, frozen=True):
     edited_at: int = 0
 
 
-class Phase(StrEnum):
-    ANNOUNCED = "announced"
-    RUNNING = "running"
-    DONE = "done"
-    CANCELLED = "cancelled"
-
-
 Exclusion = Literal["all", "limited", "no promise"]
 
 
@@ -249,9 +233,6 @@ class MaintenanceWindow(Struct, frozen=True):
         """When it was last announced, reworded or cancelled, began or ended."""
         phase_since = {Phase.RUNNING: self.starts_at, Phase.DONE: self.ends_at}.get(self.phase, 0)
         return max(self.announced_at, self.edited_at, phase_since)
-
-
-Status = Literal["investigating", "identified", "monitoring", "resolved"]
 
 
 class Update(Struct, frozen=True):

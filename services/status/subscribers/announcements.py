@@ -8,18 +8,10 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from services.status.site.model import (
-    DAYS,
-    MONTHS,
-    Condition,
-    ConditionChange,
-    Correction,
-    Phase,
-    PostedUpdate,
-    Site,
-    Subject,
-)
+from services.status.site.model import DAYS, MONTHS, ConditionChange, Correction, PostedUpdate, Site, Subject
 from shared.calendar import add_months, dates, local_date, month_of
+from shared.contracts.status.maintenance import Phase
+from shared.contracts.status.targets import Condition
 
 _KNOWN = (Condition.UP, Condition.DOWN)
 

@@ -6,16 +6,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from services.status.site.model import (
-    Condition,
-    ConditionChange,
-    Correction,
-    MaintenanceWindow,
-    Phase,
-    PostedUpdate,
-    Site,
-)
+from services.status.site.model import ConditionChange, Correction, MaintenanceWindow, PostedUpdate, Site
 from services.status.subscribers.announcements import Announcement, corrected_periods, outage_ms
+from shared.contracts.status.maintenance import Phase
+from shared.contracts.status.targets import Condition
 from shared.contracts.support.requests import status_notifications as messages
 from shared.contracts.support.requests.status_notifications import MAX_NAME_LENGTH, MAX_TEXT_LENGTH
 from shared.locales.locale import Language

@@ -17,13 +17,13 @@ from urllib.parse import urlsplit
 import httpcore
 from msgspec import Struct
 
+from shared.contracts.status.webhooks import URL_MOST
 from shared.errors import InvalidRequest
 from shared.security.ip_addresses import IpAddress, address_kind
 
 Lookup = Callable[[str], Awaitable[list[str]]]
 """Resolves a host's name to numeric addresses. Raises OSError."""
 
-URL_MOST = 2_000
 _HOST = re.compile(r"[A-Za-z0-9._:-]{1,253}")
 _PRIVATE_ADVICE = (
     " (name its host in the status service's GARANT_STATUS_WEBHOOK_PRIVATE_HOSTS, or allow all with "

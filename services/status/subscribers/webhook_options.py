@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Literal
-
 from msgspec import Struct
 
 from shared.alerts.kinds import AlertKind
+from shared.contracts.status.webhooks import WebhookFormat
 from shared.locales.locale import Language
-
-WebhookFormat = Literal["json", "slack"]
 
 
 class WebhookOptions(Struct, frozen=True):

@@ -4,38 +4,20 @@ order: they have the journal, and show the credits first."""
 from __future__ import annotations
 
 import asyncio
-from typing import Literal
 
 from fastapi import APIRouter
-from pydantic import BaseModel, ConfigDict, Field
 
-from services.status.api_requests import InstantText
 from services.status.history.projection import PageProjection
 from services.status.history.target_history import TargetHistory, is_corrected
 from services.status.publishing.event_publisher import EventPublisher
 from services.status.targets.target_view import TargetViews
 from shared.clock import Clock
+from shared.contracts.status.requests.targets import ImportedCorrections
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import DowntimeCorrected
 from shared.time import MINUTE, Instant
 from shared.topics import UPTIME_CHANGES
 from shared.web.author import current_author
-
-
-class ImportedCorrection(BaseModel):
-    """How a former monitor saw a target from `starts_at` until `ends_at`."""
-
-    model_config = ConfigDict(extra="forbid")
-    target: str = Field(min_length=1, max_length=200)
-    starts_at: InstantText
-    ends_at: InstantText
-    state: Literal["up", "down"]
-    reason: str = Field(default="", max_length=1_000, pattern=r"^[^\x00-\x1f]*$")
-
-
-class ImportedCorrections(BaseModel):
-    model_config = ConfigDict(extra="forbid")
-    corrections: list[ImportedCorrection] = Field(min_length=1, max_length=100)
 
 
 def import_routes(

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated
 
 from fastapi import APIRouter, Query
 
 from services.status.history.projection import PageProjection
-from services.status.site.model import Condition
 from services.status.targets.target_view import TargetView, TargetViews
 from shared.clock import Clock
+from shared.contracts.status.targets import Condition, Measuring
 from shared.web.api import AnyId
-
-Measuring = Literal["measured", "silent", "removed"]
 
 
 def measuring_routes(projection: PageProjection, views: TargetViews, clock: Clock) -> APIRouter:

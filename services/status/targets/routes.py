@@ -11,27 +11,30 @@ from fastapi import APIRouter, Path, Query, Response
 from services.status.history.projection import PageProjection
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.site.config import new_id
-from services.status.site.model import Condition, Figure
+from services.status.site.model import Figure
 from services.status.targets.checks import check_timeouts, describe_checks, merge_checks
 from services.status.targets.import_routes import import_routes
-from services.status.targets.latest_results import LatestResults
-from services.status.targets.messages import (
+from services.status.targets.latest_results import LatestResults, Results
+from services.status.targets.target_view import TargetView, TargetViews, page_components
+from shared.clock import Clock
+from shared.contracts.status.requests.targets import (
+    NewCorrection,
+    NewTarget,
+    TargetPage,
+    TargetSettings,
+    Trial,
+)
+from shared.contracts.status.targets import (
+    Condition,
     CorrectionResponse,
     GroupResponse,
     LocationResponse,
-    NewCorrection,
-    NewTarget,
     ProbingResponse,
+    ResultResponse,
     TargetDetailsResponse,
-    TargetPage,
     TargetResponse,
-    TargetSettings,
-    Trial,
     TrialResponse,
-    result_responses,
 )
-from services.status.targets.target_view import TargetView, TargetViews, page_components
-from shared.clock import Clock
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import DowntimeCorrected, TargetConfigured
 from shared.targets.checks import TRIAL_PREFIX
@@ -302,3 +305,18 @@ def _target_fields(
         "author": own and own.event.author,
         "configured_at": own and own.at,
     }
+
+
+def result_responses(results: Results) -> list[ResultResponse]:
+    return [
+        ResultResponse(
+            location=location,
+            check=check,
+            at=format_instant(one.slot),
+            outcome=one.outcome,
+            rtt_ms=None if one.rtt_us is None else round(one.rtt_us / 1_000, 1),
+            error=None if one.outcome == "up" else one.error,
+            warning=one.error if one.outcome == "up" else None,
+        )
+        for (location, check), one in sorted(results.items())
+    ]

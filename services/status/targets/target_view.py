@@ -17,8 +17,9 @@ from services.status.history.component_history import (
 from services.status.history.projection import ConfiguredTarget, PageProjection
 from services.status.history.target_history import TargetHistory
 from services.status.site.config import ComponentConfig
-from services.status.site.model import Component, Condition, Month
+from services.status.site.model import Component, Month
 from services.status.targets.latest_results import LatestResults, Results
+from shared.contracts.status.targets import Condition
 from shared.events import Check, TargetConfigured, TargetDeclared
 from shared.targets.checks import TRIAL_PREFIX
 from shared.time import DAY, MINUTE, SECOND

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import asyncio
 from datetime import date, timedelta
-from typing import Any, Literal
+from typing import Any
 
 import msgspec
 from fastapi import APIRouter, Response
 from fastapi.exceptions import RequestValidationError
-from pydantic import BaseModel, ConfigDict, Field
 from sqlalchemy import Engine, Row, select
 
 from services.sla.projections.terms import TermsVersion, TermsVersions
-from services.status.api_responses import Time
 from services.status.history.projection import PageProjection
-from services.status.history.verdicts import JudgedTerms, Verdict, accepted_terms
+from services.status.history.verdicts import JudgedTerms, accepted_terms
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
 from services.status.tables import published_terms
 from services.status.terms.plans_in_use import SubscriptionsAffected, check_subscriptions
 from shared.calendar import local_date
+from shared.contracts.status.requests.terms import NewTerms
+from shared.contracts.status.terms import PublishedTermsResponse, State, TermsResponse, TermsWarning
 from shared.database import Clock, read_transaction, upsert, write_transaction
 from shared.errors import Conflict
 from shared.events import TermsPublished
@@ -30,58 +30,8 @@ from shared.topics import TERMS_EVENTS
 from shared.web.api import IdempotencyKey
 from shared.web.author import current_author
 
-State = Literal["coming", "in force", "past", "replaced", "rejected"]
 _VERDICT_TURNS = 100
 """Two seconds. Without the SLA service there is no verdict to wait for."""
-
-
-class NewTerms(BaseModel):
-    """A complete version, as `garant terms template` prints it."""
-
-    model_config = ConfigDict(extra="forbid")
-    version: str = Field(min_length=1, max_length=200)
-    effective_on: date
-    major: bool = Field(description="Whether every customer is notified by email")
-    terms: dict[str, Any]
-    built_in_applied: bool = Field(
-        default=True,
-        description="Whether the built-in terms applied before the first terms, which decide it for good. "
-        "false: nothing is promised for the time before them",
-    )
-
-
-class TermsResponse(BaseModel):
-    version: str
-    effective_on: date | None = Field(description="null: from the beginning")
-    state: State = Field(
-        description="replaced: another version for the same date came later. Terms that are not judged yet "
-        "are coming, whatever their date; those that any journal partition has rejected are rejected"
-    )
-    published_at: Time | None = Field(description="null: not published by this API")
-    author: str | None = Field(description="Staff id; null: a program, or unknown")
-    terms: dict[str, Any]
-    major: bool = Field(default=False, description="Whether every customer was notified by email")
-    verdict: Verdict = Field(
-        default="accepted",
-        description="Of the journal. partly rejected: they apply to the customers in `accepted_in` only; "
-        "publish them again for a later date",
-    )
-    reason: str | None = Field(default=None, description="Why the journal has rejected them")
-    accepted_in: list[int] = Field(default=[], description="The journal partitions that have accepted them")
-    rejected_in: list[int] = Field(default=[], description="The journal partitions that have rejected them")
-
-
-class TermsWarning(BaseModel):
-    """Something that valid terms do, and their author may not expect."""
-
-    code: str
-    path: list[str | int] = Field(description="Keys and indexes, from the top of the request")
-    plan: str | None = Field(description="The plan that it is about; null: the base")
-    message: str
-
-
-class PublishedTermsResponse(TermsResponse):
-    warnings: list[TermsWarning]
 
 
 def terms_routes(

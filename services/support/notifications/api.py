@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Query
+from fastapi import APIRouter, Body, Path, Query
 from sqlalchemy import Engine
 
 from services.support.contacts.erase_contact import erase_emails
@@ -50,7 +50,7 @@ def notification_routes(engine: Engine, settings: SupportSettings, clock: Clock)
         return states
 
     @routes.post("/staff-alerts")
-    def queue_staff_alert(body: StaffAlert) -> AlertReceipt:
+    def queue_staff_alert(body: Annotated[StaffAlert, Body()]) -> AlertReceipt:
         """Email an alert of the status service to staff. Each goes out once, however often it is sent."""
         with write_transaction(engine) as connection:
             return queue_alert(connection, settings, body, clock)

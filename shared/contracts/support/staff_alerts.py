@@ -6,11 +6,12 @@ A list has the first `MAX_LISTED` entries; a count beside it says how many there
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal, get_args, get_type_hints
 
-from pydantic import Field
-
-from shared.figures.fields import Figures, Money, Time
+from shared.contracts.answer import Field
+from shared.contracts.fields import Money, Time
+from shared.contracts.reading import ReadWith, read
+from shared.contracts.status.figures import Figures
 
 MAX_LISTED = 10
 SETTLED_MINUTES = 30
@@ -121,13 +122,22 @@ class TrialAlert(Figures):
 AlertSubject = TargetsChanged | UrgentTickets | BudgetsUsed | OutagesNearCredit | TrialAlert
 
 
+def _read_subject(json: Any) -> Any:
+    """The subject that `type` names. A kind that only a newer service knows stays plain JSON."""
+    kinds = (one for one in get_args(AlertSubject) if json["type"] in get_args(get_type_hints(one)["type"]))
+    return next((read(one, json) for one in kinds), json)
+
+
+TaggedSubject = Annotated[AlertSubject, ReadWith(_read_subject), Field(discriminator="type")]
+
+
 class StaffAlert(Figures):
     """The same causes give the same id, under which an email goes out once."""
 
     alert: str = Field(pattern=r"^[0-9a-f]{1,64}$")
     at: Time
     zone: str = Field(max_length=100)
-    about: Annotated[AlertSubject, Field(discriminator="type")]
+    about: TaggedSubject
 
     def is_among(self, kinds: tuple[str, ...] | list[str]) -> bool:
         """Whether somebody who chose these kinds gets it."""

@@ -16,7 +16,7 @@ from services.status.history import consumer as status_consumer
 from services.status.history.consumer import EventConsumer
 from services.status.history.projection import PageProjection
 from services.status.history.snapshot import open_projection
-from services.status.site.model import Condition
+from shared.contracts.status.targets import Condition
 from shared.events import Event, State, TargetStateChanged
 from shared.events.codec import encode
 from shared.kafka.security import blocking_arguments

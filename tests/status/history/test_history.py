@@ -11,7 +11,9 @@ import pytest
 from services.status.history.projection import UnusableRecord
 from services.status.history.target_history import failure_cause
 from services.status.pages.page_folder import PageFolder
-from services.status.site.model import Condition, FailureCause, Phase
+from services.status.site.model import FailureCause
+from shared.contracts.status.maintenance import Phase
+from shared.contracts.status.targets import Condition
 from shared.events import Evidence, TargetsObserved, TargetStateChanged
 from shared.events.codec import encode
 from shared.events.terms import terms_event

@@ -8,7 +8,7 @@ import pytest
 
 from services.status.history.projection import PageProjection
 from services.status.history.snapshot import decode_snapshot, encode_snapshot
-from services.status.site.model import Phase
+from shared.contracts.status.maintenance import Phase
 from shared.events import Source
 from shared.events.codec import encode, encode_entry
 from shared.kafka.cloudevents import Origin

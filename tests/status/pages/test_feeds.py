@@ -15,8 +15,10 @@ from sqlalchemy import insert
 
 from services.status.settings import DATABASE
 from services.status.site import text_watcher
-from services.status.site.model import Condition, ConditionChange, Phase, Site
+from services.status.site.model import ConditionChange, Site
 from services.status.tables import announced
+from shared.contracts.status.maintenance import Phase
+from shared.contracts.status.targets import Condition
 from shared.database import migrate, open_engine
 from shared.database.schema import apply_migrations
 from tests.databases import empty_url

@@ -10,7 +10,8 @@ import msgspec
 import pytest
 
 from services.status.pages.page_folder import PageFolder
-from services.status.site.model import Component, Condition, Site
+from services.status.site.model import Component, Site
+from shared.contracts.status.targets import Condition
 from shared.locales.locale import LANGUAGES
 from shared.time import parse_instant
 from tests.status import sites

@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from services.status.pages.plain_text import clean, displayable, one_line
 from services.status.pages.renderer import PageRenderer, asset, asset_name
-from services.status.site.model import Condition, ConditionChange, Figure, Site
+from services.status.site.model import ConditionChange, Figure, Site
+from shared.contracts.status.targets import Condition
 from tests.status import sites
 from tests.status.sites import DAY, HOUR, MINUTE, NOW, render
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from sqlalchemy import Engine
 
-from services.status.site.model import Condition
 from services.status.subscribers.announcements import Announcement
 from services.status.subscribers.webhook_delivery import CallResult, _due_calls, _note_result, post
 from services.status.subscribers.webhooks import queue_calls
+from shared.contracts.status.targets import Condition
 from shared.database import write_transaction
 from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
 from tests.status.helper import NOW, ON_BOTH, change

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 from sqlalchemy import Engine, select, update
 
 from services.status.api import build_api
-from services.status.site.model import Condition
 from services.status.subscribers import webhook_delivery
 from services.status.subscribers.announcements import Announcement
 from services.status.subscribers.webhook_addresses import (
@@ -44,6 +43,7 @@ from services.status.subscribers.webhooks import (
     remove_webhook,
 )
 from services.status.tables import webhook_calls
+from shared.contracts.status.targets import Condition
 from shared.database import read_transaction, write_transaction
 from shared.time import DAY, SECOND, Instant
 from tests.databases import SetClock

@@ -15,8 +15,8 @@ from services.console.screens.targets.reasons import _REASONS
 from services.console.screens.targets.screen import describe_result
 from services.probe.config import Configuration, Http, Icmp, Target, Tcp
 from services.probe.configured_targets import read_target
-from services.status.targets.checks import ProbeOptions
-from services.status.targets.messages import NewTarget
+from shared.contracts.status.checks import ProbeOptions
+from shared.contracts.status.requests.targets import NewTarget
 from shared.events import CheckOptions
 from shared.locales.locale import LANGUAGES, Locale, read_translations
 from shared.targets.check_options import COMMON_OPTIONS

@@ -18,7 +18,7 @@ from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, local_date, month_of
 from shared.contracts.client import RequestRefused, quote_path
-from shared.figures.budget import Budget
+from shared.contracts.status.budgets import Budget
 from shared.user_input.countries import country_names, list_missing_parts
 
 _MONTHS = 12

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date
 
 from shared.calendar import add_months, quarter_of
-from shared.figures.report import Report
+from shared.contracts.status.report import Report
 
 
 def first_day(month: str) -> date:

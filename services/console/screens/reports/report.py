@@ -15,7 +15,7 @@ from services.console.screens.reports.periods import first_day, list_months, lis
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Screen
 from shared.contracts.client import RequestRefused
-from shared.figures.report import Report
+from shared.contracts.status.report import Report
 from shared.figures.report_csv import CSV_FORMATS, write_report_csv
 from shared.security.tokens import TokenMissing
 from shared.user_input.dates import read_month

@@ -19,9 +19,9 @@ from services.sla.audit.credit_preview import CreditPreview
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
 from shared.contracts.client import RequestRefused, quote_path
+from shared.contracts.status.budgets import BudgetCause
 from shared.errors import OperatorError
 from shared.events import State
-from shared.figures.budget import BudgetCause
 from shared.time import format_instant, parse_instant
 
 _CORRECT_TO: tuple[State, ...] = ("up", "down", "unmeasured")

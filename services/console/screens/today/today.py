@@ -26,7 +26,7 @@ from services.console.staff.task import Task as Task
 from services.console.staff.task import get_if_offered
 from shared.calendar import local_date
 from shared.contracts.client import quote_path
-from shared.figures.budget import BudgetCause
+from shared.contracts.status.budgets import BudgetCause
 from shared.time import parse_instant
 
 SCREEN = Screen("today", position=0, shortcut="d")

@@ -1,14 +1,15 @@
 """Error budgets: the downtime that a subscription's open month or quarter still allows, and what more of it
-would cost. `GET /budgets`, `/budget-causes` and `/accounts/ACCOUNT/budgets` of the status service.
+would cost.
 
 A `Budget` has nothing about another customer, and nothing that staff typed.
 """
 
 from __future__ import annotations
 
-from pydantic import Field
-
-from shared.figures.fields import Figures, Money, Time
+from shared.contracts.answer import Field
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.fields import Money, Time
+from shared.contracts.status.figures import Figures
 
 
 class TargetDowntime(Figures):
@@ -100,3 +101,9 @@ class BudgetCause(Figures):
     runs_out_at: Time | None = Field(description="When the next budget does, if it stays down")
     stakes: list[Stake]
     unmeasured_targets: list[str] = Field(default=[], description="Up to five of those of its budgets")
+
+
+LIST_BUDGETS = Endpoint("GET", "/budgets", list[Budget])
+LIST_BUDGET_CAUSES = Endpoint("GET", "/budget-causes", list[BudgetCause])
+LIST_ACCOUNT_BUDGETS = Endpoint("GET", "/accounts/{account}/budgets", list[Budget])
+LIST_PORTAL_BUDGETS = Endpoint("GET", "/portal/accounts/{account}/budgets", list[Budget])

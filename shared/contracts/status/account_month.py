@@ -8,10 +8,11 @@ from __future__ import annotations
 from datetime import date
 from typing import Literal
 
-from pydantic import Field
-
-from shared.events import Severity, State
-from shared.figures.fields import Figures, Time
+from shared.choices import Severity, State
+from shared.contracts.answer import Field
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.fields import Time
+from shared.contracts.status.figures import Figures
 
 ResponseOutcome = Literal["met", "late", "missed", "waiting", "withdrawn", "no-deadline"]
 """`missed`: the deadline has passed and there is no response. `no-deadline`: no subscription covers the
@@ -107,3 +108,7 @@ class AccountMonth(Figures):
     months: list[str] = Field(description="All in which a subscription was in service, up to the present one")
     subscriptions: list[SubscriptionMonth] = Field(description="Those in service in the month")
     responses: list[FirstResponse]
+
+
+GET_ACCOUNT_MONTH = Endpoint("GET", "/accounts/{account}/months/{month}", AccountMonth)
+GET_PORTAL_MONTH = Endpoint("GET", "/portal/accounts/{account}/months/{month}", AccountMonth)

@@ -3,10 +3,11 @@ figure."""
 
 from __future__ import annotations
 
-from pydantic import Field
-
-from shared.events import Severity
-from shared.figures.fields import Figures, Time
+from shared.choices import Severity
+from shared.contracts.answer import Field
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.fields import Time
+from shared.contracts.status.figures import Figures
 
 MONTHS_MOST = 120
 """The longest period."""
@@ -83,3 +84,6 @@ class Report(Figures):
     months: list[MonthReport]
     customer_count: int = Field(description="How many the search finds, on all pages")
     customers: list[CustomerReport] = Field(description="Those who need attention first")
+
+
+GET_REPORT = Endpoint("GET", "/report", Report)

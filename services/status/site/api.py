@@ -1,0 +1,26 @@
+"""The route that tells staff the status page's address and components."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+
+from fastapi import APIRouter
+
+from services.status.site.config import PageConfig
+from shared.contracts.status.page import ComponentResponse, PageResponse
+
+PublicIds = Callable[[Collection[str] | None], list[str]]
+"""Returns the ids of all components. Raises Unavailable while any of the given ones may be still unread."""
+
+
+def page_routes(page: Callable[[], PageConfig]) -> APIRouter:
+    routes = APIRouter(tags=["page"])
+
+    @routes.get("/page")
+    def show_page() -> PageResponse:
+        """What texts can be about: the components, in the order of the page."""
+        config = page()
+        components = [ComponentResponse(component=one.id, name=dict(one.name)) for one in config.components]
+        return PageResponse(url=config.url, language=config.language, components=components)
+
+    return routes

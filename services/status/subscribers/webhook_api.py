@@ -1,0 +1,98 @@
+"""The routes that add, test and remove webhooks."""
+
+from __future__ import annotations
+
+import asyncio
+
+from fastapi import APIRouter, Response
+from sqlalchemy import Engine
+
+from services.status.incidents.store import (
+    check_components,
+)
+from services.status.site.api import PublicIds
+from services.status.subscribers.webhook_addresses import AddressRules, check_reachable
+from services.status.subscribers.webhook_options import WebhookOptions
+from services.status.subscribers.webhooks import (
+    add_webhook,
+    find_webhook,
+    latest_calls,
+    list_webhooks,
+    queue_test,
+    remove_webhook,
+)
+from shared.alerts.kinds import ALERT_KINDS
+from shared.contracts.status.requests.webhooks import NewWebhook
+from shared.contracts.status.webhooks import (
+    AddedWebhookResponse,
+    TestCallResponse,
+    WebhookResponse,
+    WebhookWithCallsResponse,
+)
+from shared.database import Clock, read_transaction, write_transaction
+from shared.errors import InvalidRequest
+from shared.locales.locale import Language
+from shared.web.api import AnyId, IdempotencyKey
+
+
+def webhook_routes(
+    engine: Engine, clock: Clock, public_ids: PublicIds, rules: AddressRules, language: Language
+) -> APIRouter:
+    routes = APIRouter(tags=["webhooks"])
+
+    @routes.post("/hooks", status_code=201)
+    async def add(new: NewWebhook, response: Response, key: IdempotencyKey = None) -> AddedWebhookResponse:
+        """Adds a webhook. The same Idempotency-Key adds no second one, and shows the secret again."""
+        await check_reachable(new.url, rules)
+        check_components(new.components or (), public_ids(new.components))
+        options = _webhook_options(new, language)
+
+        def save() -> tuple[WebhookResponse, str, bool]:
+            with write_transaction(engine) as connection:
+                hook, secret, is_new = add_webhook(connection, new.url, new.components, key, clock, options)
+                return find_webhook(connection, hook), secret, is_new
+
+        webhook, secret, is_new = await asyncio.to_thread(save)
+        response.status_code = 201 if is_new else 200
+        return AddedWebhookResponse(**webhook.model_dump(), secret=secret)
+
+    @routes.get("/hooks")
+    def list_() -> list[WebhookResponse]:
+        """Every webhook, the oldest first."""
+        with read_transaction(engine) as connection:
+            return list_webhooks(connection)
+
+    @routes.get("/hooks/{hook}")
+    def show(hook: AnyId) -> WebhookWithCallsResponse:
+        """A webhook and its latest calls."""
+        with read_transaction(engine) as connection:
+            webhook = find_webhook(connection, hook)
+            return WebhookWithCallsResponse(**webhook.model_dump(), calls=latest_calls(connection, hook))
+
+    @routes.post("/hooks/{hook}/test", status_code=202)
+    def test(hook: AnyId) -> TestCallResponse:
+        """Posts a test to the webhook. One that was stopped is started again."""
+        with write_transaction(engine) as connection:
+            return TestCallResponse(call=queue_test(connection, hook, clock()))
+
+    @routes.delete("/hooks/{hook}", status_code=204)
+    def remove(hook: AnyId) -> None:
+        """Removes the webhook and the calls that were still waiting."""
+        with write_transaction(engine) as connection:
+            remove_webhook(connection, hook)
+
+    return routes
+
+
+def _webhook_options(new: NewWebhook, page_language: Language) -> WebhookOptions:
+    """Raises InvalidRequest for choices that contradict each other."""
+    if new.announcements is False and (new.components or not new.alerts):
+        raise InvalidRequest("a webhook without announcements needs alerts, and can have no components")
+    if new.language and new.format == "json":
+        raise InvalidRequest("only the format slack has a language; choose it, or leave the language out")
+    return WebhookOptions(
+        announcements=bool(new.announcements or new.components or not new.alerts),
+        alerts=tuple(kind for kind in ALERT_KINDS if kind in new.alerts) or None,
+        format=new.format,
+        language=new.language or (page_language if new.format == "slack" else "en"),
+    )

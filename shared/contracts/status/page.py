@@ -1,0 +1,24 @@
+"""The status page, and the components that incidents and maintenance can be about."""
+
+from __future__ import annotations
+
+from shared.choices import Language
+from shared.contracts.answer import (
+    Answer,
+    Field,
+)
+from shared.contracts.endpoint import Endpoint
+
+
+class ComponentResponse(Answer):
+    component: str
+    name: dict[Language, str]
+
+
+class PageResponse(Answer):
+    url: str = Field(description="Where people read it, empty where that is not configured")
+    language: Language = Field(description="In which people read it by default")
+    components: list[ComponentResponse]
+
+
+GET_PAGE = Endpoint("GET", "/page", PageResponse)

@@ -1,0 +1,1 @@
+"""The bodies and queries that the status service takes. These modules import pydantic."""

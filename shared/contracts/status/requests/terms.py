@@ -1,0 +1,27 @@
+"""The request that checks or publishes terms."""
+
+from __future__ import annotations
+
+from datetime import date
+from typing import Any
+
+from pydantic import (
+    BaseModel,
+    ConfigDict,
+    Field,
+)
+
+
+class NewTerms(BaseModel):
+    """A complete version, as `garant terms template` prints it."""
+
+    model_config = ConfigDict(extra="forbid")
+    version: str = Field(min_length=1, max_length=200)
+    effective_on: date
+    major: bool = Field(description="Whether every customer is notified by email")
+    terms: dict[str, Any]
+    built_in_applied: bool = Field(
+        default=True,
+        description="Whether the built-in terms applied before the first terms, which decide it for good. "
+        "false: nothing is promised for the time before them",
+    )
