@@ -19,7 +19,6 @@ from sqlalchemy import Engine, Table, delete, select, text, update
 
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.ledger import book_credit
-from services.billing.customers.parties import Customer, Seller
 from services.billing.customers.seller.store import store_seller
 from services.billing.customers.store import put_customer
 from services.billing.invoices.credit_notes import issue_credit_notes
@@ -39,6 +38,8 @@ from services.billing.tables import (
 )
 from services.billing.transfers.jobs import plan_transfers
 from shared.calendar import add_months, day_start, local_date, month_of
+from shared.contracts.billing.customers import Customer
+from shared.contracts.billing.seller import Seller
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction
 from shared.events import (
     CreditAdjusted,

@@ -89,9 +89,10 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
 
     With a file about the seller, no service is needed.
     """
-    from services.billing.customers.parties import Seller, read_seller
+    from services.billing.customers.parties import read_seller
     from services.billing.invoices.documents.document import sample_invoice  # only this command needs it
     from services.billing.invoices.documents.pdf import render_pdf
+    from shared.contracts.billing.seller import Seller
 
     settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller()["seller"])
     currency = currency or ("CHF" if "CHF" in settings.accounts else next(iter(settings.accounts)))

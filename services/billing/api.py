@@ -15,10 +15,9 @@ from services.billing.credits.api.ledger import ledger_routes
 from services.billing.credits.api.review import review_routes
 from services.billing.credits.claims.api import claim_routes
 from services.billing.credits.holds.api import decline_routes
-from services.billing.customers.api import customer_routes
+from services.billing.customers.api import customer_routes, vat_routes
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.api import seller_routes
-from services.billing.customers.vat_api import vat_routes
 from services.billing.imports.api import import_routes, quota_check_routes, waiting_invoice_routes
 from services.billing.invoices.api import final_invoice_routes, invoice_email_routes, invoice_routes
 from services.billing.overview import overview_routes

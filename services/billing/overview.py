@@ -12,7 +12,7 @@ from threading import Lock
 from fastapi import APIRouter
 from sqlalchemy import Connection, Engine
 
-from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, Seller
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import NO_SELLER, current_seller
 from services.billing.customers.store import find_accounts_with_address
 from services.billing.invoices.schedule import HELD, PendingInvoice, list_pending_ids, list_pending_invoices
@@ -26,6 +26,7 @@ from services.billing.subscriptions.store import list_subscription_ids, read_sub
 from services.billing.tables import MAX_IN_QUERY
 from shared.calendar import local_date
 from shared.contracts.billing.overview import BlockedInvoices, Dependents, ImportedInvoices, Overview, Reason
+from shared.contracts.billing.seller import Seller
 from shared.database import Clock, read_transaction
 from shared.money import Amount, format_amount
 from shared.terms.versions import TermsVersions

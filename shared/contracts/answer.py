@@ -67,7 +67,8 @@ def pydantic_model(answer: type) -> Any:
         if issubclass(answer, base):
             _models[answer] = answer
         elif answer not in _models:
-            _models[answer] = type(base)(answer.__name__, (base, answer), namespace, from_attributes=True)
+            config = {"from_attributes": True, **getattr(answer, "model_config", {})}
+            _models[answer] = type(base)(answer.__name__, (base, answer), namespace, **config)
         return _models[answer]
 
 

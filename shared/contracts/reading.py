@@ -147,8 +147,8 @@ class _FieldReader:
         if isinstance(field := self._default, Deferred):
             options = field.options
             self._key = options.get("serialization_alias") or options.get("alias") or name
-            default = next(iter(field.arguments), options.get("default", ...))
-            self._default = options["default_factory"]() if "default_factory" in options else default
+            given = options.get("default_factory") or options.get("default", ...)
+            self._default = next(iter(field.arguments), given)
         self._default = next(
             (one.value for one in get_args(kind) if isinstance(one, IfMissing)), self._default
         )
@@ -163,7 +163,7 @@ class _FieldReader:
                 raise AttributeError(
                     f"{owner.__name__} came without `{self._key}`: the service is older than its client"
                 ) from None
-            return copy(self._default)
+            return self._default() if callable(self._default) else copy(self._default)
         if self._reader is not None and value is not None:
             value = vars(view)[self._name] = self._reader(value)
         return value

@@ -52,6 +52,14 @@ def read_country(text: str) -> str:
     raise UnreadableValue("country", text, f"is not a country; {hint}")
 
 
+def check_real_country(code: str) -> str:
+    """Raises ValueError unless a country has this code. It is for what is entered: a party that was stored
+    earlier may have any two letters, and must still open."""
+    if code not in country_names("en"):
+        raise ValueError(f"no country has the code {code}; write its ISO 3166 code, like CH or GB")
+    return code
+
+
 def list_missing_parts(address: Mapping[str, str]) -> list[str]:
     """What a billing address lacks for an invoice. A Swiss one needs its postal code: an address without a
     country counts as Swiss, and "Hong Kong" alone must not be charged Swiss VAT."""

@@ -9,7 +9,7 @@ from typing import Any
 from msgspec import structs
 
 from services.billing.credits.balances import CreditBalance
-from services.billing.customers.parties import Customer, Seller
+from services.billing.customers.parties import rates_for
 from services.billing.customers.vat import VatRate
 from services.billing.invoices.documents.document import (
     InvoiceDocument,
@@ -18,6 +18,8 @@ from services.billing.invoices.documents.document import (
     write_invoice,
 )
 from services.billing.invoices.draft import PriceChange, draft_invoice
+from shared.contracts.billing.customers import Customer
+from shared.contracts.billing.seller import Seller
 from shared.locales.locale import Language
 from shared.money import format_amount, parse_amount
 from shared.time import HOUR
@@ -133,7 +135,7 @@ def _invoice(
         credits,
         price_changes,
         round_to_5_cents=round_to_5_cents,
-        vat_rates=seller.rates_for(customer),
+        vat_rates=rates_for(seller, customer),
         zone="Europe/Zurich",
         charged_rates=charged_rates,
     )

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 
 from services.billing.api import build_api as build_billing
 from services.billing.credits.holds.store import store_closed_months
-from services.billing.customers.parties import Customer
 from services.billing.customers.store import put_customer
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
@@ -27,6 +26,7 @@ from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
 from services.support.api import build_api as build_support
 from shared import events
+from shared.contracts.billing.customers import Customer
 from shared.contracts.client import STATUS, SUPPORT
 from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction

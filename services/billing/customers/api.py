@@ -8,54 +8,34 @@ from contextlib import suppress
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
-from pydantic import BaseModel, Field, ValidationError, field_validator
+from pydantic import ValidationError
 from sqlalchemy import Connection, Engine, Row
 
-from services.billing.customers.parties import Customer, check_real_country
+from services.billing.customers.parties import InvoicingRules, rates_for
+from services.billing.customers.seller.store import current_seller, has_seller
 from services.billing.customers.store import delete_customer, list_names, put_customer, read_customer
+from services.billing.customers.vat import rate_on
 from services.billing.invoices.credit_notes import list_credit_notes
 from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.documents.printable import find_transliterated
 from services.billing.invoices.emails import cancel_emails
 from services.billing.invoices.store import read_document
+from shared.calendar import local_date
+from shared.contracts.billing.customers import (
+    Customer,
+    CustomerNameResponse,
+    Party,
+    StoredCustomer,
+    VatRateResponse,
+)
 from shared.contracts.billing.invoices import CreditNoteResponse
+from shared.contracts.billing.requests.customers import CustomerQuery, PutCustomer
 from shared.contracts.billing.requests.fields import Id
 from shared.contracts.billing.requests.invoices import CreditNoteQuery
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound
-from shared.web.api import AnyId, Text
-from shared.web.paging import PAGED, CutPage, PageById
-
-
-class StoredCustomer(Customer):
-    """Billing details as they were stored."""
-
-    printed_as: dict[str, str] = Field(
-        default={},
-        exclude_if=lambda fields: not fields,
-        description="How PDFs print the fields whose script their font lacks; absent if there are none",
-    )
-
-
-class CustomerQuery(PageById):
-    """The customers to list."""
-
-    account: list[AnyId] = Field(default=[], max_length=1_000, description="May be repeated; all if left out")
-    search: Text = Field(default="", description="A part of the name")
-
-
-class PutCustomer(Customer):
-    """Billing details to store. Those that were stored earlier may have any two letters as their country."""
-
-    @field_validator("country")
-    @classmethod
-    def _check_is_country(cls, code: str) -> str:
-        return check_real_country(code)
-
-
-class CustomerNameResponse(BaseModel):
-    account: str
-    name: str = Field(description="The company or person who is invoiced")
+from shared.web.api import AnyId
+from shared.web.paging import PAGED, CutPage
 
 
 def _check_address_is_kept(connection: Connection, account: str, body: Customer) -> None:
@@ -71,7 +51,6 @@ def _check_address_is_kept(connection: Connection, account: str, body: Customer)
 
 
 def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
-    """The routes."""
     routes = APIRouter(tags=["customers"])
 
     @routes.get("/customers", responses=PAGED, response_model=list[CustomerNameResponse])
@@ -122,5 +101,20 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
             document = read_document(connection, number)
         headers = {"Content-Disposition": f'inline; filename="{document.number}.pdf"'}
         return Response(render_pdf(document), media_type="application/pdf", headers=headers)
+
+    return routes
+
+
+def vat_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+    routes = APIRouter(tags=["customers"])
+
+    @routes.get("/vat")
+    def vat_rate(country: Annotated[str, Query(pattern="^[A-Z]{2}$")]) -> VatRateResponse:
+        """Shows today's rate of VAT for a customer in a country."""
+        with read_transaction(engine) as connection:
+            is_invoiced = not rules.credits_only and has_seller(connection, rules)
+            seller = current_seller(connection, rules) if is_invoiced else None
+        rates = rates_for(seller, Party.model_construct(country=country)) if seller else ()
+        return VatRateResponse(percent=rate_on(rates, local_date(clock(), rules.zone)))
 
     return routes

@@ -11,9 +11,11 @@ from typing import NamedTuple
 from pydantic import ValidationError
 from sqlalchemy import ColumnElement, Connection, Row, delete, select
 
-from services.billing.customers.parties import Customer, InvoiceBlocked, InvoicingRules, Seller, iso_country
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, iso_country
 from services.billing.customers.seller.store import current_seller
 from services.billing.tables import MAX_IN_QUERY, customers
+from shared.contracts.billing.customers import Customer
+from shared.contracts.billing.seller import Seller
 from shared.database import Clock, insert_missing, upsert
 from shared.database.text_search import contains_text
 from shared.errors import NotFound

@@ -24,8 +24,6 @@ class VatRate(Struct, frozen=True):
     percent: str | None
 
 
-SWISS_VAT = (VatRate(date(2018, 1, 1), "7.7"), VatRate(date(2024, 1, 1), "8.1"))
-"""The standard rate in Switzerland."""
 NO_SWISS_VAT = (VatRate(date.min, "0"),)
 """For customers abroad: the place of the supply is where they are."""
 _EU_VAT_AREA = frozenset(

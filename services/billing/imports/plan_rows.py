@@ -12,7 +12,7 @@ from msgspec import Struct, structs
 from pydantic import ValidationError
 from sqlalchemy import Connection, select
 
-from services.billing.customers.parties import Customer, check_real_country, iso_country
+from services.billing.customers.parties import iso_country
 from services.billing.imports.quota_check import check_quota
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
 from services.billing.subscriptions.accepted_terms import accepted_terms
@@ -21,6 +21,7 @@ from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import customers, invoice_starts
 from shared.calendar import term_of
+from shared.contracts.billing.customers import Customer
 from shared.contracts.billing.requests.imports import ImportRow
 from shared.contracts.billing.requests.subscriptions import PricedSubscription
 from shared.customer_import.findings import finding
@@ -30,7 +31,7 @@ from shared.events import SubscriptionCancelled, SubscriptionChanged, Subscripti
 from shared.money import format_amount, parse_amount
 from shared.terms.drafts.quota_currency import QUOTA_WARNING
 from shared.terms.versions import TermsVersions
-from shared.user_input.countries import list_missing_parts
+from shared.user_input.countries import check_real_country, list_missing_parts
 
 _NEEDED_TO_START = ("account", "price", "term", "starts_on")
 _FIXED = ("account", "term", "currency", "starts_on")

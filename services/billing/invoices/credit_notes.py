@@ -18,7 +18,7 @@ from services.billing.credits.balances import PRICE, UnsettledCredit
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_last_revisions
-from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
 from services.billing.customers.seller.store import has_seller
 from services.billing.customers.store import Parties, find_parties, read_customer
 from services.billing.customers.vat import VatRate, total_with_vat
@@ -152,7 +152,7 @@ def _credit_lines(
     zone: str,
 ) -> Iterator[InvoiceLine]:
     """A line for each credit, as an invoice would deduct it."""
-    rates = read_charged_rates(connection, subscription, parties.seller.rates_for(parties.customer))
+    rates = read_charged_rates(connection, subscription, rates_for(parties.seller, parties.customer))
     changes = _read_changes(connection, subscription)
     for credit in credits:
         amount, period = Amount(-credit.amount), credit.period

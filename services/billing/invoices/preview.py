@@ -9,7 +9,7 @@ from sqlalchemy import Connection
 
 from services.billing.credits.balances import CreditBalance, compute_balances, is_deductible
 from services.billing.credits.ledger import read_entries
-from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
 from services.billing.customers.store import Parties, find_parties
 from services.billing.customers.vat import VatRate
 from services.billing.invoices.draft import InvoiceDraft, PriceChange, draft_invoice
@@ -52,7 +52,7 @@ def preview_for_parties(
     changes = _choose_price_changes(read_price_changes(connection, subscription, entries), term, replaced)
     charged: Sequence[VatRate] = ()
     if isinstance(parties, Parties):
-        rates = parties.seller.rates_for(parties.customer)
+        rates = rates_for(parties.seller, parties.customer)
         charged = read_charged_rates(connection, subscription, rates, term)
     else:
         changes = [structs.replace(one, by_rate=()) for one in changes]  # no line has VAT
@@ -84,7 +84,7 @@ def draft_for_parties(
         credits,
         changes,
         round_to_5_cents=rules.round_to_5_cents and currency == "CHF" and parties is not None,
-        vat_rates=parties.seller.rates_for(parties.customer) if isinstance(parties, Parties) else (),
+        vat_rates=rates_for(parties.seller, parties.customer) if isinstance(parties, Parties) else (),
         zone=rules.zone,
         charged_rates=charged,
     )

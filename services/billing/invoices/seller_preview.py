@@ -5,13 +5,14 @@ from __future__ import annotations
 from msgspec import Struct, structs
 from sqlalchemy import Connection
 
-from services.billing.customers.parties import InvoicingRules, Seller
+from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.store import Parties, find_parties
 from services.billing.invoices.schedule import is_last_month_closed, scan_pending_invoices
 from services.billing.invoices.unsettled import list_unsettled
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import MAX_IN_QUERY
 from shared.calendar import local_date
+from shared.contracts.billing.seller import Seller
 from shared.time import Instant
 
 

@@ -13,7 +13,7 @@ from typing import Literal
 from msgspec import Struct
 from sqlalchemy import Connection, Engine, insert, select, update
 
-from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
 from services.billing.customers.store import Parties, find_parties
 from services.billing.invoices.import_holds import IS_WAITING, read_holds
 from services.billing.invoices.preview import draft_for_parties
@@ -75,7 +75,7 @@ def sum_fees(
     rules: InvoicingRules,
 ) -> Amount:
     """The sum of the invoices of `terms`, with VAT and before credits and price settlements."""
-    rates = parties.seller.rates_for(parties.customer) if isinstance(parties, Parties) else ()
+    rates = rates_for(parties.seller, parties.customer) if isinstance(parties, Parties) else ()
     # Years of monthly terms have few different totals, so one term stands for all that are alike.
     alike, examples = Counter[object](), dict[object, tuple[Term, Amount]]()
     for term in terms:

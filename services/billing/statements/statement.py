@@ -16,7 +16,7 @@ from sqlalchemy import Connection, Engine, select
 from services.billing.credits.holds.unpromised import find_hidden_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_last_revisions
-from services.billing.customers.parties import Customer, InvoiceBlocked, InvoicingRules, Seller
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import read_customer
 from services.billing.statements.credits import add_calculations, is_for_month, list_credits
@@ -24,6 +24,8 @@ from services.billing.statements.months import AccountMonths, read_account_month
 from services.billing.statements.sources import Sources
 from services.billing.tables import quarantine
 from shared.calendar import local_date, month_of
+from shared.contracts.billing.customers import Customer
+from shared.contracts.billing.seller import Seller
 from shared.contracts.billing.statements import StatementCredit
 from shared.contracts.fields import Time
 from shared.contracts.status.account_month import AccountMonth, FirstResponse, SubscriptionMonth

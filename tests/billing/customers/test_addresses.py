@@ -2,10 +2,10 @@
 
 import pytest
 
-from services.billing.customers.parties import Customer
 from services.billing.invoices.documents.pdf import render_factur_x, render_pdf
 from services.billing.invoices.documents.qr_bill import Address, fit_address
 from services.billing.invoices.store import read_document
+from shared.contracts.billing.customers import Customer
 from shared.contracts.client import BILLING, RequestRefused
 from tests.billing.customer_imports import SOLD, codes, open_vendor
 from tests.billing.invoices.test_invoice_documents import scan_qr_code, text_of

@@ -24,7 +24,7 @@ from stdnum.ch import esr
 from services.billing.app import issue_and_update_gauges
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
-from services.billing.customers.parties import Customer, InvoicingRules, check_vat_number, read_seller
+from services.billing.customers.parties import InvoicingRules, read_seller
 from services.billing.customers.store import put_customer
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
 from services.billing.invoices.documents.document import InvoiceDocument, sample_invoice
@@ -33,6 +33,7 @@ from services.billing.invoices.emails import cancel_emails, send_next
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
 from services.support.tables import outgoing_emails
+from shared.contracts.billing.customers import Customer, check_vat_number
 from shared.contracts.support.client import SupportAway, SupportClient
 from shared.database import write_transaction
 from shared.errors import InvalidRequest

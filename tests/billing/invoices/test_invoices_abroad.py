@@ -12,7 +12,7 @@ from sqlalchemy import delete
 from sqlalchemy.exc import DBAPIError
 
 from cli.commands.invoice import preview_invoice
-from services.billing.customers.parties import Customer
+from services.billing.customers.parties import rates_for
 from services.billing.customers.store import find_parties
 from services.billing.invoices.credit_notes import preview_credit_note
 from services.billing.invoices.documents.document import (
@@ -29,6 +29,7 @@ from services.billing.invoices.emails import write_email
 from services.billing.invoices.store import read_document
 from services.billing.subscriptions.store import read_subscription
 from services.billing.tables import invoice_lines
+from shared.contracts.billing.customers import Customer
 from shared.money import Amount
 from tests.billing.helper import CREDIT, ON_BOTH, credit, lines
 from tests.billing.invoice_kinds import SELLER, write_every_kind
@@ -43,7 +44,7 @@ FRENCH = "FR40303265045"
 def invoice_to(country, vat_number, language="en", by=None):
     by = by or seller()
     customer = Customer(name="A", postal_code="1", town="B", country=country, vat_number=vat_number)
-    term, rates = (DAY, DAY.replace(year=2027)), by.rates_for(customer)
+    term, rates = (DAY, DAY.replace(year=2027)), rates_for(by, customer)
     draft = draft_invoice("S-1", term, Amount(100_00), "EUR", (), (), round_to_5_cents=False, vat_rates=rates)
     return write_invoice(draft, "2026-000001", DAY, "A-1", by, customer, language, {}, "UTC")
 

@@ -3,52 +3,24 @@
 from __future__ import annotations
 
 from datetime import date
-from typing import Literal
+from typing import Annotated
 
-from fastapi import APIRouter
+from fastapi import APIRouter, Body
 from fastapi.exceptions import RequestValidationError
-from pydantic import BaseModel, Field
 from sqlalchemy import Connection, Engine
 from stdnum import iban
 
-from services.billing.customers.parties import (
-    SELLER_SETTING,
-    InvoiceBlocked,
-    InvoicingRules,
-    Seller,
-    check_real_country,
-    iso_country,
-)
+from services.billing.customers.parties import SELLER_SETTING, InvoiceBlocked, InvoicingRules, iso_country
 from services.billing.customers.seller.store import LATEST, current_seller, has_seller, store_seller
 from services.billing.invoices.seller_preview import SellerPreview, preview_seller
 from services.billing.subscriptions.currencies import choose_currency, list_account_currencies
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from shared.calendar import local_date
+from shared.contracts.billing.seller import CurrenciesResponse, Seller, SellerPreviewResponse, SellerResponse
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.time import Instant, format_instant
-
-
-class SellerResponse(BaseModel):
-    seller: Seller | None = Field(description="null: there is none, or it has a `problem`")
-    source: Literal["file", "database"] | None = Field(description="The file wins; null: there is no seller")
-    problem: str | None = Field(description="Why the seller cannot be used")
-    is_required: bool = Field(description="Whether invoices wait until there is a seller")
-    invoiced_here: bool = Field(description="false: another system issues the invoices")
-    changed_at: str | None = Field(description="When it was stored")
-    author: str | None = Field(description="Who stored it")
-
-
-class SellerPreviewResponse(BaseModel):
-    invoices: int = Field(description="Of billing periods that have begun; they are issued automatically")
-    credit_notes: int
-    emails: int = Field(description="How many of both are emailed")
-    blocked: int = Field(description="How many subscriptions still get no invoice")
-
-
-class CurrenciesResponse(BaseModel):
-    currency: str | None = Field(description="The installation's; null: there is none yet, or several")
-    in_use: list[str] = Field(description="Those of the subscriptions and of the seller's bank accounts")
+from shared.user_input.countries import check_real_country
 
 
 def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
@@ -76,14 +48,14 @@ def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
         return CurrenciesResponse(currency=choose_currency(sold, accounts), in_use=sorted({*sold, *accounts}))
 
     @routes.post("/preview", response_model=SellerPreviewResponse)
-    def preview(body: Seller) -> SellerPreview:
+    def preview(body: Annotated[Seller, Body()]) -> SellerPreview:
         """Checks a seller, and counts the invoices and emails that would follow. Changes nothing."""
         seller = check(body)
         with read_transaction(engine) as connection:
             return preview_seller(connection, rules, seller, clock())
 
     @routes.put("")
-    def put(body: Seller) -> SellerResponse:
+    def put(body: Annotated[Seller, Body()]) -> SellerResponse:
         """Stores who sends the invoices from now on. Those that were issued stay as they are."""
         seller = check(body)
         with write_transaction(engine) as connection:

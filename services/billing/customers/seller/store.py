@@ -7,9 +7,10 @@ from functools import lru_cache
 from pydantic import ValidationError
 from sqlalchemy import Connection, insert, select
 
-from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, Seller, find_seller
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, find_seller
 from services.billing.tables import sellers
 from shared.clock import Clock
+from shared.contracts.billing.seller import Seller
 
 NO_SELLER = "there is no seller yet; enter one in the console, or with `garant seller set`"
 

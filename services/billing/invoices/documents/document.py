@@ -12,11 +12,13 @@ from typing import Any, Literal
 from msgspec import Struct, json, structs
 
 from services.billing.credits.balances import CreditBalance
-from services.billing.customers.parties import Customer, Party, Seller, iso_country
+from services.billing.customers.parties import iso_country, rates_for
 from services.billing.customers.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
 from services.billing.invoices.documents.qr_bill import Address, bare_postal_code, make_reference
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_invoice, round_payable
 from shared.calendar import month_of, next_month
+from shared.contracts.billing.customers import Customer, Party
+from shared.contracts.billing.seller import Seller
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount, has_minor_unit
 from shared.terms.credit_periods import credit_day, is_quarter
@@ -344,7 +346,7 @@ def sample_invoice(seller: Seller, language: Language, currency: str, today: dat
         balances,
         (),
         round_to_5_cents=currency == "CHF",
-        vat_rates=seller.rates_for(None),
+        vat_rates=rates_for(seller, None),
     )
     calculation = {"rule": "started-day", "down_ms": 30 * 60 * MINUTE, "days": [0, 0]}
     missed = {"rule": "started-day", "uptime_percent": "99.213", "target_percent": "99.5", "days": [0]}

@@ -12,8 +12,8 @@ from msgspec import Struct, structs
 from stdnum.ch import esr
 from stdnum.iso7064 import mod_97_10
 
-from services.billing.customers.parties import is_qr_iban
 from services.billing.customers.vat import VatAmount
+from shared.contracts.billing.seller import is_qr_iban
 from shared.money import format_amount
 
 CURRENCIES = ("CHF", "EUR")

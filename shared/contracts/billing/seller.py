@@ -1,0 +1,124 @@
+"""Billing's answers and endpoints for the seller, who sends the invoices."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import date, timedelta
+from typing import TYPE_CHECKING, Annotated, Literal
+
+from shared.contracts.answer import (
+    AfterValidator,
+    Answer,
+    ConfigDict,
+    Field,
+    StringConstraints,
+)
+from shared.contracts.billing.customers import SWISS, Email, Party, TextLine, VatNumber
+from shared.contracts.endpoint import Endpoint
+
+if TYPE_CHECKING:
+    from pydantic import JsonValue
+
+SWISS_RATES: list[JsonValue] = [
+    {"since": "2018-01-01", "percent": "7.7"},
+    {"since": "2024-01-01", "percent": "8.1"},
+]
+"""The standard rate of VAT in Switzerland."""
+EUR_QR_IBAN_ENDS = date(2027, 11, 1)
+"""From then on a QR-IBAN is for CHF only (QR-bill 2.4). Version 2.3 allows it for EUR too."""
+
+
+def is_qr_iban(account: str) -> bool:
+    """Whether the account takes payments with a QR reference only."""
+    return account[:2] in ("CH", "LI") and 30_000 <= int(account[4:9]) <= 31_999
+
+
+class RateFrom(Answer):
+    """A rate of VAT from a date on."""
+
+    model_config = ConfigDict(extra="forbid", frozen=True, from_attributes=False)
+
+    since: date
+    percent: Annotated[str, StringConstraints(pattern=r"^[0-9]{1,2}(\.[0-9]{1,2})?$")]
+
+
+def _sort_rates(rates: tuple[RateFrom, ...]) -> tuple[RateFrom, ...]:
+    return tuple(sorted(rates, key=lambda rate: rate.since))
+
+
+class Seller(Party):
+    """What the settings file says about whoever sends the invoices."""
+
+    vat_number: VatNumber = Field()
+    """"" for a seller who is not registered for VAT: then invoices have none."""
+    accounts: Mapping[Annotated[str, StringConstraints(pattern="^[A-Z]{3}$")], str] = Field(min_length=1)
+    """The IBAN for each currency; that for CHF may be a QR-IBAN."""
+    payment_days: int = Field(default=30, ge=0, le=365)
+    vat_rates: Annotated[tuple[RateFrom, ...], AfterValidator(_sort_rates)] = Field(
+        default_factory=lambda: tuple(map(RateFrom.model_validate, SWISS_RATES)),
+        json_schema_extra={"default": SWISS_RATES},
+    )
+    invoice_prefix: Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}$")] = ""
+    """What numbers begin with, before the year."""
+    reference_prefix: Annotated[str, StringConstraints(pattern="^[0-9]{0,12}$")] = ""
+    """Digits that the bank wants at the beginning of QR references."""
+    email: Email = ""
+    phone: TextLine = ""
+    website: TextLine = ""
+
+    def account_for(self, currency: str) -> str:
+        """The account number for a currency, without blanks. Raises ValueError where there is none or it is
+        impossible."""
+        from stdnum import iban
+        from stdnum.exceptions import ValidationError as InvalidNumber
+
+        if currency not in self.accounts:
+            raise ValueError(f"accounts: there is no IBAN for {currency}")
+        number = self.accounts[currency]
+        try:
+            account = str(iban.validate(number))
+        except InvalidNumber as error:
+            raise ValueError(f"accounts.{currency}: {number!r} is not an IBAN: {error}") from None
+        if currency in ("CHF", "EUR") and account[:2] not in SWISS:
+            raise ValueError(f"accounts.{currency}: a QR-bill needs a Swiss or Liechtenstein IBAN")
+        return account
+
+    def check_account(self, currency: str, issued_on: date | None = None) -> None:
+        """Raises ValueError unless customers can pay into the account for a currency.
+
+        A QR-IBAN is for CHF only. One that is there for EUR already serves for invoices `issued_on` a date
+        while they are due before banks stop accepting that.
+        """
+        if not is_qr_iban(self.account_for(currency)) or currency == "CHF":
+            return
+        if currency == "EUR" and issued_on and issued_on + timedelta(self.payment_days) < EUR_QR_IBAN_ENDS:
+            return
+        raise ValueError(f"accounts.{currency}: a QR-IBAN is for CHF only; enter the account's ordinary IBAN")
+
+
+class SellerResponse(Answer):
+    seller: Seller | None = Field(description="null: there is none, or it has a `problem`")
+    source: Literal["file", "database"] | None = Field(description="The file wins; null: there is no seller")
+    problem: str | None = Field(description="Why the seller cannot be used")
+    is_required: bool = Field(description="Whether invoices wait until there is a seller")
+    invoiced_here: bool = Field(description="false: another system issues the invoices")
+    changed_at: str | None = Field(description="When it was stored")
+    author: str | None = Field(description="Who stored it")
+
+
+class SellerPreviewResponse(Answer):
+    invoices: int = Field(description="Of billing periods that have begun; they are issued automatically")
+    credit_notes: int
+    emails: int = Field(description="How many of both are emailed")
+    blocked: int = Field(description="How many subscriptions still get no invoice")
+
+
+class CurrenciesResponse(Answer):
+    currency: str | None = Field(description="The installation's; null: there is none yet, or several")
+    in_use: list[str] = Field(description="Those of the subscriptions and of the seller's bank accounts")
+
+
+GET_SELLER = Endpoint("GET", "/seller", SellerResponse)
+PUT_SELLER = Endpoint("PUT", "/seller", SellerResponse)
+PREVIEW_SELLER = Endpoint("POST", "/seller/preview", SellerPreviewResponse)
+GET_CURRENCIES = Endpoint("GET", "/seller/currencies", CurrenciesResponse)
