@@ -56,13 +56,16 @@ def read(kind: type[T], json: Any) -> T:
 
 
 def takes_json(function: Callable[P, T]) -> Callable[P, T]:
-    """Lets a function whose parameters are answers take their plain JSON too, as it did in a release."""
+    """Lets a function whose parameters are answers take their plain JSON too, as it did in a release.
+    Where a parameter may be one of several answers, JSON is read as the first."""
 
     @cache
     def parameters() -> tuple[list[str], dict[str, Reader | None]]:
         kinds = get_type_hints(function)
         names = list(inspect.signature(function).parameters)
-        return names, {name: find_reader(kinds[name]) for name in names if _has_answer(kinds.get(name))}
+        return names, {
+            name: find_reader(_first_choice(kinds[name])) for name in names if _has_answer(kinds.get(name))
+        }
 
     @wraps(function)
     def convert(*given: Any, **named: Any) -> T:
@@ -72,6 +75,10 @@ def takes_json(function: Callable[P, T]) -> Callable[P, T]:
         return cast(Callable[..., T], function)(*placed, *given[len(placed) :], **named)
 
     return convert
+
+
+def _first_choice(kind: Any) -> Any:
+    return get_args(kind)[0] if get_origin(kind) in (Union, UnionType) else kind
 
 
 def _has_answer(kind: Any) -> bool:

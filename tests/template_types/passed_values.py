@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from functools import cache
 from types import UnionType
-from typing import Any, Union, get_args, get_origin
+from typing import Any, Union, get_args, get_origin, is_typeddict
 
 from jinja2 import Environment
 from jinja2.meta import find_referenced_templates
@@ -33,6 +33,8 @@ def fits(value: Any, kind: Any) -> bool:
         return True
     if origin in (Union, UnionType):
         return any(fits(value, one) for one in parts)
+    if is_typeddict(kind):
+        return isinstance(value, dict) and value.keys() >= kind.__required_keys__
     if origin is Callable:
         return callable(value)
     if not isinstance(origin or kind, type):  # such as a Literal

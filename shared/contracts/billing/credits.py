@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from datetime import date
 from types import NoneType
-from typing import Any
+from typing import Annotated, Any
 
 from shared.choices import CreditStatus
 from shared.contracts.answer import Answer, Field
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import MoneyText, TimeText
+from shared.contracts.reading import IfMissing
 
 MAX_CREDITS_AT_ONCE = 500
 """The most credits that one request may release or decline."""
@@ -57,7 +58,9 @@ class LedgerEntryResponse(Answer):
     invoice: str | None
     reverses: int | None
     note: str | None
-    author: str | None = Field(description="Who settled the credit by hand (a staff id)")
+    author: Annotated[str | None, IfMissing(None)] = Field(
+        description="Who settled the credit by hand (a staff id)"
+    )
     document: str | None = Field(description="The other billing system's invoice that deducted it")
     held: bool = Field(description="Whether it waits for a release, because of a daily limit")
 

@@ -123,7 +123,7 @@ def test_it_can_be_sent_to_another_process(bill):
 
 def test_a_released_function_still_takes_json():
     @takes_json
-    def add(start: int, bills: list[Bill], last: Bill | None = None):
+    def add(start: int, bills: list[Bill], last: Bill | Draft | None = None):
         return start + sum(one.net for one in [*bills, last] if one)
 
     assert add(1, [SENT, BILL], last=SENT) == 3751
