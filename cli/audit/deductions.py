@@ -29,6 +29,7 @@ from services.billing.transfers.connectors.connector import (
 from services.billing.transfers.store import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
 from shared.database import read_transaction
 from shared.errors import OperatorError
+from shared.locales.plurals import plural
 from shared.money import Amount, format_amount
 
 _READABLE: tuple[InvoicedBy, ...] = ("stripe", "tryton", "csv")
@@ -153,7 +154,7 @@ def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | Non
     if untraced:
         unchecked["deduction", "the ledger has the document, but not the system that issued it"] = untraced
     sentences = [
-        f"{count} {what}{' was' if count == 1 else 's were'} not compared: {reason}."
+        f"{count} {plural(count, what)} {plural(count, 'was', 'were')} not compared: {reason}."
         for (what, reason), count in unchecked.items()
     ]
     return DeductionCheck(differences, dict(compared), sentences)

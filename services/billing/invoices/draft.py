@@ -8,10 +8,10 @@ database.
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from datetime import date, timedelta
+from datetime import date
 from fractions import Fraction
-from statistics import mode
 from typing import Literal
 
 from msgspec import Struct
@@ -191,8 +191,10 @@ def credit_rate(vat_rates: Sequence[VatRate], period: str, zone: str, otherwise:
     or quarter. For any other `period` it is the rate on the date `otherwise`."""
     if (dates := period_dates(period)) is None:
         return rate_on(vat_rates, credit_day(period, zone) or otherwise)
-    first, end = dates
-    return mode(rate_on(vat_rates, first + timedelta(days=n)) for n in range((end - first).days))
+    days = Counter[str | None]()
+    for first, end, _, percent in split_by_rate(vat_rates, 0, *dates):
+        days[percent] += (end - first).days
+    return days.most_common(1)[0][0]
 
 
 def _add_part(

@@ -141,6 +141,7 @@ def _open_change(
     subscription: Subscription, start: date, invoiced: InvoicedTerm | None, settled: _Settled
 ) -> PriceChange:
     by_rate = Counter[str | None]() if invoiced is None else _difference_by_rate(subscription, invoiced)
+    waived = settled.waived
     if invoiced is None or invoiced.is_void:
         amount, days, is_void = -settled.amount, (start, start), True
         # A refund on a credit note has no lines here, but it had the rates of the difference.
@@ -150,17 +151,13 @@ def _open_change(
         amount += min(settled.not_owed, max(0, -amount)) - settled.amount
         days, is_void = _changed_days(subscription, invoiced.term, invoiced.fee), False
         by_rate.subtract(settled.by_rate)
+        if waived and min(settled.amount, amount + settled.amount) <= 0:
+            # No rise stays charged, so days at a lower price are given back whatever was waived.
+            amount -= min(waived, _rise(subscription, invoiced))
+            waived = 0
     # The customer never paid what was waived, so it must not become a refund when the rise shrinks.
-    if (
-        invoiced is not None
-        and not is_void
-        and settled.waived
-        and min(settled.amount, amount + settled.amount) <= 0
-    ):
-        # No rise stays charged, so days at a lower price are given back whatever was waived.
-        amount -= min(settled.waived, _rise(subscription, invoiced))
-    elif amount > 0:
-        amount = max(0, amount - settled.waived)
+    if amount > 0:
+        amount = max(0, amount - waived)
     return PriceChange(start, Amount(amount), *days, is_void, tuple(by_rate.items()))
 
 
