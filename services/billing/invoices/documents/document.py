@@ -19,6 +19,7 @@ from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_inv
 from shared.calendar import month_of, next_month
 from shared.contracts.billing.customers import Customer, Party
 from shared.contracts.billing.seller import Seller
+from shared.locales.durations import format_started_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount, has_minor_unit
 from shared.terms.credit_periods import credit_day, is_quarter
@@ -294,7 +295,7 @@ def describe_credit(
     calculation = credit.get("calculation", {})
     details = list[str]()
     if line.cause == "outage" and "down_ms" in calculation:
-        details.append(_hours(calculation["down_ms"]))
+        details.append(format_started_minutes(calculation["down_ms"]))
     elif calculation.get("uptime_percent"):
         uptime, target = calculation["uptime_percent"], calculation["target_percent"]
         details.append(locale.text("uptime_missed", uptime=uptime, target=target))
@@ -322,12 +323,6 @@ def _describe_rate(calculation: Mapping[str, Any], period: str, locale: Locale) 
         share = locale.text(key, n=calculation["percent_of_fee"])
         return locale.text("by_twelfth", share=share) if calculation.get("fee_basis") == "twelfth" else share
     return locale.text("times_downtime", n=calculation["times"]) if "times" in calculation else ""
-
-
-def _hours(ms: int) -> str:
-    """ "30 h", "24 h 1 min"; rounded up, since each started day counts."""
-    hours, minutes = divmod(-(-ms // MINUTE), 60)
-    return f"{hours}\u00a0h" + (f" {minutes}\u00a0min" if minutes else "")
 
 
 def sample_invoice(seller: Seller, language: Language, currency: str, today: date) -> InvoiceDocument:
