@@ -105,10 +105,17 @@ class EventOutbox(Struct, frozen=True):
         events: Sequence[tuple[Event | BillingEvent, Mapping[str, object]]],
         clock: Clock,
         is_published: bool = False,
+        partitions: int = 1,
     ) -> None:
-        """Like `add` for events in their order, each with its other columns, in three statements."""
+        """Like `add` for events in their order, each with its other columns, in three statements.
+
+        Given the topic's number of `partitions`, it groups the events by partition, since only neighbours of
+        one partition are sent together. Events with the same key keep their order.
+        """
         if not events:
             return
+        if partitions > 1:
+            events = sorted(events, key=lambda one: partition_of(key_of(one[0]) or b"", partitions))
         numbers, now = next_numbers(connection, self.topic.name, len(events)), clock()
         rows = [
             {"sequence": number, "recorded_at": now, "event": encode(event).decode(), **columns}

@@ -13,8 +13,6 @@ from services.billing.imports.plan_rows import ImportPlan, plan_import
 from services.billing.tables import EVENT_OUTBOX, import_holds, invoice_starts, subscriptions
 from shared.contracts.billing.requests.imports import ImportRow
 from shared.database import Clock, insert_all, lock_names
-from shared.kafka.ordered_producer import partition_of
-from shared.topics import key_of
 
 
 def import_rows(
@@ -22,8 +20,7 @@ def import_rows(
 ) -> ImportPlan:
     """Stores the rows that are not refused, without their contacts. Returns what was done.
 
-    The outbox sends only neighbours of one partition together, so the events are ordered by which of their
-    topic's `partitions` they go to. Those of one account keep their order.
+    `partitions` is how many subscription.events has.
     """
     lock_names(connection, (row.subscription for row in rows))
     plan = plan_import(connection, rows, today)
@@ -43,7 +40,6 @@ def import_rows(
     insert_all(connection, import_holds, holds)
     insert_all(connection, invoice_starts, starts)
     events = [(event, {"subscription": event.subscription}) for one in plan.rows for event in one.events]
-    events.sort(key=lambda one: partition_of(key_of(one[0]) or b"", partitions))
-    EVENT_OUTBOX.add_all(connection, events, clock)
+    EVENT_OUTBOX.add_all(connection, events, clock, partitions=partitions)
     put_customers(connection, plan.customers, clock)
     return plan
