@@ -49,7 +49,7 @@ from services.billing.tables import (
     invoices,
     ledger_entries,
 )
-from services.billing.transfers.connectors import InvoicedBy
+from services.billing.transfers.connectors.registry import InvoicedBy
 from services.billing.transfers.schedule import CHECK_EVERY_MS
 from shared.calendar import local_date
 from shared.database import migrate, open_engine, read_transaction, wall_clock, write_transaction

@@ -16,7 +16,6 @@ from sqlalchemy import Engine, Row
 
 from cli.audit.verification import Difference
 from services.billing.subscriptions.store import read_subscriptions
-from services.billing.transfers.connectors import ANSWERING, InvoicedBy, open_connector
 from services.billing.transfers.connectors.connector import (
     Connector,
     CreditLine,
@@ -26,14 +25,19 @@ from services.billing.transfers.connectors.connector import (
     PlacedCredit,
     RationsReads,
 )
+from services.billing.transfers.connectors.registry import (
+    ANSWERING,
+    CONNECTORS,
+    READABLE,
+    InvoicedBy,
+    open_connector,
+)
 from services.billing.transfers.store import NO_CONNECTOR, count_untraced, list_deducted, list_handed_over
 from shared.database import read_transaction
 from shared.errors import OperatorError
 from shared.locales.plurals import plural
 from shared.money import Amount, format_amount
 
-_READABLE: tuple[InvoicedBy, ...] = ("stripe", "tryton", "csv")
-"""The systems in which a credit can be looked up."""
 _NOT_RECORDED = "it is not recorded which system"
 """Release 0.1.0 did not record it, and a restore does not bring it back."""
 
@@ -62,25 +66,24 @@ class _Systems:
 
     def find(self, system: str, transfer: Row[Any], amount: Amount) -> Sequence[PlacedCredit]:
         """What `system` has of a transfer. Raises _NotChecked, and what the system in use raises."""
-        name = next((one for one in _READABLE if one == system), None)
-        if name is None:
+        if system not in READABLE:
             way = "API" if system == NO_CONNECTOR else system
             raise _NotChecked(f"a system behind the {way} cannot be asked what it has")
         try:
-            if name not in self._opened:
-                self._opened.add(name)
-                self._connectors[name] = _read_sparingly(
-                    cast(Connector, open_connector(name)), self._accounts
+            if system not in self._opened:
+                self._opened.add(system)
+                self._connectors[system] = _read_sparingly(
+                    cast(Connector, open_connector(system)), self._accounts
                 )
-            if name not in self._problems:
-                return self._connectors[name].find(_credit_line(transfer, amount))
+            if system not in self._problems:
+                return self._connectors[system].find(_credit_line(transfer, amount))
         except CreditWaits as error:  # it is about this credit only
             raise _NotChecked(str(error)) from error
         except OperatorError as error:
-            if name == self.current and name in ANSWERING:
+            if system == self.current and system in ANSWERING:
                 raise
-            self._problems[name] = f"{name} cannot be asked: {' '.join(str(error).split()).rstrip('.')}"
-        raise _NotChecked(self._problems[name])
+            self._problems[system] = f"{system} cannot be asked: {' '.join(str(error).split()).rstrip('.')}"
+        raise _NotChecked(self._problems[system])
 
     def find_unpaid(self, system: str, transfer: Row[Any], placed: PlacedCredit) -> str | None:
         """What a person must do so that the customer, who has left, gets the money of a document. Raises
@@ -98,7 +101,7 @@ class _Systems:
     def search(self, transfer: Row[Any], amount: Amount, but: str = "") -> dict[str, Sequence[PlacedCredit]]:
         """What each system `but` one has of a transfer, if it can be asked and has anything."""
         found = {}
-        for system in (one for one in _READABLE if one != but):
+        for system in (one for one in READABLE if one != but):
             with suppress(_NotChecked):
                 found[system] = self.find(system, transfer, amount)
         return {system: placed for system, placed in found.items() if placed}
@@ -111,7 +114,7 @@ def _read_sparingly(connector: Connector, accounts: int) -> Connector:
 
 def check_deductions(billing: Engine, invoiced_by: InvoicedBy, today: date | None = None) -> DeductionCheck:
     """Compares each deduction with the system that made it, and looks for credits that were left behind in a
-    system that is no longer used. Raises OperatorError where Stripe or Tryton is in use and does not answer.
+    system that is no longer used. Raises OperatorError where one of `ANSWERING` is in use and is away.
 
     A balance is unpaid where its subscription has ended by `today`: before, an invoice may still use it up.
     """
@@ -172,8 +175,8 @@ def _find_deduction(systems: _Systems, transfer: Row[Any]) -> tuple[str, Sequenc
             raise _NotChecked(f"{_NOT_RECORDED} made it, and none whose settings are given has it")
         system = systems.current
     placed = systems.find(system, transfer, transfer.deducted)
-    if not placed and system not in ANSWERING:  # people may tidy up the file
-        raise _NotChecked("the file GARANT_BILLING_CSV_FILE is not there, or no longer has the row")
+    if not placed and (reason := CONNECTORS[system].if_missing):
+        raise _NotChecked(reason)
     return system, placed
 
 

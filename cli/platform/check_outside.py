@@ -7,25 +7,17 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from importlib import import_module
 from typing import NamedTuple
 
 from cli.platform.check_settings import Secrets, ServiceInputs
 from services.billing.settings import BillingSettings
+from services.billing.transfers.connectors.registry import CONNECTORS
 from services.console.settings import ConsoleSettings
 from services.probe.config import Configuration
 from services.support.settings import SupportSettings
 from shared.errors import OperatorError
 from shared.runtime.diagnosis import Diagnosis
 from shared.tracing.spans import ENDPOINT
-
-_CONNECTORS = {
-    "stripe": ("Stripe", "stripe", "StripeSettings", "diagnose_stripe"),
-    "tryton": ("Tryton", "tryton", "TrytonSettings", "diagnose_tryton"),
-    "webhook": ("webhook", "webhook", "WebhookSettings", "diagnose_webhook"),
-    "csv": ("CSV file", "csv_file", "CsvSettings", "diagnose_csv"),
-}
-"""By GARANT_BILLING_INVOICED_BY: the name, the module, its settings, and the module of the diagnosis."""
 
 
 class OutsideSystem(NamedTuple):
@@ -41,7 +33,9 @@ def configured_systems(
         for name, diagnose in _systems_of(inputs, secrets, location):
             yield OutsideSystem(inputs.service, name, diagnose)
     if os.environ.get(ENDPOINT):
-        yield OutsideSystem("traces", "collector", partial(_diagnose, "shared.tracing.diagnose_collector"))
+        from shared.tracing.diagnose_collector import diagnose as diagnose_collector
+
+        yield OutsideSystem("traces", "collector", diagnose_collector)
     if archive is not None:
         yield OutsideSystem("archive", "storage", partial(_diagnose_archive, archive))
 
@@ -64,32 +58,30 @@ def _systems_of(
     inputs: ServiceInputs, secrets: Secrets, location: str | None
 ) -> Iterator[tuple[str, Callable[[], list[Diagnosis]]]]:
     match settings := inputs.settings:
-        case BillingSettings(invoiced_by=kind) if kind in _CONNECTORS:
-            yield _CONNECTORS[kind][0], partial(_diagnose_connector, kind, secrets)
+        case BillingSettings(invoiced_by=kind) if kind in CONNECTORS:
+            yield CONNECTORS[kind].title, partial(_diagnose_connector, kind, secrets)
         case SupportSettings():
+            from services.support.zammad import diagnosis as zammad
+
             if inputs.has_mail_login:
-                yield "mail", partial(_diagnose, "services.support.email.diagnose_mail", settings)
+                from services.support.email import diagnose_mail
+
+                yield "mail", partial(diagnose_mail.diagnose, settings)
             url = "" if inputs.mistakes else inputs.database_url or ""
-            yield "Zammad", partial(_diagnose, "services.support.zammad.diagnosis", settings, url)
+            yield "Zammad", partial(zammad.diagnose, settings, url)
         case Configuration():
-            yield "network", partial(_diagnose, "services.probe.diagnose", settings, location)
+            from services.probe.diagnose import diagnose
+
+            yield "network", partial(diagnose, settings, location)
         case ConsoleSettings() if settings.oidc_issuer:
-            yield (
-                "identity provider",
-                partial(_diagnose, "services.console.access.diagnose_sign_in", settings),
-            )
+            from services.console.access import diagnose_sign_in
 
-
-def _diagnose(module: str, *arguments: object) -> list[Diagnosis]:
-    found: list[Diagnosis] = import_module(module).diagnose(*arguments)
-    return found
+            yield "identity provider", partial(diagnose_sign_in.diagnose, settings)
 
 
 def _diagnose_connector(kind: str, secrets: Secrets) -> list[Diagnosis]:
-    _, module, settings_class, diagnosis = _CONNECTORS[kind]
-    package = "services.billing.transfers.connectors"
-    settings = secrets.settings("billing", getattr(import_module(f"{package}.{module}"), settings_class))
-    return _diagnose(f"{package}.{diagnosis}", settings)
+    parts = CONNECTORS[kind].load()
+    return parts.diagnose(secrets.settings("billing", parts.settings))
 
 
 def _diagnose_archive(location: str) -> list[Diagnosis]:

@@ -49,8 +49,8 @@ from services.billing.tables import (
     invoice_emails,
     terms_records,
 )
-from services.billing.transfers.connectors import open_connector
 from services.billing.transfers.connectors.connector import Connector
+from services.billing.transfers.connectors.registry import open_connector
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from shared.contracts.support.client import SupportClient
 from shared.database import (

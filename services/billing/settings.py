@@ -10,7 +10,7 @@ from pydantic_settings import SettingsConfigDict
 
 from services.billing.credits.limits import CreditLimits, parse_limits
 from services.billing.customers.parties import InvoicingRules
-from services.billing.transfers.connectors import InvoicedBy
+from services.billing.transfers.connectors.registry import InvoicedBy
 from shared.money import Amount, parse_amount
 from shared.security.tokens import Token
 from shared.settings import ServiceSettings, ZoneName

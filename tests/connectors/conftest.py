@@ -15,7 +15,7 @@ import pytest
 from pydantic import SecretStr
 
 from cli.local.ports import free_port
-from services.billing.transfers.connectors.tryton import TrytonConnector, TrytonSettings
+from services.billing.transfers.connectors.tryton.connector import TrytonConnector, TrytonSettings
 from tests.billing.conftest import billing, kind
 from tests.plugins.selection import find_program
 from tests.waiting import eventually

@@ -16,7 +16,8 @@ from services.billing.transfers.connectors.connector import (
     SystemFailed,
     SystemUnreachable,
 )
-from services.billing.transfers.connectors.stripe import StripeConnector, StripeSettings
+from services.billing.transfers.connectors.stripe.connector import StripeConnector
+from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from shared.money import Amount
 from tests.billing.customer_year import bill_year
 from tests.billing.helper import Billing

@@ -16,9 +16,9 @@ from services.billing.invoices.settlements import settle_credit
 from services.billing.invoices.write_offs import write_off_credits
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, SystemUnreachable
-from services.billing.transfers.connectors.csv_file import CsvConnector, CsvSettings
-from services.billing.transfers.connectors.diagnose_stripe import diagnose
-from services.billing.transfers.connectors.stripe import StripeSettings
+from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
+from services.billing.transfers.connectors.stripe.diagnosis import diagnose
+from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.schedule import retry_transfers
 from services.billing.transfers.store import count_problems, list_transfers

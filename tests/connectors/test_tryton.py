@@ -20,9 +20,9 @@ from pydantic import SecretStr
 from cli.audit.deductions import compare_deductions
 from cli.local.ports import free_port
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
-from services.billing.transfers.connectors.diagnose_tryton import diagnose
-from services.billing.transfers.connectors.tryton import TrytonConnector, TrytonSettings
-from services.billing.transfers.connectors.tryton_client import TrytonClient, encode_date
+from services.billing.transfers.connectors.tryton.client import TrytonClient, encode_date
+from services.billing.transfers.connectors.tryton.connector import TrytonConnector, TrytonSettings
+from services.billing.transfers.connectors.tryton.diagnosis import diagnose
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.store import list_transfers
 from shared.money import Amount

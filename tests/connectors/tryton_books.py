@@ -7,8 +7,8 @@ from datetime import date
 from decimal import Decimal
 from typing import Any
 
-from services.billing.transfers.connectors.tryton import TrytonSettings
-from services.billing.transfers.connectors.tryton_client import TrytonClient, encode_amount, encode_date
+from services.billing.transfers.connectors.tryton.client import TrytonClient, encode_amount, encode_date
+from services.billing.transfers.connectors.tryton.connector import TrytonSettings
 
 _CODES = itertools.count(100)
 

@@ -14,7 +14,7 @@ from sqlalchemy import insert
 
 from services.billing.api import build_api
 from services.billing.tables import invoice_starts
-from services.billing.transfers.connectors.webhook import WebhookConnector, WebhookSettings
+from services.billing.transfers.connectors.webhook.connector import WebhookConnector, WebhookSettings
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
 from tests.billing.helper import RULES, Billing, billing_database, credit

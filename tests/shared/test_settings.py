@@ -16,7 +16,7 @@ import services.sla.settings
 import services.status.settings
 import services.support.settings
 from services.billing.tables import BILLING_DATABASE
-from services.billing.transfers.connectors.stripe import StripeSettings
+from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from shared.database import DatabaseUnusable, migrate, open_engine, write_transaction
 from shared.errors import OperatorError
 from shared.security.tokens import TokenMissing, caller_token, service_token

@@ -8,7 +8,7 @@ import pytest
 from msgspec import structs
 
 from services.billing.restore.transfers import restore_transfers
-from services.billing.transfers.connectors.csv_file import CsvConnector, CsvSettings
+from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from shared.money import format_amount, parse_amount
 from shared.time import HOUR, MINUTE

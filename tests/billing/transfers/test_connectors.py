@@ -24,8 +24,8 @@ from cli.audit.verification import WHAT_TO_DO
 from services.billing.invoices.settlements import settle_credit
 from services.billing.tables import credit_transfers
 from services.billing.transfers.connectors.connector import Connector
-from services.billing.transfers.connectors.csv_file import CsvConnector, CsvSettings
-from services.billing.transfers.connectors.webhook import WebhookConnector, WebhookSettings
+from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
+from services.billing.transfers.connectors.webhook.connector import WebhookConnector, WebhookSettings
 from services.billing.transfers.jobs import plan_transfers, transfer_credits
 from services.billing.transfers.store import list_transfers
 from shared.database import write_transaction
@@ -293,7 +293,7 @@ async def test_a_webhook_is_not_called_before_its_retry_after(
 ) -> None:
     now_s = 0
     monkeypatch.setattr(
-        "services.billing.transfers.connectors.webhook.time", SimpleNamespace(time=lambda: now_s)
+        "services.billing.transfers.connectors.webhook.connector.time", SimpleNamespace(time=lambda: now_s)
     )
     billing.start()
     billing.book(credit("1.00"))

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from services.billing.transfers.connectors.connector import CreditWaits
-from services.billing.transfers.connectors.tryton import INVOICE, TrytonSettings
-from services.billing.transfers.connectors.tryton_charge import LINE
-from services.billing.transfers.connectors.tryton_client import (
+from services.billing.transfers.connectors.tryton.charge import LINE
+from services.billing.transfers.connectors.tryton.client import (
     NEWEST_SERIES,
     TrytonClient,
     TrytonMisconfigured,
     format_series,
 )
+from services.billing.transfers.connectors.tryton.connector import INVOICE, TrytonSettings
 from shared.errors import OperatorError
 from shared.runtime.diagnosis import Diagnosis
 

@@ -1,9 +1,4 @@
-"""A CSV file for people who write invoices by hand, or with a program that imports files.
-
-They fill in the column `document` with the number of the invoice on which they have deducted a credit, and
-save the file; the credit is then settled. Excel and LibreOffice open it as it is. What people add to it
-stays.
-"""
+"""Writes credits to the CSV file, and reads what people have filled in."""
 
 from __future__ import annotations
 
@@ -20,7 +15,7 @@ from services.billing.transfers.connectors.connector import (
     PlacedCredit,
     SystemUnreachable,
 )
-from services.billing.transfers.connectors.spreadsheet import (
+from services.billing.transfers.connectors.csv_file.spreadsheet import (
     Sheet,
     SheetRow,
     SheetUnreadable,

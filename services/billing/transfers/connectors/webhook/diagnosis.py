@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import requests
 
-from services.billing.transfers.connectors.webhook import WebhookSettings
+from services.billing.transfers.connectors.webhook.connector import WebhookSettings
 from shared.runtime.diagnosis import Diagnosis
 from shared.web.webhook_signature import signed_headers
 

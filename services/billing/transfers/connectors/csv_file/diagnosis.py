@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from services.billing.transfers.connectors.connector import SystemUnreachable
-from services.billing.transfers.connectors.csv_file import CsvConnector, CsvSettings
+from services.billing.transfers.connectors.csv_file.connector import CsvConnector, CsvSettings
 from shared.runtime.diagnosis import Diagnosis
 
 

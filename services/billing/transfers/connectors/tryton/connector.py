@@ -1,10 +1,4 @@
-"""Tryton: a credit becomes a negative line on the customer's next draft invoice.
-
-Accounts have the codes of Tryton's parties. The line gets the revenue account and the taxes with which the
-subscription was charged, and the date of the service, so that Tryton applies the rate of VAT of that time.
-Tryton's invoicing picks up no line that waits for it. So billing looks for new drafts in each round, and an
-invoice that was posted before it saw the draft gets a credit note.
-"""
+"""Puts credits on Tryton's invoices."""
 
 from __future__ import annotations
 
@@ -15,8 +9,8 @@ from pydantic import Field, SecretStr
 from pydantic_settings import SettingsConfigDict
 
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
-from services.billing.transfers.connectors.tryton_charge import LINE, Charge, find_charge, line_amount
-from services.billing.transfers.connectors.tryton_client import (
+from services.billing.transfers.connectors.tryton.charge import LINE, Charge, find_charge, line_amount
+from services.billing.transfers.connectors.tryton.client import (
     Record,
     TrytonClient,
     decode_amount,

@@ -15,7 +15,7 @@ from decimal import Decimal
 from msgspec import Struct
 
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
-from services.billing.transfers.connectors.tryton_client import (
+from services.billing.transfers.connectors.tryton.client import (
     Record,
     TrytonClient,
     decode_amount,

@@ -1,0 +1,99 @@
+"""The connectors. Billing's settings, `garant platform check` and `garant verify` know them only from here.
+
+Each entry is a function, so that only the users of a connector load its libraries.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
+
+from services.billing.transfers.connectors.connector import Connector
+from shared.runtime.diagnosis import Diagnosis
+from shared.settings import Settings
+
+S = TypeVar("S", bound=Settings)
+
+
+class ConnectorParts:
+    """What a connector's folder provides. `diagnose` tries the other system and changes nothing there."""
+
+    def __init__(
+        self, settings: type[S], connect: Callable[[S], Connector], diagnose: Callable[[S], list[Diagnosis]]
+    ) -> None:
+        self.settings: type[Settings] = settings
+        self.connect: Callable[[Any], Connector] = connect
+        self.diagnose: Callable[[Any], list[Diagnosis]] = diagnose
+
+
+class ConnectorEntry(NamedTuple):
+    title: str
+    load: Callable[[], ConnectorParts]
+    is_readable: bool
+    """Whether a credit can be looked up in the system."""
+    if_missing: str
+    """For a system that people may tidy up: why a deduction that it lacks is no sign of a mistake."""
+
+
+CONNECTORS: dict[str, ConnectorEntry] = {}
+"""By their value of GARANT_BILLING_INVOICED_BY."""
+
+
+def _register(
+    name: str, title: str, *, is_readable: bool = True, if_missing: str = ""
+) -> Callable[[Callable[[], ConnectorParts]], None]:
+    return lambda load: CONNECTORS.update({name: ConnectorEntry(title, load, is_readable, if_missing)})
+
+
+@_register("stripe", "Stripe")
+def _stripe() -> ConnectorParts:
+    from services.billing.transfers.connectors.stripe import connector, diagnosis, settings
+
+    return ConnectorParts(settings.StripeSettings, connector.StripeConnector, diagnosis.diagnose)
+
+
+@_register("tryton", "Tryton")
+def _tryton() -> ConnectorParts:
+    from services.billing.transfers.connectors.tryton import connector, diagnosis
+
+    return ConnectorParts(connector.TrytonSettings, connector.TrytonConnector, diagnosis.diagnose)
+
+
+@_register("webhook", "webhook", is_readable=False)
+def _webhook() -> ConnectorParts:
+    from services.billing.transfers.connectors.webhook import connector, diagnosis
+
+    return ConnectorParts(connector.WebhookSettings, connector.WebhookConnector, diagnosis.diagnose)
+
+
+@_register(
+    "csv", "CSV file", if_missing="the file GARANT_BILLING_CSV_FILE is not there, or no longer has the row"
+)
+def _csv_file() -> ConnectorParts:
+    from services.billing.transfers.connectors.csv_file import connector, diagnosis
+
+    return ConnectorParts(connector.CsvSettings, connector.CsvConnector, diagnosis.diagnose)
+
+
+if TYPE_CHECKING:
+    InvoicedBy = str
+else:
+    InvoicedBy = Literal["garant", "api", *CONNECTORS]
+"""Who issues the invoices:
+
+- garant: this service.
+- api: another system, which reads credits from the API or from billing.credits, and settles them there.
+- the others: another system, which gets the credits from a connector.
+"""
+
+READABLE = tuple(name for name, entry in CONNECTORS.items() if entry.is_readable)
+ANSWERING = tuple(name for name in READABLE if not CONNECTORS[name].if_missing)
+"""Systems that can be asked for years what they deducted."""
+
+
+def open_connector(invoiced_by: InvoicedBy) -> Connector | None:
+    """The connector with its settings; None where none is needed. Raises SettingsInvalid."""
+    if invoiced_by not in CONNECTORS:
+        return None
+    parts = CONNECTORS[invoiced_by].load()
+    return parts.connect(parts.settings())
