@@ -1,4 +1,4 @@
-"""Reads a service's JSON as the `Answer` that its contract declares.
+"""Reads a service's JSON as the `Answer`, or dataclass, that its contract declares.
 
 The result is a view: an instance of the answer's class that converts each field when it is read. Nothing is
 validated, so a newer service may add fields and values. The view is also the dict that was sent, unknown
@@ -104,9 +104,9 @@ def find_reader(kind: Any) -> Reader | None:
             return readers.pop()
     elif parts:
         return _collection_reader(origin, parts)
-    elif issubclass(kind, Answer):
+    elif issubclass(kind, Answer) or hasattr(kind, "__dataclass_fields__"):
         view = _view_class(kind)
-        return lambda json: json if isinstance(json, Answer) else view(json)
+        return lambda json: json if isinstance(json, Answer | kind) else view(json)
     elif issubclass(kind, date):
         return cast(Reader, kind.fromisoformat)
     elif issubclass(kind, Enum):

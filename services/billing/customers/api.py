@@ -30,8 +30,8 @@ from shared.contracts.billing.customers import (
 )
 from shared.contracts.billing.invoices import CreditNoteResponse
 from shared.contracts.billing.requests.customers import CustomerQuery, PutCustomer
-from shared.contracts.billing.requests.fields import Id
 from shared.contracts.billing.requests.invoices import CreditNoteQuery
+from shared.contracts.fields import Id
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound
 from shared.web.api import AnyId

@@ -13,7 +13,9 @@ from pydantic import (
 
 from shared.choices import CreditStatus
 from shared.contracts.billing.credits import MAX_CREDITS_AT_ONCE
-from shared.contracts.billing.requests.fields import Day, Id, Line, Money, Reason, RequestBody, SignedMoney
+from shared.contracts.billing.requests.fields import Day, Line, Money, Reason, SignedMoney
+from shared.contracts.fields import Id
+from shared.contracts.request_body import RequestBody
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageByNumber
 

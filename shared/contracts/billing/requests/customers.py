@@ -5,7 +5,7 @@ from __future__ import annotations
 from pydantic import Field, field_validator
 
 from shared.contracts.billing.customers import Customer
-from shared.contracts.billing.requests.fields import RequestBody
+from shared.contracts.request_body import RequestBody
 from shared.user_input.countries import check_real_country
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageById

@@ -7,12 +7,11 @@ from typing import Annotated
 
 from pydantic import (
     AfterValidator,
-    BaseModel,
-    ConfigDict,
     Field,
     StringConstraints,
 )
 
+from shared.contracts.fields import Id
 from shared.events import MAX_TARGETS
 from shared.events.subscriptions import MAX_PLAN
 from shared.time import FIRST_YEAR, LAST_YEAR
@@ -25,8 +24,6 @@ def _check_distinct(targets: list[str]) -> list[str]:
     return targets
 
 
-Id = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][A-Za-z0-9._:@-]{0,99}$")]
-"""The id of an account, subscription or target, which becomes a part of credit ids and URLs."""
 Targets = Annotated[list[Id], Field(max_length=MAX_TARGETS), AfterValidator(_check_distinct)]
 Money = Annotated[str, StringConstraints(pattern=r"^[0-9]{1,12}(\.[0-9]{1,2})?$")]
 SignedMoney = Annotated[str, StringConstraints(pattern=r"^-?[0-9]{1,12}(\.[0-9]{1,2})?$")]
@@ -36,9 +33,3 @@ Reason = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=3)]
 Line = Annotated[Text, StringConstraints(strip_whitespace=True, min_length=1, max_length=200)]
 Day = Annotated[date, Field(ge=date(FIRST_YEAR, 1, 1), le=date(LAST_YEAR, 12, 31))]
 """A local date. The limits catch typing errors, which would lead to invoices for centuries."""
-
-
-class RequestBody(BaseModel):
-    """The body of a request. An unknown field is an error."""
-
-    model_config = ConfigDict(extra="forbid")
