@@ -7,9 +7,17 @@ from typing import Any
 import click
 
 from cli.commands.options import LANGUAGES, account_option, json_option
-from cli.commands.output import print_rows
+from cli.commands.output import print_table
 from cli.commands.typed_values import ADDRESSES, SENDER
-from shared.contracts.client import SUPPORT, quote_path
+from shared.contracts.client import SUPPORT
+from shared.contracts.support.contacts import (
+    ERASE_CONTACT,
+    ERASE_SENDER,
+    LIST_CONTACTS,
+    PUT_CONTACT,
+    REMOVE_CONTACT,
+    Contact,
+)
 
 app = click.Group(help="Manage the contacts who write to support and receive notifications.")
 
@@ -22,7 +30,7 @@ _ERASE_TIMEOUT_S = 600
 @json_option
 def list_contacts(account: str | None, as_json: bool) -> None:
     """List contacts."""
-    _print(SUPPORT.get("/contacts", account=account), as_json)
+    _print(SUPPORT.call(LIST_CONTACTS, account=account), as_json)
 
 
 @app.command("put")
@@ -46,14 +54,14 @@ def put_contact(contact: str, **values: Any) -> None:
     named = [one for given in values["addresses"] for one in given]
     values["addresses"] = [one.address for one in named]
     values["name"] = values["name"] or next((one.name for one in named if one.name), "")
-    _print([SUPPORT.put(f"/contacts/{quote_path(contact)}", values)])
+    _print([SUPPORT.call(PUT_CONTACT, contact, body=values)])
 
 
 @app.command("remove")
 @click.argument("contact")
 def remove_contact(contact: str) -> None:
     """Remove a contact. Tickets and emails are kept."""
-    SUPPORT.post(f"/contacts/{quote_path(contact)}/remove")
+    SUPPORT.call(REMOVE_CONTACT, contact)
 
 
 @app.command("erase")
@@ -64,24 +72,33 @@ def erase_contact(contact: str) -> None:
     Instead of a contact, give the address of anybody who has written to support. Events are kept, as they
     contain only ids. Erase emails in the mailbox itself and in backups yourself.
     """
-    kind = "senders" if "@" in contact else "contacts"
-    erased = SUPPORT.delete(f"/{kind}/{quote_path(contact)}", timeout_s=_ERASE_TIMEOUT_S)
+    erase = ERASE_SENDER if "@" in contact else ERASE_CONTACT
+    erased = SUPPORT.call(erase, contact, timeout_s=_ERASE_TIMEOUT_S)
     click.echo(
-        f"erased: {erased['addresses']} addresses, {erased['messages']} emails received, "
-        f"{erased['emails']} emails sent and {erased['tickets']} subjects"
+        f"erased: {erased.addresses} addresses, {erased.messages} emails received, "
+        f"{erased.emails} emails sent and {erased.tickets} subjects"
     )
-    if erased["mentioned"]:
-        numbers = ", ".join(str(one) for one in erased["mentioned"])
+    if erased.mentioned:
+        numbers = ", ".join(str(one) for one in erased.mentioned)
         click.echo(
             f"These emails are left; they may be by this person or mention them: {numbers}. Read them with "
             "`garant email show`, and erase them with `garant email erase` if necessary."
         )
-    if erased["left_on_disk"]:
+    if erased.left_on_disk:
         raise click.ClickException(
             "old bytes are still in the database's file, because somebody was reading it: run this again"
         )
 
 
-def _print(contacts: list[dict[str, Any]], as_json: bool = False) -> None:
-    columns = ("contact", "account", "name", "language", "addresses", "notifications", "subscription")
-    print_rows(contacts, columns, as_json, notifications=lambda row: "yes" if row["notifications"] else "no")
+def _print(contacts: list[Contact], as_json: bool = False) -> None:
+    print_table(
+        contacts,
+        as_json,
+        contact=lambda one: one.contact,
+        account=lambda one: one.account,
+        name=lambda one: one.name,
+        language=lambda one: one.language,
+        addresses=lambda one: list(one.addresses),
+        notifications=lambda one: "yes" if one.notifications else "no",
+        subscription=lambda one: one.subscription,
+    )

@@ -2,14 +2,38 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import click
 
 from cli.commands.options import SEVERITIES, json_option
-from cli.commands.output import one_line, print_rows, print_text_record
+from cli.commands.output import (
+    format_time,
+    one_line,
+    print_fields,
+    print_json,
+    print_table,
+    print_text,
+)
 from cli.commands.typed_values import DATE, INSTANT, SENDER
 from shared.contracts.client import SUPPORT
+from shared.contracts.reading import takes_json
+from shared.contracts.support.inbox import (
+    COUNT_SKIPPED_EMAILS,
+    DISCARD_EMAIL,
+    DISCARD_SENDER,
+    ERASE_MESSAGE,
+    GET_MESSAGE,
+    IMPORT_EMAILS,
+    LIST_MESSAGES,
+    LIST_QUARANTINE,
+    RELEASE_EMAIL,
+    Message,
+    MessageWithFiles,
+)
+from shared.contracts.support.outbox import EmailWithText
+from shared.contracts.support.tickets import SPLIT_EMAIL
 from shared.locales.plurals import plural
 
 app = click.Group(help="View received emails; review the quarantine.")
@@ -31,10 +55,10 @@ _SUBJECT_WIDTH = 60
 @json_option
 def list_emails(limit: int, as_json: bool, **filters: Any) -> None:
     """List emails that match all filters, newest first."""
-    emails = SUPPORT.get("/messages", limit=limit, **filters)
-    _print(emails, as_json, "state", "ticket")
+    emails = SUPPORT.call(LIST_MESSAGES, limit=limit, **filters)
+    _print(emails, as_json, state=lambda one: one.state, ticket=lambda one: one.ticket)
     if len(emails) == limit and not as_json:
-        click.echo(f"there may be more: add --before {emails[-1]['message']}")
+        click.echo(f"there may be more: add --before {emails[-1].message}")
 
 
 @app.command("show")
@@ -42,7 +66,7 @@ def list_emails(limit: int, as_json: bool, **filters: Any) -> None:
 @json_option
 def show_email(email: int, as_json: bool) -> None:
     """Show an email with its text."""
-    print_text_record(SUPPORT.get(f"/messages/{email}"), as_json)
+    print_text_record(SUPPORT.call(GET_MESSAGE, email), as_json)
 
 
 @app.command("quarantine")
@@ -55,7 +79,7 @@ def list_quarantine(automatic: bool | None, as_json: bool) -> None:
 
     Emails from people come before automated ones, oldest first.
     """
-    _print(SUPPORT.get("/quarantine", automatic=automatic), as_json)
+    _print(SUPPORT.call(LIST_QUARANTINE, automatic=automatic), as_json)
 
 
 @app.command("release")
@@ -71,8 +95,8 @@ def release_email(email: int, **values: Any) -> None:
     The deadline counts from when the email was received. An automatic reply or a discarded email that was a
     request after all can be released, too.
     """
-    released = SUPPORT.post(f"/quarantine/{email}/release", values)
-    click.echo(f"released: email {email} belongs to {released['ticket'] or 'no ticket'}")
+    released = SUPPORT.call(RELEASE_EMAIL, email, body=values)
+    click.echo(f"released: email {email} belongs to {released.ticket or 'no ticket'}")
 
 
 @app.command("discard")
@@ -89,11 +113,11 @@ def discard_emails(emails: tuple[int, ...], sender: str | None, reason: str) -> 
             "Give the emails to discard, or --sender ADDRESS for all emails from an address."
         )
     for email in emails:
-        SUPPORT.post(f"/quarantine/{email}/discard", {"reason": reason})
+        SUPPORT.call(DISCARD_EMAIL, email, body={"reason": reason})
         click.echo(f"discarded: email {email}")
     if sender:
-        answer = SUPPORT.post("/quarantine/discard", {"reason": reason, "sender": sender})
-        click.echo(f"discarded: {answer['discarded']} emails")
+        answer = SUPPORT.call(DISCARD_SENDER, body={"reason": reason, "sender": sender})
+        click.echo(f"discarded: {answer.discarded} emails")
 
 
 @app.command("skipped")
@@ -103,7 +127,14 @@ def list_skipped(as_json: bool) -> None:
 
     They were read, answered or old, and are still in the mailbox. `garant email import` ingests them.
     """
-    print_rows(SUPPORT.get("/skipped-emails"), ("reason", "emails", "oldest", "newest"), as_json)
+    print_table(
+        SUPPORT.call(COUNT_SKIPPED_EMAILS),
+        as_json,
+        reason=lambda one: one.reason,
+        emails=lambda one: one.emails,
+        oldest=lambda one: one.oldest,
+        newest=lambda one: one.newest,
+    )
 
 
 @app.command("import")
@@ -117,7 +148,7 @@ def import_emails(**values: Any) -> None:
     Without options, only the unread ones. They open tickets and are acknowledged like new emails, and their
     deadlines count from when they were received.
     """
-    count = SUPPORT.post("/skipped-emails/import", values)["emails"]
+    count = SUPPORT.call(IMPORT_EMAILS, body=values).emails
     emails = f"{count} {plural(count, 'email')}"
     click.echo(f"would import: {emails}" if values["dry_run"] else f"importing: {emails}")
 
@@ -127,8 +158,8 @@ def import_emails(**values: Any) -> None:
 @click.option("--severity", type=SEVERITIES)
 def split_email(email: int, severity: str | None) -> None:
     """Move an email to a new ticket of its own."""
-    ticket = SUPPORT.post(f"/messages/{email}/split", {"severity": severity})
-    click.echo(f"opened: {ticket['ticket']} of {ticket['account']}, {ticket['severity']}")
+    ticket = SUPPORT.call(SPLIT_EMAIL, email, body={"severity": severity})
+    click.echo(f"opened: {ticket.ticket} of {ticket.account}, {ticket.severity}")
 
 
 @app.command("erase")
@@ -138,14 +169,33 @@ def erase_email(email: int) -> None:
 
     Only a record of its receipt is kept.
     """
-    erased = SUPPORT.delete(f"/messages/{email}")
+    erased = SUPPORT.call(ERASE_MESSAGE, email)
     click.echo(f"erased: email {email}")
-    if erased["left_on_disk"]:
+    if erased.left_on_disk:
         click.echo(
             "Its old bytes are still in the database's file: run this again when the database is less busy."
         )
 
 
-def _print(emails: list[dict[str, Any]], as_json: bool, *more: str) -> None:
-    columns = ("message", "received_at", *more, "sender", "subject", "reason")
-    print_rows(emails, columns, as_json, subject=lambda row: one_line(row["subject"])[:_SUBJECT_WIDTH])
+@takes_json
+def print_text_record(record: MessageWithFiles | EmailWithText, as_json: bool) -> None:
+    """Prints every field of a received or sent email, and its text below them; or all of it as JSON."""
+    if as_json:
+        print_json(record)
+        return
+    print_fields(dict(record, text=None, attachments=[file.name for file in record.attachments] or None))
+    click.echo()
+    print_text("(erased)" if record.text is None else record.text)
+
+
+def _print(emails: Sequence[Message], as_json: bool, **more: Callable[[Message], object]) -> None:
+    print_table(
+        emails,
+        as_json,
+        message=lambda one: one.message,
+        received_at=lambda one: format_time(one.received_at),
+        **more,
+        sender=lambda one: one.sender,
+        subject=lambda one: one_line(one.subject)[:_SUBJECT_WIDTH],
+        reason=lambda one: one.reason,
+    )

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import click
 
+from cli.commands.email import print_text_record
 from cli.commands.options import account_option, json_option
-from cli.commands.output import print_rows, print_text_record
-from shared.contracts.client import SUPPORT, quote_path
+from cli.commands.output import format_time, print_table
+from shared.contracts.client import SUPPORT
+from shared.contracts.support.notifications import LIST_PENDING_NOTIFICATIONS
+from shared.contracts.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, LIST_SENT_EMAILS, RESEND_EMAIL
 
 app = click.Group(help="View and resend sent emails.")
 
@@ -18,16 +21,33 @@ app = click.Group(help="View and resend sent emails.")
 @json_option
 def list_sent_emails(state: str | None, account: str | None, limit: int, as_json: bool) -> None:
     """List sent and queued emails, newest first."""
-    columns = ("id", "state", "account", "recipient", "attempts", "created_at", "sent_at", "reason")
-    print_rows(SUPPORT.get("/outbox", state=state, account=account, limit=limit), columns, as_json)
+    print_table(
+        SUPPORT.call(LIST_SENT_EMAILS, state=state, account=account, limit=limit),
+        as_json,
+        id=lambda one: one.id,
+        state=lambda one: one.state,
+        account=lambda one: one.account,
+        recipient=lambda one: one.recipient,
+        attempts=lambda one: one.attempts,
+        created_at=lambda one: format_time(one.created_at),
+        sent_at=lambda one: format_time(one.sent_at),
+        reason=lambda one: one.reason,
+    )
 
 
 @app.command("pending")
 @json_option
 def list_pending_notifications(as_json: bool) -> None:
     """List notifications for which no email was written yet, and why."""
-    columns = ("notification", "account", "state", "recorded_at", "reason")
-    print_rows(SUPPORT.get("/notifications/pending"), columns, as_json)
+    print_table(
+        SUPPORT.call(LIST_PENDING_NOTIFICATIONS),
+        as_json,
+        notification=lambda one: one.notification,
+        account=lambda one: one.account,
+        state=lambda one: one.state,
+        recorded_at=lambda one: format_time(one.recorded_at),
+        reason=lambda one: one.reason,
+    )
 
 
 @app.command("show")
@@ -35,20 +55,20 @@ def list_pending_notifications(as_json: bool) -> None:
 @json_option
 def show_sent_email(email: str, as_json: bool) -> None:
     """Show a sent email with its text."""
-    print_text_record(SUPPORT.get(f"/outbox/{quote_path(email)}"), as_json)
+    print_text_record(SUPPORT.call(GET_SENT_EMAIL, email), as_json)
 
 
 @app.command("resend")
 @click.argument("email")
 def resend_email(email: str) -> None:
     """Resend a rejected or bounced email."""
-    sent = SUPPORT.post(f"/outbox/{quote_path(email)}/resend")
-    click.echo(f"{sent['id']} is {sent['state']}")
+    sent = SUPPORT.call(RESEND_EMAIL, email)
+    click.echo(f"{sent.id} is {sent.state}")
 
 
 @app.command("give-up")
 @click.argument("email")
 def give_up_email(email: str) -> None:
     """Dismiss a rejected or bounced email from the work list."""
-    given_up = SUPPORT.post(f"/outbox/{quote_path(email)}/give-up")
-    click.echo(f"{given_up['id']} is {given_up['state']}")
+    given_up = SUPPORT.call(GIVE_UP_EMAIL, email)
+    click.echo(f"{given_up.id} is {given_up.state}")

@@ -12,6 +12,8 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from shared.time import format_instant
+
 T = TypeVar("T")
 
 
@@ -57,21 +59,15 @@ def print_fields(values: dict[str, Any]) -> None:
             click.echo(f"{name.replace('_', ' ')}: {one_line(value)}")
 
 
-def print_text_record(record: dict[str, Any], as_json: bool) -> None:
-    """Prints the fields of an email, and its text below them; or all of it as JSON."""
-    if as_json:
-        print_json(record)
-        return
-    text = record.pop("text")
-    print_fields({**record, "attachments": [file["name"] for file in record["attachments"]] or None})
-    click.echo()
-    print_text("(erased)" if text is None else text)
-
-
 def print_text(text: str | None, indent: str = "") -> None:
     """Prints what a person wrote, line by line."""
     for line in (text or "").splitlines():
         click.echo(f"{indent}{one_line(line)}")
+
+
+def format_time(at: int | None) -> str:
+    """An instant (ms) as services write it; empty for None."""
+    return "" if at is None else format_instant(at)
 
 
 def one_line(value: object) -> str:

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Callable
 
 import click
 
 from cli.commands.options import author_option, json_option
-from cli.commands.output import print_rows
+from cli.commands.output import format_time, print_table
 from shared.contracts.client import SUPPORT
+from shared.contracts.support.rejections import LIST_REJECTIONS, RESOLVE_REJECTIONS, Rejection
 
 app = click.Group(help="View and resolve rejected or unreadable events.")
 
 _AT_ONCE = 1_000
-_IDS = ("account", "subscription", "ticket", "target", "version")
 
 topic_option = click.option("--topic", help="Only events of this topic, such as ticket.events.")
 
@@ -24,18 +24,38 @@ topic_option = click.option("--topic", help="Only events of this topic, such as 
 @json_option
 def list_rejections(resolved: bool, topic: str | None, as_json: bool) -> None:
     """List unresolved events that had no effect, the oldest first."""
-    rows = SUPPORT.get_all("/rejections", state="resolved" if resolved else "open", topic=topic)
-    by_whom = ("resolved_at", "resolved_by") if resolved else ()
-    columns = ("rejection", "rejected_at", "kind", "type", "about", "record", *by_whom, "reason")
-    print_rows(rows, columns, as_json, about=_name_ids, record=_name_record)
+    rows = SUPPORT.read_all(LIST_REJECTIONS, state="resolved" if resolved else "open", topic=topic)
+    by_whom: dict[str, Callable[[Rejection], object]] = {
+        "resolved_at": lambda one: format_time(one.resolved_at),
+        "resolved_by": lambda one: one.resolved_by,
+    }
+    print_table(
+        rows,
+        as_json,
+        rejection=lambda one: one.rejection,
+        rejected_at=lambda one: format_time(one.rejected_at),
+        kind=lambda one: one.kind,
+        type=lambda one: one.type,
+        about=_name_ids,
+        record=_name_record,
+        **(by_whom if resolved else {}),
+        reason=lambda one: one.reason,
+    )
 
 
-def _name_ids(row: dict[str, Any]) -> list[str]:
-    return [f"{name} {row[name]}" for name in _IDS if row[name]]
+def _name_ids(row: Rejection) -> list[str]:
+    ids = {
+        "account": row.account,
+        "subscription": row.subscription,
+        "ticket": row.ticket,
+        "target": row.target,
+        "version": row.version,
+    }
+    return [f"{name} {id}" for name, id in ids.items() if id]
 
 
-def _name_record(row: dict[str, Any]) -> str:
-    return "" if row["topic"] is None else f"{row['topic']}/{row['partition']}/{row['offset']}"
+def _name_record(row: Rejection) -> str:
+    return "" if row.topic is None else f"{row.topic}/{row.partition}/{row.offset}"
 
 
 @app.command("resolve")
@@ -54,7 +74,7 @@ def resolve_rejections(rejections: tuple[int, ...], every: bool, topic: str | No
         raise click.UsageError("--topic narrows --all. Leave it out where you give numbers.")
     support, numbers = SUPPORT._replace(author=author), sorted(set(rejections))
     if every:
-        numbers = [row["rejection"] for row in support.get_all("/rejections", topic=topic)]
+        numbers = [row.rejection for row in support.read_all(LIST_REJECTIONS, topic=topic)]
     for start in range(0, len(numbers), _AT_ONCE):
-        support.post("/rejections/resolve", {"rejections": numbers[start : start + _AT_ONCE]})
+        support.call(RESOLVE_REJECTIONS, body={"rejections": numbers[start : start + _AT_ONCE]})
     click.echo(f"{len(numbers)} resolved")

@@ -15,10 +15,32 @@ from rich.console import Console, RenderableType
 from rich.text import Text
 
 from cli.commands.options import SEVERITIES, account_option, at_option, json_option, key_option
-from cli.commands.output import one_line, print_json, print_rows, print_text
+from cli.commands.output import format_time, one_line, print_json, print_table, print_text
 from cli.commands.typed_values import ADDRESSES, INSTANT, MINUTES
 from cli.commands.worklist import format_sla_status, format_worklist
-from shared.contracts.client import SUPPORT, RequestRefused, quote_path
+from shared.contracts.client import SUPPORT, RequestRefused
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.support.inbox import MessageWithFiles
+from shared.contracts.support.outbox import EmailWithText
+from shared.contracts.support.tickets import (
+    ADD_NOTE,
+    CHANGE_SEVERITY,
+    CHANGE_STATUS,
+    CHOOSE_PARTICIPANT,
+    CLASSIFY_TICKET,
+    CORRECT_WORK,
+    GET_TICKET,
+    LIST_TICKETS,
+    LOG_WORK,
+    MERGE_TICKETS,
+    OPEN_TICKET,
+    REASSIGN_TICKET,
+    RESPOND,
+    Note,
+    Ticket,
+    TicketDetails,
+)
+from shared.contracts.support.worklist import GET_WORKLIST, Worklist
 
 app = click.Group(help="View, reply to, classify and close tickets; log time.")
 
@@ -39,7 +61,7 @@ _attach_option = click.option(
 @json_option
 def show_worklist(watch: bool, as_json: bool) -> None:
     """Show what is due next, the most urgent first."""
-    worklist = SUPPORT.get("/worklist")
+    worklist = SUPPORT.call(GET_WORKLIST)
     if as_json:
         print_json(worklist)
     elif watch:
@@ -48,7 +70,7 @@ def show_worklist(watch: bool, as_json: bool) -> None:
         Console().print(format_worklist(worklist))
 
 
-def _watch(worklist: dict[str, Any]) -> None:
+def _watch(worklist: Worklist) -> None:
     from rich.live import Live  # the other commands start without it
 
     console, first = Console(), format_worklist(worklist)
@@ -63,7 +85,7 @@ def _watch(worklist: dict[str, Any]) -> None:
 
 def _latest_worklist() -> RenderableType:
     try:
-        return format_worklist(SUPPORT.get("/worklist"))
+        return format_worklist(SUPPORT.call(GET_WORKLIST))
     except RequestRefused as error:
         return Text(f"{error}\nTrying again every {_REFRESH_S:.0f} seconds; press Ctrl-C to stop.")
 
@@ -75,9 +97,19 @@ def _latest_worklist() -> RenderableType:
 @json_option
 def list_tickets(status: str | None, account: str | None, search: str | None, as_json: bool) -> None:
     """List tickets, newest first."""
-    columns = ("ticket", "account", "severity", "kind", "status", "sla_status", "due_at", "subject")
-    tickets = SUPPORT.get("/tickets", status=status, account=account, q=search)
-    print_rows(tickets, columns, as_json, sla_status=format_sla_status)
+    tickets = SUPPORT.call(LIST_TICKETS, status=status, account=account, q=search)
+    print_table(
+        tickets,
+        as_json,
+        ticket=lambda one: one.ticket,
+        account=lambda one: one.account,
+        severity=lambda one: one.severity,
+        kind=lambda one: one.kind,
+        status=lambda one: one.status,
+        sla_status=format_sla_status,
+        due_at=lambda one: format_time(one.due_at),
+        subject=lambda one: one.subject,
+    )
 
 
 @app.command("show")
@@ -85,50 +117,55 @@ def list_tickets(status: str | None, account: str | None, search: str | None, as
 @json_option
 def show_ticket(ticket: str, as_json: bool) -> None:
     """Show a ticket with its emails, work and events."""
-    details = SUPPORT.get(f"/tickets/{quote_path(ticket)}")
+    details = SUPPORT.call(GET_TICKET, ticket)
     if as_json:
         print_json(details)
         return
     _print_status(details)
-    print_text(details["subject"])
+    print_text(details.subject)
     _print_participants(details)
     for at, heading, written in sorted(_list_texts(details), key=lambda one: one[0]):
-        click.echo(f"\n{at} {one_line(heading)}")
-        print_text(written["text"], indent="  ")
-        for file in written["attachments"]:
-            click.echo(f"  attached: {one_line(file['name'])}")
-    if details["work"]:
+        click.echo(f"\n{format_time(at)} {one_line(heading)}")
+        print_text(written.text, indent="  ")
+        for file in written.attachments:
+            click.echo(f"  attached: {one_line(file.name)}")
+    if details.work:
         click.echo("\nwork")
-        print_rows(details["work"], ("entry", "minutes", "at"))
+        print_table(
+            details.work,
+            entry=lambda one: one.entry,
+            minutes=lambda one: one.minutes,
+            at=lambda one: format_time(one.at),
+        )
     click.echo("\nevents")
-    print_rows(
-        details["events"],
-        ("event", "at", "recorded_at", "published_at"),
-        event=lambda row: row["event"]["type"],
-        at=lambda row: row["event"].get("at") or row["event"].get("received_at"),
+    print_table(
+        details.events,
+        event=lambda one: one.event["type"],
+        at=lambda one: one.event.get("at") or one.event.get("received_at"),
+        recorded_at=lambda one: format_time(one.recorded_at),
+        published_at=lambda one: format_time(one.published_at),
     )
 
 
-def _print_participants(ticket: dict[str, Any]) -> None:
-    if ticket["recipient"]:
-        copies = ticket.get("copies_to", [])  # an older support service sends none by itself
-        click.echo(one_line(f"replies go to: {', '.join([ticket['recipient']['address'], *copies])}"))
-        if left_out := [one for one in ticket["others"] if one not in copies]:
+def _print_participants(ticket: TicketDetails) -> None:
+    if ticket.recipient:
+        click.echo(one_line(f"replies go to: {', '.join([ticket.recipient.address, *ticket.copies_to])}"))
+        if left_out := [one for one in ticket.others if one not in ticket.copies_to]:
             click.echo(one_line(f"not to: {', '.join(left_out)}"))
 
 
-def _list_texts(ticket: dict[str, Any]) -> Iterator[tuple[str, str, dict[str, Any]]]:
+def _list_texts(ticket: TicketDetails) -> Iterator[tuple[int, str, MessageWithFiles | EmailWithText | Note]]:
     """The emails and notes of a ticket, each with its time and what it is."""
-    for email in ticket["messages"]:
-        sender = email["sender"] or "(erased)"
-        state = "internal note, not sent to the customer" if email.get("is_note") else email["state"]
-        yield email["received_at"], f"email {email['message']} from {sender}, {state}", email
-    for email in ticket["emails"]:
-        reason = f" ({email['reason']})" if email["reason"] else ""
-        heading = f"{email['id']} to {email['recipient'] or '(erased)'}, {email['state']}{reason}"
-        yield email["created_at"], heading, email
-    for note in ticket["notes"]:
-        yield note["at"], f"note by {note['author'] or 'a program'}", note
+    for message in ticket.messages:
+        sender = message.sender or "(erased)"
+        state = "internal note, not sent to the customer" if message.is_note else message.state
+        yield message.received_at, f"email {message.message} from {sender}, {state}", message
+    for email in ticket.emails:
+        reason = f" ({email.reason})" if email.reason else ""
+        heading = f"{email.id} to {email.recipient or '(erased)'}, {email.state}{reason}"
+        yield email.created_at, heading, email
+    for note in ticket.notes:
+        yield note.at, f"note by {note.author or 'a program'}", note
 
 
 @app.command("open")
@@ -155,7 +192,7 @@ def _list_texts(ticket: dict[str, Any]) -> Iterator[tuple[str, str, dict[str, An
 @key_option
 def open_ticket(key: str | None, files: tuple[Path, ...], **ticket: Any) -> None:
     """Open a ticket for a phone call or a conversation."""
-    _print_status(SUPPORT.post("/tickets", {**ticket, "attachments": _read_files(files)}, key))
+    _print_status(SUPPORT.call(OPEN_TICKET, body={**ticket, "attachments": _read_files(files)}, key=key))
 
 
 @app.command("respond")
@@ -185,7 +222,7 @@ def respond_to_ticket(
     """
     text = sys.stdin.read() if text == "-" else text
     copies_to = [one.address for given in copy_to for one in given] or None
-    _act(ticket, "response", key, text=text, attachments=_read_files(files), copies_to=copies_to, at=at)
+    _act(RESPOND, ticket, key=key, text=text, attachments=_read_files(files), copies_to=copies_to, at=at)
 
 
 @app.command("exclude")
@@ -207,7 +244,7 @@ def include_participants(ticket: str, address: list[Any]) -> None:
 def _choose_participants(ticket: str, people: list[Any], *, gets_replies: bool) -> None:
     for one in people:
         choice = {"address": one.address, "gets_replies": gets_replies}
-        _print_participants(SUPPORT.post(f"/tickets/{quote_path(ticket)}/participants", choice))
+        _print_participants(SUPPORT.call(CHOOSE_PARTICIPANT, ticket, body=choice))
 
 
 @app.command("note")
@@ -218,7 +255,7 @@ def _choose_participants(ticket: str, people: list[Any], *, gets_replies: bool) 
 @key_option
 def add_note(ticket: str, text: str | None, files: tuple[Path, ...], at: str | None, key: str | None) -> None:
     """Add an internal note, which customers do not see."""
-    _act(ticket, "notes", key, text=text, attachments=_read_files(files), at=at)
+    _act(ADD_NOTE, ticket, key=key, text=text, attachments=_read_files(files), at=at)
 
 
 @app.command("classify")
@@ -231,7 +268,7 @@ def classify_ticket(ticket: str, kind: str, at: str | None, key: str | None) -> 
 
     Only work on tickets of kind `account` uses up the quota.
     """
-    _act(ticket, "kind", key, kind=kind, at=at)
+    _act(CLASSIFY_TICKET, ticket, key=key, kind=kind, at=at)
 
 
 @app.command("severity")
@@ -241,7 +278,7 @@ def classify_ticket(ticket: str, kind: str, at: str | None, key: str | None) -> 
 @key_option
 def change_severity(ticket: str, severity: str, at: str | None, key: str | None) -> None:
     """Change the ticket's severity, and with it the deadline."""
-    _act(ticket, "severity", key, severity=severity, at=at)
+    _act(CHANGE_SEVERITY, ticket, key=key, severity=severity, at=at)
 
 
 @app.command("log")
@@ -256,12 +293,12 @@ def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: 
     MINUTES is a number, or a duration such as 1.5h or 1:30.
     """
     body = {"minutes": minutes, "entry": entry, "at": at}
-    logged = SUPPORT.post(f"/tickets/{quote_path(ticket)}/work", body, key)
-    click.echo(f"logged: {minutes} min on {logged['ticket']} as entry {logged['entry']}")
-    if logged["kind"] == "unclassified" and logged.get("has_quota", True):  # an older support does not say
+    logged = SUPPORT.call(LOG_WORK, ticket, body=body, key=key)
+    click.echo(f"logged: {minutes} min on {logged.ticket} as entry {logged.entry}")
+    if logged.kind == "unclassified" and logged.has_quota:
         click.echo(
             "The ticket has no kind yet, so this does not count. Run: garant ticket classify "
-            f"{logged['ticket']} KIND"
+            f"{logged.ticket} KIND"
         )
 
 
@@ -273,7 +310,7 @@ def log_work(ticket: str, minutes: int, entry: str | None, at: str | None, key: 
 @key_option
 def correct_work(ticket: str, entry: str, minutes: int, at: str | None, key: str | None) -> None:
     """Correct a time entry."""
-    _act(ticket, "work/corrections", key, entry=entry, minutes=minutes, at=at)
+    _act(CORRECT_WORK, ticket, key=key, entry=entry, minutes=minutes, at=at)
 
 
 @app.command("close")
@@ -285,7 +322,7 @@ def close_ticket(ticket: str, at: str | None, key: str | None) -> None:
 
     This does not count as a response.
     """
-    _act(ticket, "close", key, at=at)
+    _act(CHANGE_STATUS, ticket, "close", key=key, at=at)
 
 
 @app.command("reopen")
@@ -294,7 +331,7 @@ def close_ticket(ticket: str, at: str | None, key: str | None) -> None:
 @key_option
 def reopen_ticket(ticket: str, at: str | None, key: str | None) -> None:
     """Reopen a closed ticket."""
-    _act(ticket, "reopen", key, at=at)
+    _act(CHANGE_STATUS, ticket, "reopen", key=key, at=at)
 
 
 @app.command("withdraw")
@@ -306,7 +343,7 @@ def withdraw_ticket(ticket: str, at: str | None, key: str | None) -> None:
 
     Use this if the customer has withdrawn the request, or if it is spam.
     """
-    _act(ticket, "withdraw", key, at=at)
+    _act(CHANGE_STATUS, ticket, "withdraw", key=key, at=at)
 
 
 @app.command("assign")
@@ -319,7 +356,7 @@ def assign_ticket(ticket: str, **owner: Any) -> None:
 
     The ticket is withdrawn, and a new one with the same time of receipt is opened for the other account.
     """
-    _act(ticket, "assign", None, **owner)
+    _act(REASSIGN_TICKET, ticket, **owner)
 
 
 @app.command("merge")
@@ -331,20 +368,20 @@ def merge_tickets(ticket: str, other: str) -> None:
     The one whose first response is due first stays, or else the older one. Emails, notes and work of the
     other move there.
     """
-    _print_status(SUPPORT.post(f"/tickets/{quote_path(ticket)}/merge", {"ticket": other}))
+    _print_status(SUPPORT.call(MERGE_TICKETS, ticket, body={"ticket": other}))
 
 
 def _read_files(files: tuple[Path, ...]) -> list[dict[str, str]]:
     return [{"name": file.name, "content": base64.b64encode(file.read_bytes()).decode()} for file in files]
 
 
-def _act(ticket: str, action: str, key: str | None, **body: Any) -> None:
-    _print_status(SUPPORT.post(f"/tickets/{quote_path(ticket)}/{action}", body, key))
+def _act(endpoint: Endpoint[Ticket], *ids: str, key: str | None = None, **body: Any) -> None:
+    _print_status(SUPPORT.call(endpoint, *ids, body=body, key=key))
 
 
-def _print_status(ticket: dict[str, Any]) -> None:
-    due = f", first response due {ticket['due_at']}" if ticket["due_at"] else ""
+def _print_status(ticket: Ticket) -> None:
+    due = f", first response due {format_time(ticket.due_at)}" if ticket.due_at else ""
     click.echo(
-        f"{ticket['ticket']} of {ticket['account']}: {ticket['severity']}, {ticket['kind']}, "
+        f"{ticket.ticket} of {ticket.account}: {ticket.severity}, {ticket.kind}, "
         f"{format_sla_status(ticket)}{due}"
     )

@@ -2,69 +2,72 @@
 
 from __future__ import annotations
 
-from datetime import date, datetime, timedelta
-from typing import Any
+from datetime import timedelta
 
 from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from cli.commands.output import one_line
+from cli.commands.output import format_time, one_line
+from shared.contracts.reading import takes_json
+from shared.contracts.support.contacts import RemainingQuota
+from shared.contracts.support.tickets import Ticket
+from shared.contracts.support.worklist import Worklist
 from shared.locales.durations import format_distance, format_minutes
 
 _STYLES = {"overdue": "bold red", "at-risk": "bold yellow"}
 _SUBJECT_WIDTH = 60
 
 
-def format_worklist(worklist: dict[str, Any]) -> RenderableType:
+@takes_json
+def format_worklist(worklist: Worklist) -> RenderableType:
     """Returns the service's work list, ready to print."""
-    now = worklist["now"]
-    parts: list[RenderableType] = [Text(f"Support, {now}", style="bold")]
+    now = worklist.now
+    parts: list[RenderableType] = [Text(f"Support, {format_time(now)}", style="bold")]
     parts += [Text(line, style="yellow") for line in _what_needs_attention(worklist)]
-    parts += [Text(""), Text(f"First response due: {worklist['waiting_count']}", style="bold")]
-    if worklist["waiting"]:
-        parts.append(_ticket_table(worklist["waiting"], now))
-    if worklist["answered"]:
-        parts += [Text(""), Text(f"Answered, still open: {worklist['answered_count']}", style="bold")]
-        parts.append(_ticket_table(worklist["answered"], now))
-    if worklist["quotas"]:
-        parts += [Text(""), Text("Quota left", style="bold"), _quota_table(worklist["quotas"])]
+    parts += [Text(""), Text(f"First response due: {worklist.waiting_count}", style="bold")]
+    if worklist.waiting:
+        parts.append(_ticket_table(worklist.waiting, now))
+    if worklist.answered:
+        parts += [Text(""), Text(f"Answered, still open: {worklist.answered_count}", style="bold")]
+        parts.append(_ticket_table(worklist.answered, now))
+    if worklist.quotas:
+        parts += [Text(""), Text("Quota left", style="bold"), _quota_table(worklist.quotas)]
     return Group(*parts)
 
 
-def format_sla_status(ticket: dict[str, Any]) -> str:
+@takes_json
+def format_sla_status(ticket: Ticket) -> str:
     """How a ticket stands against its deadline. A customer whose terms promise none is not uncovered."""
-    is_without_support = ticket["sla_status"] == "uncovered" and ticket.get("without_support")
-    return "without-support" if is_without_support else str(ticket["sla_status"])
+    is_without_support = ticket.sla_status == "uncovered" and ticket.without_support
+    return "without-support" if is_without_support else ticket.sla_status
 
 
-def _what_needs_attention(worklist: dict[str, Any]) -> list[str]:
-    now, lines = worklist["now"], []
-    if worklist["quarantined"]:
-        oldest = _distance(worklist["quarantined_since"], now)
-        automatic = worklist["quarantined_automatic"]
+def _what_needs_attention(worklist: Worklist) -> list[str]:
+    now, lines = worklist.now, []
+    if worklist.quarantined:
+        oldest = _distance(worklist.quarantined_since, now)
+        automatic = worklist.quarantined_automatic
         machines = f" ({automatic} automatic)" if automatic else ""
-        lines.append(f"! in quarantine: {worklist['quarantined']}{machines}, the oldest received {oldest}")
-    for one in worklist["unclassified"]:
-        worked = format_minutes(one["minutes"])
-        lines.append(f"! {worked} on {one['ticket']} do not count until the ticket is classified")
-    for one in worklist["emails"]:
-        lines.append(f"! email {one['id']} is {one['state']}: {one_line(one['reason'] or 'not sent yet')}")
-    if worklist["without_deadline"]:
-        oldest = _distance(worklist["without_deadline_since"], now)
-        lines.append(
-            f"! without a deadline yet: {worklist['without_deadline']}, the oldest received {oldest}"
-        )
+        lines.append(f"! in quarantine: {worklist.quarantined}{machines}, the oldest received {oldest}")
+    for one in worklist.unclassified:
+        worked = format_minutes(one.minutes)
+        lines.append(f"! {worked} on {one.ticket} do not count until the ticket is classified")
+    for email in worklist.emails:
+        lines.append(f"! email {email.id} is {email.state}: {one_line(email.reason or 'not sent yet')}")
+    if worklist.without_deadline:
+        oldest = _distance(worklist.without_deadline_since, now)
+        lines.append(f"! without a deadline yet: {worklist.without_deadline}, the oldest received {oldest}")
     return lines
 
 
-def _ticket_table(tickets: list[dict[str, Any]], now: str) -> Table:
+def _ticket_table(tickets: list[Ticket], now: int) -> Table:
     names = ("status", "due", "ticket", "severity", "kind", "account", "subscription")
     rows = []
     for one in tickets:
-        due = "" if one["due_at"] is None else _distance(one["due_at"], now)
-        style = _STYLES.get(one["sla_status"], "")
-        values = (one_line(one[name]) for name in names[2:])
+        due = _distance(one.due_at, now)
+        style = _STYLES.get(one.sla_status, "")
+        values = map(one_line, (one.ticket, one.severity, one.kind, one.account, one.subscription))
         rows.append([Text(format_sla_status(one), style=style), Text(due, style=style), *map(Text, values)])
     table = Table(box=None, header_style="bold", pad_edge=False)
     for number, name in enumerate(names):
@@ -73,24 +76,24 @@ def _ticket_table(tickets: list[dict[str, Any]], now: str) -> Table:
         table.add_column(name, no_wrap=True, min_width=width)
     table.add_column("subject", overflow="ellipsis", no_wrap=True, max_width=_SUBJECT_WIDTH)
     for cells, one in zip(rows, tickets, strict=True):
-        table.add_row(*cells, Text(one_line(one["subject"])))
+        table.add_row(*cells, Text(one_line(one.subject)))
     return table
 
 
-def _quota_table(quotas: list[dict[str, Any]]) -> Table:
+def _quota_table(quotas: list[RemainingQuota]) -> Table:
     table = Table(box=None, header_style="bold", pad_edge=False)
     for name in ("subscription", "account", "left", "used", "of", "warned", "until"):
         table.add_column(name, no_wrap=True, justify="right" if name in ("left", "used", "of") else "left")
     for one in quotas:
         table.add_row(
-            Text(one["subscription"]),
-            Text(one["account"]),
-            *(format_minutes(one[f"{name}_minutes"]) for name in ("left", "used", "quota")),
-            f"at {one['warned_percent']} %" if one["warned_percent"] else "no",
-            (date.fromisoformat(one["year_ends_on"]) - timedelta(days=1)).isoformat(),
+            Text(one.subscription),
+            Text(one.account),
+            *map(format_minutes, (one.left_minutes, one.used_minutes, one.quota_minutes)),
+            f"at {one.warned_percent} %" if one.warned_percent else "no",
+            (one.year_ends_on - timedelta(days=1)).isoformat(),
         )
     return table
 
 
-def _distance(instant: str, now: str) -> str:
-    return format_distance((datetime.fromisoformat(instant) - datetime.fromisoformat(now)).total_seconds())
+def _distance(at: int | None, now: int) -> str:
+    return "" if at is None else format_distance((at - now) / 1_000)

@@ -4,7 +4,9 @@ when that person uses the console."""
 from __future__ import annotations
 
 from services.console.access.people import LOCAL_PEOPLE, Person
-from shared.contracts.client import RequestRefused, ServiceClient, quote_path
+from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.support.contacts import GET_CONTACT
+from shared.contracts.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
 from shared.security.tokens import TokenMissing
 
 
@@ -13,9 +15,9 @@ def read_colleagues(support: ServiceClient, person: Person, *, is_local: bool) -
     that everybody is known from the start. Where support is away only these are."""
     names = {one.id: one.name for one in LOCAL_PEOPLE} if is_local and person in LOCAL_PEOPLE else {}
     try:
-        names |= {one["person"]: one["name"] for one in support.get("/staff")}
+        names |= {one.person: one.name for one in support.call(LIST_STAFF)}
         if names.get(person.id) != person.name:
-            support.put(f"/staff/{quote_path(person.id)}", {"name": person.name})
+            support.call(PUT_STAFF_MEMBER, person.id, body={"name": person.name})
     except (RequestRefused, TokenMissing):
         pass  # a page without names is better than none
     return names | {person.id: person.name}
@@ -24,7 +26,7 @@ def read_colleagues(support: ServiceClient, person: Person, *, is_local: bool) -
 def read_contact_name(support: ServiceClient, contact: str) -> str:
     """The name of a customer's contact; the id where the contact was erased, or support is away."""
     try:
-        found = support.get(f"/contacts/{quote_path(contact)}")
+        found = support.call(GET_CONTACT, contact)
     except (RequestRefused, TokenMissing):
         return contact
-    return str(found["name"] or next(iter(found["addresses"]), contact))
+    return found.name or next(iter(found.addresses), contact)

@@ -8,10 +8,10 @@ import re
 import secrets
 from hashlib import sha256
 
-import msgspec
 from msgspec import Struct
 
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.support.portal import CHECK_SESSION
 from shared.locales.locale import Language
 
 SECRET = re.compile(r"[A-Za-z0-9_-]{43}")
@@ -52,9 +52,9 @@ def check_session(support: ServiceClient, secret: str) -> Session | None:
     if not SECRET.fullmatch(secret):
         return None
     try:
-        found = support.post("/portal/sessions/check", {"secret": secret})
+        found = support.call(CHECK_SESSION, body={"secret": secret})
     except RequestRefused as refusal:
         if refusal.status == 404:
             return None
         raise
-    return Session(secret, msgspec.convert(found, Contact))
+    return Session(secret, Contact(found.contact, found.account, found.name, found.language))

@@ -25,6 +25,7 @@ from services.console.portal.customer_request import (
 )
 from services.console.portal.sessions import Session
 from shared.contracts.client import RequestRefused
+from shared.contracts.support.portal import END_SESSION, REQUEST_SIGN_IN_LINK, START_SESSION
 from shared.locales.locale import LANGUAGES
 from shared.time import DAY
 
@@ -61,7 +62,7 @@ def request_link(request: Visitor) -> Response:
         request.form.refuse("address", "one_address")
     if not found or request.form.errors:
         return _show_form(request, page)
-    request.support.post("/portal/sign-in-links", {"address": found[0].address, "page": page})
+    request.support.call(REQUEST_SIGN_IN_LINK, body={"address": found[0].address, "page": page})
     return request.render("portal/link_sent.html", address=found[0].address, here=_form_address(page))
 
 
@@ -76,7 +77,7 @@ def use_link(request: Visitor) -> Response:
     """Starts a session in this browser, whichever one asked for the link."""
     secret = _LINK_SECRET.search(request.form.values.get("link", ""))
     try:
-        started = secret and request.support.post("/portal/sessions", {"secret": secret[0]})
+        started = secret and request.support.call(START_SESSION, body={"secret": secret[0]})
     except RequestRefused as refusal:
         if refusal.status != 404:
             raise
@@ -85,13 +86,11 @@ def use_link(request: Visitor) -> Response:
         return _show_form(request, "/", is_link_refused=True)
     with suppress(RequestRefused):  # the link is used up, so the new session must reach the browser
         if earlier := read_session(request.request):
-            request.support.post("/portal/sessions/end", {"secret": earlier.secret})
-    log.info("portal.signed-in", contact=started["contact"])
-    portal, response = request.portal, RedirectResponse(_own_page(started["page"]), 303)
+            request.support.call(END_SESSION, body={"secret": earlier.secret})
+    log.info("portal.signed-in", contact=started.contact)
+    portal, response = request.portal, RedirectResponse(_own_page(started.page), 303)
     secure = portal.settings.secure
-    response.set_cookie(
-        **cookie_arguments(portal.cookie_name, started["secret"], started["lasts_ms"], secure)
-    )
+    response.set_cookie(**cookie_arguments(portal.cookie_name, started.secret, started.lasts_ms, secure))
     return response
 
 
@@ -99,7 +98,7 @@ def use_link(request: Visitor) -> Response:
 def sign_out(request: CustomerRequest) -> Response:
     """Ends the session, also for copies of its cookie."""
     if request.session is not None:
-        request.support.post("/portal/sessions/end", {"secret": request.session.secret})
+        request.support.call(END_SESSION, body={"secret": request.session.secret})
     response = RedirectResponse("/sign-in", 303)
     response.delete_cookie(request.portal.cookie_name, secure=request.portal.settings.secure, httponly=True)
     return response

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-import msgspec
 from msgspec import Struct
 
 from shared.clock import Clock
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.support.portal import GET_VENDOR
 from shared.security.tokens import TokenMissing
 from shared.terms.model import BUILT_IN
 from shared.time import SECOND
@@ -38,5 +38,6 @@ class KnownVendor:
         if self._vendor is None or self._clock() >= self._ask_at:
             self._ask_at = self._clock() + _ASK_AFTER_MS
             with suppress(RequestRefused, TokenMissing):
-                self._vendor = msgspec.convert(self._support.get("/portal/vendor"), Vendor)
+                found = self._support.call(GET_VENDOR)
+                self._vendor = Vendor(found.name, found.address, found.zone)
         return self._vendor or Vendor()
