@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from decimal import Decimal
 from typing import Any
 
-from msgspec import UNSET
+from msgspec import UNSET, Struct
 
 from cli.commands.output import one_line
 from shared.events import TermsPublished, TermsPublishedV2
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.preview import Preview, Row
-from shared.terms.model import Claim, Exact, Interval, MaintenanceLimit, PerDay, StartedDay, Tier, Tiers
-from shared.user_input.terms_values import format_decimal, format_hours
+from shared.terms.fields import kinds
+from shared.terms.fields.lookup import (
+    TermsField,
+    field_at,
+    values_in,
+)
+from shared.terms.model import Interval
 from shared.user_input.yaml_document import Document, find_line, format_path
 
 _NAMED_MOST = 20
-_IF_NONE = {"credits.claim": "automatic", "support.zone": "that of the terms"}
 
 
 def format_preview(draft: TermsPublished, preview: Preview, document: Document | None = None) -> str:
@@ -71,47 +74,21 @@ def _format_name(path: str, plan: str | None) -> str:
 def _format_cell(row: Row, value: Any) -> str:
     if value is UNSET:
         return "-"
-    if value is None:
-        return _IF_NONE.get(row.path, "none")
     if row.path == "plan":
         return "a plan" if value else "no plan: the base"
-    if "." not in row.path and isinstance(value, bool):
-        return "promised" if value else "no promise"
-    return _format_value(row.path, value)
+    return _format_value(field_at(row.path), value)
 
 
-def _format_value(path: str, value: Any) -> str:
-    match value:
-        case Tiers():
-            return f"tiers: {', '.join(map(_format_tier, value.tiers))}" if value.tiers else "none"
-        case Exact() if value.times != 1:
-            return f"exact, {format_decimal(value.times)} times"
-        case StartedDay() | Exact():
-            return str(value.__struct_config__.tag)
-        case PerDay():
-            return f"per-day: {value.hours_of_fee} h of the fee, beyond {value.longer_than_minutes} min"
-        case MaintenanceLimit():
-            return f"{value.hours} h a {value.per}"
-        case Claim():
-            return "at any time" if value.within_days is None else f"within {value.within_days} days"
-        case Decimal():
-            return format_decimal(value)
-        case bool():
-            return str(value).lower()
-        case tuple() if path.startswith("support.week"):
-            return format_hours(value) or "closed"
-        case tuple():
-            return ", ".join(map(str, value)) or "none"
-    return str(value)
-
-
-def _format_tier(tier: Tier) -> str:
-    amount = f"{tier.hours_of_fee} h" if tier.percent_of_fee is None else f"{tier.percent_of_fee} %"
-    return f"{amount} below {tier.below_percent} %"
+def _format_value(field: TermsField, value: Any) -> str:
+    if value is None:
+        return field.if_null or "none"
+    if field.kind.is_group and isinstance(value, Struct):
+        return "; ".join(f"{part.key}: {_format_value(part, one)}" for part, one in values_in(value))
+    return field.kind.format(value)
 
 
 def _format_holiday(hours: tuple[Interval, ...] | None) -> str:
-    return "no holiday" if hours is None else format_hours(hours) or "closed"
+    return "no holiday" if hours is None else kinds.BUSINESS_HOURS.format(hours)
 
 
 def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:

@@ -3,14 +3,26 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from datetime import date
 from decimal import Decimal
-from functools import cached_property
-from typing import Annotated, Any, Literal
+from functools import cache, cached_property
+from typing import Annotated, Any, Literal, NamedTuple, get_args
 
 from msgspec import UNSET, Meta, Struct, UnsetType
-from msgspec.structs import asdict, force_setattr, replace
+from msgspec.structs import asdict, fields, force_setattr, replace
 
+
+class Bounds(NamedTuple):
+    """The least and the greatest value of a number. msgspec's `Meta` cannot bound a Decimal."""
+
+    least: int
+    most: int
+
+
+Percent = Annotated[Decimal, Bounds(0, 100)]
+PercentOfFee = Annotated[Decimal, Bounds(0, 1_000)]
+HoursOfFee = Annotated[Decimal, Bounds(0, 100_000)]
 Hours = Annotated[int, Meta(ge=0, le=100_000)]
 Minutes = Annotated[int, Meta(ge=0, le=100_000)]
 ZoneKey = Annotated[str, Meta(max_length=100)]
@@ -25,10 +37,30 @@ def check_range(name: str, value: Decimal, least: int, most: int) -> None:
         raise ValueError(f"{name} must be between {least} and {most}, written like 99.5")
 
 
+def unpack_type(annotation: Any) -> Iterator[Any]:
+    """An annotation and all that is nested in it: types, the values of a Literal, and constraints."""
+    yield annotation
+    for argument in get_args(annotation):
+        yield from unpack_type(argument)
+
+
+@cache
+def _decimal_bounds(struct: type[Struct]) -> dict[str, Bounds]:
+    return {
+        field.name: one
+        for field in fields(struct)
+        for one in unpack_type(field.type)
+        if isinstance(one, Bounds)
+    }
+
+
 class _Section(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A part of the terms. An unknown field is refused: without it, they would promise something else."""
 
     def __post_init__(self) -> None:
+        for name, bounds in _decimal_bounds(type(self)).items():
+            if (number := getattr(self, name)) is not None:
+                check_range(name, number, *bounds)
         # msgspec leaves a field out only if it is the default itself, and a decoded "1" is only equal to it.
         names, defaults = reversed(self.__struct_fields__), reversed(self.__struct_defaults__)
         for name, default in zip(names, defaults, strict=False):
@@ -44,39 +76,30 @@ class Exact(_Section, frozen=True, tag_field="rule", tag="exact"):
     """Each millisecond of down time earns its local date's rate divided by that date's milliseconds, so many
     `times`."""
 
-    times: Decimal = Decimal(1)
-
-    def __post_init__(self) -> None:
-        check_range("times", self.times, 0, 1_000)
-        super().__post_init__()
+    times: Annotated[Decimal, Bounds(0, 1_000)] = Decimal(1)
 
 
 class PerDay(_Section, frozen=True, tag_field="rule", tag="per-day"):
     """Each date that an outage of more than `longer_than_minutes` touches earns `hours_of_fee`."""
 
     longer_than_minutes: Minutes
-    hours_of_fee: Decimal
-
-    def __post_init__(self) -> None:
-        check_range("hours_of_fee", self.hours_of_fee, 0, 100_000)
+    hours_of_fee: HoursOfFee
 
 
 class Tier(_Section, frozen=True):
     """Below an uptime of `below_percent`, either `percent_of_fee` of the period's fee is credited, or the fee
     for `hours_of_fee`."""
 
-    below_percent: Decimal
-    percent_of_fee: Decimal | None = None
-    hours_of_fee: Decimal | None = None
+    below_percent: Percent
+    percent_of_fee: PercentOfFee | None = None
+    hours_of_fee: HoursOfFee | None = None
 
     def __post_init__(self) -> None:
-        check_range("below_percent", self.below_percent, 0, 100)
         if (self.percent_of_fee is None) == (self.hours_of_fee is None):
+            # Histories record the reason for a rejection, and a wrong threshold comes first.
+            check_range("below_percent", self.below_percent, *_decimal_bounds(Tier)["below_percent"])
             raise ValueError("a tier needs either percent_of_fee or hours_of_fee")
-        if self.percent_of_fee is not None:
-            check_range("percent_of_fee", self.percent_of_fee, 0, 1_000)
-        if self.hours_of_fee is not None:
-            check_range("hours_of_fee", self.hours_of_fee, 0, 100_000)
+        super().__post_init__()
 
 
 class Tiers(_Section, frozen=True, tag_field="rule", tag="tiers"):
@@ -101,7 +124,7 @@ class Maintenance(_Section, frozen=True):
 
 
 class UptimeTerms(_Section, frozen=True):
-    target_percent: Decimal
+    target_percent: Percent
     close_after_hours: Hours
     bridge_hours: Hours
     maintenance: Maintenance
@@ -109,10 +132,6 @@ class UptimeTerms(_Section, frozen=True):
     period: Literal["month", "quarter"] = "month"
     min_outage_minutes: Minutes = 0
     step_minutes: Minutes = 0
-
-    def __post_init__(self) -> None:
-        check_range("target_percent", self.target_percent, 0, 100)
-        super().__post_init__()
 
 
 class OutageTerms(_Section, frozen=True):
@@ -202,6 +221,7 @@ class SupportTerms(_Section, frozen=True):
                         f"always_open has {severity}, whose allowance {allowance} is in business days; "
                         "give it in hours"
                     )
+        super().__post_init__()
 
 
 def minutes_of_allowance(allowance: Allowance, terms: SupportTerms) -> int:
@@ -223,11 +243,8 @@ def weekly_minutes(terms: SupportTerms) -> int:
 class QuotaTerms(_Section, frozen=True):
     """An hour of support a year for each full `chf_per_hour` of the yearly price, whatever its currency."""
 
-    chf_per_hour: Decimal
+    chf_per_hour: Annotated[Decimal, Bounds(1, 1_000_000_000)]
     warn_percent: Annotated[tuple[Annotated[int, Meta(ge=1, le=1_000)], ...], Meta(max_length=20)]
-
-    def __post_init__(self) -> None:
-        check_range("chf_per_hour", self.chf_per_hour, 1, 1_000_000_000)
 
 
 class Claim(_Section, frozen=True):

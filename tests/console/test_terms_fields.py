@@ -10,8 +10,11 @@ import pytest
 
 from services.console.pages.forms import Form
 from services.console.pages.renderer import read_locale
+from services.console.screens.terms.controls import CONTROLS
+from services.console.screens.terms.findings import show_mistakes
 from services.console.screens.terms.plan_switch import go_to_other_part
 from services.console.screens.terms.terms_fields import read_terms, write_fields
+from shared.terms.drafts.draft_json import Mistake
 from shared.terms.model import BUILT_IN, Terms
 from tests.console.random_terms import random_terms
 
@@ -155,3 +158,18 @@ def test_a_hundred_plans_fit_in_a_form_and_no_more_are_added():
     assert press(fields, "add_plan", new_plan="more").errors == {
         "new_plan": "Terms can have at most 100 plans."
     }
+
+
+def test_a_mistake_in_the_tiers_of_another_plan_waits_for_that_plan():
+    shown, locale = terms() | {"plans": {"gold": {}}}, read_locale("en", "terms")
+    form = Form(write_fields(shown), locale)
+    paths = [("support", "week"), ("plans", "gold", "uptime", "credit", "tiers", 1)]
+    show_mistakes(form, shown, [Mistake(("terms", *path), "wrong") for path in paths], locale)
+    assert list(form.errors) == ["mon"]
+
+
+def test_no_two_inputs_have_the_same_name():
+    def names(controls):
+        return [name for one in controls.values() for name in names(one.parts) or [one.name]]
+
+    assert sorted(names(CONTROLS)) == sorted(set(names(CONTROLS)))

@@ -10,6 +10,7 @@ from string import Formatter
 import pytest
 
 from shared.locales.locale import LANGUAGES, Language, read_translations
+from shared.terms.fields.lookup import all_fields
 
 FOLDERS = sorted(folder.name for folder in files("services.console").joinpath("templates").iterdir())
 
@@ -44,16 +45,14 @@ def test_no_screen_changes_the_texts_of_all_pages(folder: str) -> None:
 @pytest.mark.parametrize("folder", FOLDERS)
 def test_every_text_is_used(folder: str) -> None:
     root = files("services.console")
-    paths = [
-        *root.iterdir(),
-        *Path(str(root.joinpath("screens"))).rglob("*.py"),
-        *Path(str(root.joinpath("portal"))).rglob("*.py"),
-        *root.joinpath("templates", folder).iterdir(),
-    ]
+    paths = [*Path(str(root)).rglob("*.py"), *root.joinpath("templates", folder).iterdir()]
     if folder == "layout":
         paths += [path for one in FOLDERS for path in root.joinpath("templates", one).iterdir()]
+    if folder == "terms":
+        paths += files("shared.terms.fields").iterdir()
     source = "\n".join(path.read_text() for path in paths if path.name.endswith((".py", ".html")))
     quoted = set(re.findall(r"""["']([a-z][a-z_-]*)["']""", source))
+    quoted |= {key for field in all_fields() for key in field.choices.values()}
     beginnings = tuple(re.findall(r"""["']([a-z][a-z_]*_)(?:\{|["'] ~)""", source))
     unused = [
         key

@@ -6,6 +6,9 @@ from msgspec import Struct
 
 from services.sla.projections.terms import TermsVersion
 from shared.locales.locale import Language
+from shared.terms.fields.lookup import (
+    used_options,
+)
 from shared.terms.model import BUILT_IN, Exact, Maintenance, PerDay, StartedDay, Terms, Tiers, UptimeTerms
 from shared.terms.wording import describe
 from shared.terms.wording.sections import Block, Paragraph
@@ -88,14 +91,10 @@ def describe_terms(cause: str, version: TermsVersion, bridge_hours: int | None =
         "maintenance": _describe_maintenance(uptime.maintenance),
         "unmeasured time": f"counts as down between downtime, up to {bridge_hours} h",
     }
-    if uptime.min_outage_minutes:
-        rows["short outages"] = f"count as up if shorter than {uptime.min_outage_minutes} min"
-    if uptime.step_minutes:
-        rows["length of an outage"] = f"rounded down to a multiple of {uptime.step_minutes} min"
-    if (claim := terms.credits.claim) is not None:
-        rows["claim"] = "at any time" if claim.within_days is None else f"within {claim.within_days} days"
-    if terms.credits.at_end == "forfeited":
-        rows["at the subscription's end"] = "what is left is forfeited"
+    for field, value in used_options(terms):
+        if field.explanation is not None:
+            name, explain = field.explanation
+            rows[name] = explain(value)
     return plan | {name: value for name, value in rows.items() if value is not None}
 
 

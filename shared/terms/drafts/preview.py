@@ -7,19 +7,20 @@ from datetime import date
 from typing import Any
 
 import msgspec
-from msgspec import UNSET, Struct, structs
+from msgspec import UNSET, Struct
 
 from shared.contracts.client import RequestRefused, ServiceClient
 from shared.errors import OperatorError
 from shared.events import TermsPublished
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.traps import find_currency_traps, find_date_traps, find_traps
+from shared.terms.fields import kinds
+from shared.terms.fields.lookup import fields_along, fields_of
 from shared.terms.model import BUILT_IN, Allowances, Interval, Plan, Terms
 from shared.terms.versions import no_terms
 from shared.user_input.holiday_lines import date_and_hours
 
 _TIMEOUT_S = 10
-_COMPARED_WHOLE = ("credit", "limit", "claim")
 
 
 class Row(Struct, frozen=True):
@@ -37,9 +38,10 @@ class Row(Struct, frozen=True):
 
     @property
     def is_changed(self) -> bool:
-        if self.path.startswith("support.first_response."):
+        its_kinds = [field.kind for field in fields_along(self.path)]
+        if kinds.ALLOWANCE in its_kinds:
             return _in_minutes(self.old) != _in_minutes(self.new)
-        if self.path == "support.always_open" and UNSET not in (self.old, self.new):
+        if kinds.SEVERITY_LIST in its_kinds and UNSET not in (self.old, self.new):
             return set(self.old) != set(self.new)
         return bool(self.old != self.new)
 
@@ -170,13 +172,16 @@ def _compare_section(name: str, old: Struct | None, new: Struct | None, plan: st
 
 
 def _compare_fields(old: Any, new: Any, prefix: str, plan: str | None) -> Iterator[Row]:
-    for field in structs.fields(old or new):
-        path = prefix + field.encode_name
-        before, after = (getattr(one, field.name, UNSET) for one in (old, new))
-        is_unused = (old or new).__struct_config__.omit_defaults and {before, after} <= {field.default, UNSET}
-        if isinstance(before or after, Struct) and field.name not in _COMPARED_WHOLE:
+    struct: type[Struct] = type(old or new)
+    for key, field in fields_of(struct).items():
+        path = prefix + key
+        before, after = (getattr(one, field.attribute, UNSET) for one in (old, new))
+        is_unused = struct.__struct_config__.omit_defaults and all(
+            one in (field.default, UNSET) for one in (before, after)
+        )
+        if field.kind.is_group and field.is_required:
             yield from _compare_fields(before, after, f"{path}.", plan)
-        elif field.name != "holidays" and not is_unused:
+        elif field.kind is not kinds.HOLIDAYS and not is_unused:
             yield Row(path, before, after, plan)
 
 

@@ -13,65 +13,16 @@ import msgspec
 import yaml
 
 from shared.events import TermsPublished, TermsPublishedV2
-from shared.terms.model import WEEKDAYS, HolidayHours
+from shared.terms.fields import kinds
+from shared.terms.fields.lookup import TermsField, all_fields, field_at, fields_of
+from shared.terms.model import HolidayHours, Plan
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import Holiday, date_and_hours, format_holiday, read_holiday
 from shared.user_input.terms_values import format_hours, read_business_hours
 from shared.user_input.words import clean_text
 
-_COMMENTS = {
-    "version": "any name that no other version has",
-    "effective_on": "tomorrow or later; only the first terms may begin in the past",
-    "major": "true: every customer with an active subscription is emailed",
-    "zone": "of months and dates; the first terms fix it for good",
-    "target_percent": "the uptime commitment for a calendar {period}",
-    "period": "month or quarter",
-    "min_outage_minutes": "a shorter outage counts as up",
-    "step_minutes": "an outage counts in whole steps of this length, rounded down",
-    "close_after_hours": "how long after its end a month waits for late results",
-    "bridge_hours": "unknown time between two outages counts as down, up to this long",
-    "excluded": "true: announced maintenance is not downtime",
-    "notice_hours": "if it was announced this long before",
-    "counts_as_up": "true: maintenance counts as up; false: it is left out of the period",
-    "limit": "downtime in maintenance beyond this counts; per month, quarter or year",
-    "uptime.credit": "the rule is started-day, exact, tiers or per-day; see `garant terms template --help`",
-    "tiers": "the lowest one reached counts; each has percent_of_fee or hours_of_fee",
-    "times": "the fee for the downtime, so many times",
-    "longer_than_minutes": "each date that a longer outage touches earns",
-    "hours_of_fee": "the fee for so many hours",
-    "longer_than_hours": "a single longer outage is credited, whatever the uptime",
-    "outage.credit": "started-day or exact",
-    "week": "such as 08:00-12:00, 13:00-17:00, or closed",
-    "support.zone": "of the business hours and holidays, if it is not that of the terms",
-    "business_day_minutes": "the length of 1bd",
-    "holidays": "a date each, with hours for a half day: 2027-12-24 08:00-12:00",
-    "at_risk_percent": "staff are warned when this much of the response time has passed",
-    "news_grace_minutes": "how long after its deadline a response counts as missed",
-    "first_response": "in business minutes (30m), hours (4h) or days (2bd)",
-    "always_open": "these severities run around the clock, on holidays too",
-    "chf_per_hour": "an hour of support a year for each full amount of the annual fee",
-    "warn_percent": "customers are warned when they have used this much",
-    "claim": "customers must ask for a credit; null: it is automatic",
-    "within_days": "after the last day of the period or outage; null: at any time",
-    "fee": "twelfth: a month's fee is 1/12 of a yearly price; days: by its days",
-    "at_end": "credit left when a subscription ends is owed, or forfeited",
-    "plans": "a section replaces that of the base whole; one left out is the base's",
-}
-_IF_NULL = {
-    "uptime": "no uptime commitment, and no credits",
-    "outage": "no credit of its own for a long outage: all downtime counts in the period",
-    "support": "no first response times; `garant terms template plans --yaml` has some",
-    "quota": "no included support hours",
-}
-_OPTIONS = {
-    "uptime": {"period": "quarter", "min_outage_minutes": "5", "step_minutes": "5"},
-    "maintenance": {"counts_as_up": "true", "limit": "{hours: 4, per: month}"},
-    "support": {"zone": "America/New_York", "always_open": "[down]"},
-    "credits": {"claim": "{within_days: 30}", "fee": "twelfth", "at_end": "forfeited"},
-}
-"""Optional fields, which are shown as comments where they are not used."""
 _PLAIN = re.compile(r"[A-Za-z0-9][A-Za-z0-9./+-]*(?:[ _][A-Za-z][A-Za-z0-9./+-]*)*")
-_AMOUNTS = ("times", "hours_of_fee", "chf_per_hour")
+_AMOUNTS = {field.key for field in all_fields() if field.kind.is_amount}
 
 
 def file_fields(draft: TermsPublished) -> dict[str, Any]:
@@ -99,13 +50,13 @@ def format_yaml(terms: TermsPublished, holiday_names: Mapping[date, str]) -> str
         base.setdefault("credits", {})
     lists = [one["support"]["holidays"] for one in (base, *plans.values()) if one.get("support")]
     writer.shared_holidays = lists[0] if lists and lists[0] in lists[1:] else None
-    lines = list(writer.format_lines(fields, "", ""))
+    lines = list(writer.format_lines(fields, fields_of(TermsPublishedV2), ""))
     if plans:
-        lines.append(_with_comment("  plans:", _COMMENTS["plans"]))
+        lines.append(_with_comment("  plans:", field_at("plans").comment))
         writer.shows_options = False
     for name, sections in plans.items():
         lines.append(f"    {_format_text(name)}:{'' if sections else ' {}'}")
-        lines += writer.format_lines(sections, "plan", "      ")
+        lines += writer.format_lines(sections, fields_of(Plan), "      ")
     return "\n".join(lines)
 
 
@@ -116,36 +67,40 @@ class _Writer:
         """A list that several plans have is written once, so that nobody extends only one copy."""
         self._has_anchor = False
 
-    def format_lines(self, fields: dict[str, Any], parent: str, indent: str) -> Iterator[str]:
-        for name, value in fields.items():
-            text, nested = self._format_field(name, value, f"{indent}  ")
-            comment = _IF_NULL.get(name) if value is None else None
-            comment = (comment or _find_comment(parent, name)).replace(
-                "{period}", fields.get("period", "month")
-            )
-            yield _with_comment(f"{indent}{name}: {text}".rstrip(), comment)
+    def format_lines(
+        self, values: dict[str, Any], fields: Mapping[str, TermsField], indent: str
+    ) -> Iterator[str]:
+        for key, value in values.items():
+            if (field := fields.get(key)) is None:  # the name of a rule
+                yield f"{indent}{key}: {value}"
+                continue
+            text, nested = self._format_field(field, value, f"{indent}  ")
+            comment = field.if_null if value is None and field.if_null else field.comment
+            comment = comment.replace("{period}", values.get("period", "month"))
+            yield _with_comment(f"{indent}{key}: {text}".rstrip(), comment)
             yield from nested
-        for name, example in _OPTIONS.get(parent, {}).items():
-            if self.shows_options and name not in fields:
-                yield _with_comment(f"{indent}# {name}: {example}", _find_comment(parent, name))
+        for field in sorted(fields.values(), key=lambda one: not one.is_first_example):
+            if self.shows_options and field.example and field.key not in values:
+                yield _with_comment(f"{indent}# {field.key}: {field.example}", field.comment)
 
-    def _format_field(self, name: str, value: Any, indent: str) -> tuple[str, list[str]]:
+    def _format_field(self, field: TermsField, value: Any, indent: str) -> tuple[str, list[str]]:
         """What follows the key on its line, and the lines below it."""
-        if name == "holidays":
+        if field.kind is kinds.HOLIDAYS:
             is_shared = value == self.shared_holidays
             if is_shared and self._has_anchor:
                 return "*holidays", []
             self._has_anchor |= is_shared
             lines = [f"{indent}- {self._format_holiday(one)}" for one in value]
             return "&holidays" if is_shared else "", lines
-        if name == "tiers" and value:
+        if field.kind.is_rows and value:
             return "", [f"{indent}- {_format_flow(one)}" for one in value]
-        if name in WEEKDAYS:
+        if field.kind is kinds.BUSINESS_HOURS:
             hours = tuple(map(tuple, value))
             return _readable(format_hours(hours) or "closed", read_business_hours, hours), []
-        if isinstance(value, dict) and name != "limit" and (value or self.shows_options):
-            return "", list(self.format_lines(value, name, indent))
-        return _format_text(value) if name in ("version", "zone") else _format_flow(value), []
+        if isinstance(value, dict) and not field.kind.is_inline and (value or self.shows_options):
+            [struct] = (one for one in field.classes if one.__struct_config__.tag == value.get("rule"))
+            return "", list(self.format_lines(value, fields_of(struct), indent))
+        return _format_text(value) if field.kind in (kinds.TEXT, kinds.ZONE) else _format_flow(value), []
 
     def _format_holiday(self, written: Any) -> str:
         holiday: Holiday = msgspec.convert(written, date | HolidayHours)
@@ -159,10 +114,6 @@ def _readable(text: str, read: Callable[[str], object], value: object) -> str:
         if read(text) == value:
             return text
     return json.dumps(msgspec.to_builtins(value))
-
-
-def _find_comment(parent: str, name: str) -> str:
-    return _COMMENTS.get(f"{parent}.{name}") or _COMMENTS.get(name, "")
 
 
 def _with_comment(line: str, comment: str) -> str:

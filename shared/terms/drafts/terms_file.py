@@ -6,27 +6,26 @@ import re
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from types import NoneType
-from typing import Any, get_args
+from typing import Any
 
 import msgspec
 import yaml
-from msgspec import UNSET, Struct, UnsetType, structs
+from msgspec import UNSET, Struct
 
 from shared.events import TermsPublished
 from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
 from shared.terms.drafts.draft_json import Draft
-from shared.terms.drafts.field_forms import IF_EMPTY, LIMIT, NOTHING, NULLS, OPEN_TIME, READERS, SEVERITIES
 from shared.terms.drafts.not_covered import explain_key
+from shared.terms.fields import kinds
+from shared.terms.fields.descriptions import NOTHING
+from shared.terms.fields.lookup import TermsField, fields_of
 from shared.terms.model import (
-    WEEKDAYS,
     CreditTerms,
     HolidayHours,
     Interval,
     Plan,
     PlanName,
     SupportTerms,
-    Tier,
     Tiers,
 )
 from shared.user_input import terms_values as values
@@ -130,16 +129,16 @@ class _Reader:
             return [self.as_far_as_read(one, (*at, index)) for index, one in enumerate(written)]
         return UNSET
 
-    def read_struct(self, written: Any, kinds: tuple[type[Struct], ...], at: KeyPath) -> Any:
-        """One of `kinds`; where there are several, such as rules for credits, its tag says which."""
-        kind, tag_field = kinds[0], kinds[0].__struct_config__.tag_field
+    def read_struct(self, written: Any, classes: tuple[type[Struct], ...], at: KeyPath) -> Any:
+        """One of `classes`; where there are several, such as rules for credits, its tag says which."""
+        kind, tag_field = classes[0], classes[0].__struct_config__.tag_field
         if tag_field and isinstance(written, str):
             written = {tag_field: written}
         if not isinstance(written, dict):
             keys = [tag_field] if tag_field else kind.__struct_encode_fields__
             return self._refuse(at, f"must be a mapping with {', '.join(keys)}")
         if tag_field:
-            tags = {str(one.__struct_config__.tag): one for one in kinds}
+            tags = {str(one.__struct_config__.tag): one for one in classes}
             tag = written.get(tag_field, "" if at else kind.__struct_config__.tag)
             tag = self._read_text(
                 tag, lambda text: read_choice(text, dict.fromkeys(tags, ())), (*at, tag_field)
@@ -149,16 +148,16 @@ class _Reader:
             kind = tags[tag] if at else kind  # the terms decide the event's type, whichever the file names
         self._check_keys(written, [*kind.__struct_encode_fields__, *filter(None, [tag_field])], at)
         found = {}
-        for field in structs.fields(kind):
-            place = (*at, field.encode_name)
-            if field.encode_name in written:
-                value = self._read_field(written[field.encode_name], field.type, place)
-                found[field.name] = self._read[place] = self._convert(value, field.type, place)
-            elif field.required:
-                advice = f"; {IF_EMPTY[field.name]}" if field.name in IF_EMPTY else ""
+        for key, field in fields_of(kind).items():
+            place = (*at, key)
+            if key in written:
+                value = self._read_field(written[key], field, place)
+                found[field.attribute] = self._read[place] = self._convert(value, field.annotation, place)
+            elif field.is_required:
+                advice = field.if_empty and f"; {field.if_empty}"
                 if not advice and at[:2] == ("terms", "plans") and len(at) == 4:
                     advice = "; a plan's section replaces that of the base whole, so copy it from there"
-                found[field.name] = self._refuse(place, f"is missing{advice}")
+                found[field.attribute] = self._refuse(place, f"is missing{advice}")
         if kind is SupportTerms:
             self._check_open_time(written.get("first_response"), found.get("always_open") or (), at)
         if any(one is UNSET for one in found.values()):
@@ -173,39 +172,41 @@ class _Reader:
             self.conflicts.append((at, str(error)))
             return UNSET
 
-    def _read_field(self, written: Any, kind: Any, at: KeyPath) -> Any:
-        name, kinds = str(at[-1]), get_args(kind) or (kind,)
-        if NoneType in kinds and _says(written, NULLS[name]):
+    def _read_field(self, written: Any, field: TermsField, at: KeyPath) -> Any:
+        if field.is_nullable and _says(written, field.synonyms.get(None, ())):
             return None
-        if name == "always_open" and _says(written, NOTHING):
-            return ()
-        if written == "" and name in IF_EMPTY:
-            inherits = ", or leave it out for that of the base" if UnsetType in kinds else ""
-            return self._refuse(at, f"is empty; {IF_EMPTY[name]}{inherits}")
-        if name in READERS:
-            return self._read_text(written, READERS[name], at)
-        if name in WEEKDAYS:
-            return self._read_hours(written, at)
-        if name == "holidays":
-            return self._read_holidays([] if _says(written, NOTHING) else written or [], at)
-        if name == "warn_percent" and isinstance(written, str):
-            return self._read_text(written, values.read_whole_percents, at) if written else ()
-        if name == "warn_percent":
-            return self._read_list(
-                written, lambda one, at: self._read_text(one, values.read_whole_percent, at), at
-            )
-        if name == "tiers":
-            return self._read_list(written, lambda one, at: self.read_struct(one, (Tier,), at), at)
-        if name == "always_open":
-            return self._read_severities(written, at)
-        if name == "plans":
-            return {} if written == [] or _says(written, ("", *NOTHING)) else self._read_plans(written, at)
-        return self._read_part(written, tuple(one for one in kinds if one not in (NoneType, UnsetType)), at)
+        if written == "" and not isinstance(written, _Null) and field.if_empty:
+            inherits = ", or leave it out for that of the base" if field.default is UNSET else ""
+            return self._refuse(at, f"is empty; {field.if_empty}{inherits}")
+        if read := field.read:
+            return self._read_text(written, read, at)
+        match field.kind:
+            case kinds.BUSINESS_HOURS:
+                return self._read_hours(written, at)
+            case kinds.HOLIDAYS:
+                return self._read_holidays([] if _says(written, NOTHING) else written or [], at)
+            case kinds.PERCENTAGES if isinstance(written, str):
+                return self._read_text(written, values.read_whole_percents, at) if written else ()
+            case kinds.PERCENTAGES:
+                return self._read_list(
+                    written, lambda one, at: self._read_text(one, values.read_whole_percent, at), at
+                )
+            case kinds.SEVERITY_LIST:
+                return (
+                    () if _says(written, NOTHING) else self._read_choices(written, tuple(field.choices), at)
+                )
+            case kinds.PLANS:
+                return (
+                    {} if written == [] or _says(written, ("", *NOTHING)) else self._read_plans(written, at)
+                )
+        if field.kind.is_rows:
+            return self._read_list(written, lambda one, at: self._read_part(one, field, at), at)
+        return self._read_part(written, field, at)
 
-    def _read_part(self, written: Any, kinds: tuple[type[Struct], ...], at: KeyPath) -> Any:
+    def _read_part(self, written: Any, field: TermsField, at: KeyPath) -> Any:
         """A section, or a part of one. Some have a short form."""
-        name = at[-1]
-        if Tiers in kinds and _says(written, NOTHING):
+        name, classes = field.key, field.classes
+        if Tiers in classes and _says(written, NOTHING):
             return Tiers(())
         if name == "credits" and written == "" and not isinstance(written, _Null) and "plans" not in at:
             written = {}  # the template has its fields as comments
@@ -215,11 +216,9 @@ class _Reader:
                 "says how credits are given, not whether: write {} for automatic ones. For a promise without "
                 "credits, write `credit: none` under `uptime`",
             )
-        if name == "claim" and isinstance(written, str):
-            written = {"within_days": written.removeprefix("within ")}
-        if name == "limit" and isinstance(written, str) and (found := LIMIT.fullmatch(written[:_LONGEST])):
-            written = found.groupdict()
-        return self.read_struct(written, kinds, at)
+        return self.read_struct(
+            field.kind.expand(written) if isinstance(written, str) else written, classes, at
+        )
 
     def _read_plans(self, written: Any, at: KeyPath) -> Any:
         if not isinstance(written, dict):
@@ -238,18 +237,18 @@ class _Reader:
                 plans[name] = self.read_struct(sections, (Plan,), place)
         return UNSET if UNSET in plans.values() else plans
 
-    def _read_severities(self, written: Any, at: KeyPath) -> Any:
+    def _read_choices(self, written: Any, choices: tuple[str, ...], at: KeyPath) -> Any:
         if _says(written, ("all",)):
-            return tuple(SEVERITIES)
+            return choices
         if isinstance(written, str):
             written = re.split(r" *, *| and ", written[:_LONGEST])
-        read = partial(read_choice, choices=SEVERITIES)
+        read = partial(read_choice, choices=dict.fromkeys(choices, ()))
         return self._read_list(written, lambda one, at: self._read_text(one, read, at), at)
 
     def _check_open_time(self, rows: Any, always_open: tuple[str, ...], at: KeyPath) -> None:
         for deployment, row in rows.items() if isinstance(rows, dict) else ():
             for severity in always_open if isinstance(row, dict) else ():
-                if OPEN_TIME.search(str(row.get(severity))):
+                if kinds.OPEN_TIME.search(str(row.get(severity))):
                     reason = f"is in business hours, but always_open has {severity}; change one of them"
                     self._refuse((*at, "first_response", deployment, severity), reason)
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from shared.terms.model import CreditTerms, Exact, OutageTerms, PerDay, StartedDay, Tier, Tiers, UptimeTerms
 from shared.terms.wording.locale import TermsLocale
+from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block, Table
 
 
@@ -42,6 +43,7 @@ def describe_uptime_credit(
     if outage is not None:
         longer = _longer_than(locale, outage.longer_than_hours * 60)
         yield locale.paragraph("once", "tiers" if isinstance(rule, Tiers) else "", longer=longer)
+    yield from state_options(locale, "uptime_credit", uptime)
 
 
 def describe_outage_credit(locale: TermsLocale, outage: OutageTerms) -> Iterator[Block]:
@@ -51,6 +53,7 @@ def describe_outage_credit(locale: TermsLocale, outage: OutageTerms) -> Iterator
         yield locale.paragraph("outage_credit", "exact", longer=longer, fee=_exact_fee(locale, outage.credit))
     else:
         yield locale.paragraph("outage_credit", "started_day", longer=longer)
+    yield from state_options(locale, "outage_credit", outage)
 
 
 def describe_settlement(
@@ -76,6 +79,7 @@ def describe_settlement(
         yield locale.paragraph("hourly_fee", "first_day", period=period)
     if isinstance(uptime.credit, PerDay):
         yield locale.paragraph("hourly_fee")
+    yield from state_options(locale, "credits", credits)
 
 
 def _falling_tiers(rule: Tiers) -> list[Tier]:

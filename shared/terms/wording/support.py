@@ -10,6 +10,7 @@ from msgspec.structs import astuple
 
 from shared.terms.model import HolidayHours, QuotaTerms, SupportTerms
 from shared.terms.wording.locale import TermsLocale
+from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block, Table
 
 
@@ -17,6 +18,7 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, sinc
     """The times for a first response, and the hours in which they run, in the time zone `zone`."""
     yield _response_times(locale, support)
     yield locale.paragraph("acknowledgement")
+    yield from state_options(locale, "support", support)
     always = [name for severity, name in locale.severity_names.items() if severity in support.always_open]
     if len(always) == len(locale.severity_names):
         yield locale.paragraph("clock", "always")
@@ -40,6 +42,7 @@ def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:
     if quota.warn_percent:
         percents = locale.listing([locale.share(percent) for percent in sorted(set(quota.warn_percent))])
         yield locale.paragraph("quota_warnings", percents=percents)
+    yield from state_options(locale, "quota", quota)
 
 
 def _response_times(locale: TermsLocale, support: SupportTerms) -> Table:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from shared.terms.model import Maintenance, UptimeTerms
 from shared.terms.wording.locale import TermsLocale
+from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block
 
 
@@ -18,6 +19,7 @@ def describe_promise(locale: TermsLocale, uptime: UptimeTerms, zone: str) -> Ite
     yield locale.paragraph(
         "close", "" if hours else "at_once", hours=locale.minutes(hours * 60), period=period
     )
+    yield from state_options(locale, "uptime", uptime)
 
 
 def describe_downtime(locale: TermsLocale, uptime: UptimeTerms, bridge_hours: int) -> Iterator[Block]:
@@ -25,11 +27,7 @@ def describe_downtime(locale: TermsLocale, uptime: UptimeTerms, bridge_hours: in
     yield locale.paragraph("outage")
     bridge = locale.minutes(bridge_hours * 60)
     yield locale.paragraph("unmeasured", "bridged" if bridge_hours else "", hours=bridge)
-    if uptime.min_outage_minutes:
-        yield locale.paragraph("minimum", length=locale.minutes(uptime.min_outage_minutes))
-    if uptime.step_minutes:
-        variant = "minute" if uptime.step_minutes == 1 else ""
-        yield locale.paragraph("step", variant, length=locale.minutes(uptime.step_minutes))
+    yield from state_options(locale, "downtime", uptime)
 
 
 def describe_maintenance(locale: TermsLocale, maintenance: Maintenance) -> Iterator[Block]:
@@ -40,6 +38,4 @@ def describe_maintenance(locale: TermsLocale, maintenance: Maintenance) -> Itera
     notice = locale.minutes(maintenance.notice_hours * 60)
     yield locale.paragraph("maintenance", "notice" if maintenance.notice_hours else "announced", hours=notice)
     yield locale.paragraph("excluded", "as_up" if maintenance.counts_as_up else "left_out")
-    if (limit := maintenance.limit) is not None:
-        per = locale.text(f"per_{limit.per}")
-        yield locale.paragraph("limit", hours=locale.minutes(limit.hours * 60), per=per)
+    yield from state_options(locale, "maintenance", maintenance)

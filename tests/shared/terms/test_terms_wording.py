@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from shared.locales.locale import LANGUAGES, read_translations
+from shared.terms.fields.lookup import all_fields
 from shared.terms.model import BUILT_IN, Claim, CreditTerms, Terms
 from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms
@@ -116,6 +117,7 @@ def test_a_change_of_any_field_changes_the_words(language):
 
 def test_no_field_is_forgotten():
     changed = {name for path in CHANGES for name in path.split(".")} | PER_DAY.keys()
+    changed |= {field.key for field in all_fields() if field.statement}  # their examples are tested
     assert field_names(msgspec.inspect.type_info(Terms)) - changed == FOR_STAFF | {"plans"}
 
 

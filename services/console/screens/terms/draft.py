@@ -14,13 +14,14 @@ from msgspec import Struct
 
 from services.console.access.people import Role
 from services.console.background.terms_comparisons import ComparisonTask, TermsComparisons
+from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.field_values import ZONE, read_field
 from services.console.screens.terms.findings import describe_warnings, show_mistakes, show_refusal
 from services.console.screens.terms.holiday_picker import add_public_holidays, suggest_regions
 from services.console.screens.terms.plan_switch import go_to_other_part, wants_other_part
 from services.console.screens.terms.review import describe_rows, fingerprint
 from services.console.screens.terms.screen import SCREEN
-from services.console.screens.terms.section_fields import SEVERITIES, TIERS_LIMIT, list_used_options
+from services.console.screens.terms.section_fields import SEVERITIES, TIERS_LIMIT
 from services.console.screens.terms.subscription_checks import is_plan_in_use, is_zone_fixed
 from services.console.screens.terms.terms_fields import (
     WEEKDAYS,
@@ -173,7 +174,7 @@ def _render(
         "draft.html",
         fields=fields,
         hidden=list_hidden_fields(fields),
-        used_options=list_used_options(fields),
+        controls=CONTROLS,
         is_first=is_first,
         shapes=list(SHAPES) if is_first else [],
         shape=shape,

@@ -12,6 +12,9 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 
 from services.console.pages.forms import Form
+from shared.terms.fields.lookup import (
+    field_at,
+)
 from shared.terms.model import check_range
 from shared.time import HOUR
 from shared.user_input import terms_values as values
@@ -24,8 +27,8 @@ from shared.user_input.words import clean_text
 Number = TypeVar("Number", int, Decimal)
 
 _LONGEST = 1_000
-_HOLIDAYS_MOST = 1_000
-_WARNINGS_MOST = 20
+_HOLIDAYS_MOST = field_at("support.holidays").max_length
+_WARNINGS = field_at("quota.warn_percent")
 
 
 class _Refused(ValueError):
@@ -145,7 +148,8 @@ def _read_business_hours(typed: str) -> Any:
 def _read_percentages(typed: str) -> list[int]:
     with suppress(UnreadableValue):
         found = sorted(set(values.read_whole_percents(typed))) if len(typed) <= _LONGEST else [0]
-        if len(found) <= _WARNINGS_MOST and all(1 <= one <= 1_000 for one in found):
+        least, most = _WARNINGS.bounds
+        if len(found) <= _WARNINGS.max_length and all(least <= one <= most for one in found):
             return found
     raise _Refused("percentages")
 
@@ -186,5 +190,5 @@ DAY_LENGTH = Kind(_read_day_length, lambda minutes: f"{minutes / 60:.2f}".rstrip
 BUSINESS_HOURS = Kind(_read_business_hours, values.format_hours)
 PERCENTAGES = Kind(_read_percentages, lambda percentages: ", ".join(map(str, percentages)))
 HOLIDAYS = Kind(_read_holidays, _write_holidays)
-ZONE = Kind(partial(_read_name, most=100))
+ZONE = Kind(partial(_read_name, most=field_at("zone").max_length))
 NAME = Kind(partial(_read_name, most=200), _in_one_line)

@@ -12,11 +12,12 @@ from services.console.pages.forms import Form
 from services.console.screens.terms.plan_switch import show_part
 from services.console.screens.terms.section_fields import SECTIONS, find_field
 from services.console.screens.terms.terms_fields import find_open_plan, name_open_plan
-from services.console.screens.terms.wording import describe_allowance, find_label
+from services.console.screens.terms.wording import find_label
 from shared.contracts.client import RequestRefused
 from shared.locales.locale import Locale
 from shared.terms.drafts.draft_json import Mistake
 from shared.terms.drafts.findings import MONEY, Finding
+from shared.terms.fields.kinds import describe_allowance
 from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 
@@ -34,15 +35,11 @@ def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake]
         text = describe_finding(mistake.finding, locale) if mistake.finding else str(mistake)
         if mistake.finding and mistake.finding.plan not in (None, plan):
             text = f"{locale.text('plan_named', name=mistake.finding.plan)}: {text}"
-        if path and path[0] in SECTIONS:
-            name = find_field(form, path)
-        elif plan is not None:
-            name = "plan_name"
-        else:
+        is_in_section = bool(path) and path[0] in SECTIONS
+        if plan is None and not is_in_section:
             form.errors.setdefault(str(path[0]) if path and path[0] in form.values else "", text)
-            continue
-        if plan == shown:
-            form.errors.setdefault(name, text)
+        elif plan == shown:
+            form.errors.setdefault(find_field(form, path) if is_in_section else "plan_name", text)
 
 
 def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> bool:

@@ -8,10 +8,11 @@ from hashlib import sha256
 import msgspec
 from msgspec import UNSET, Struct
 
-from services.console.screens.terms.wording import describe_hours, describe_value, find_label
+from services.console.screens.terms.wording import describe_value, find_label
 from shared.events import TermsPublished
 from shared.locales.locale import Locale
 from shared.terms.drafts.preview import Preview
+from shared.terms.fields.kinds import describe_hours
 
 _SECTIONS = (
     "general",

@@ -23,6 +23,9 @@ from services.console.screens.terms.section_fields import (
     write_section,
 )
 from shared.contracts.client import RequestRefused
+from shared.terms.fields.lookup import (
+    field_at,
+)
 from shared.terms.model import BUILT_IN, WEEKDAYS, Plan
 from shared.user_input.terms_values import format_hours
 
@@ -43,7 +46,7 @@ __all__ = [
     "write_fields",
 ]
 
-PLANS_MOST = 100
+PLANS_MOST = field_at("plans").max_length
 _HIDDEN = re.compile(r"base|open_plan|plan-\d+|.*_exact")
 
 Hours = list[tuple[str, str]]

@@ -15,12 +15,12 @@ from services.console.screens.terms.section_fields import SEVERITIES
 from services.console.screens.terms.wording import (
     HEADINGS,
     describe_differences,
-    describe_hours,
     describe_options,
     describe_value,
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import local_date
+from shared.terms.fields.kinds import describe_hours
 from shared.terms.model import BUILT_IN, WEEKDAYS, HolidayHours, Terms, Week
 
 __all__ = ["SEVERITIES", "OpenDays", "show", "show_all"]

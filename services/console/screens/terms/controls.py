@@ -1,0 +1,165 @@
+"""The controls of the editor, one for each field of the terms. `terms/controls.html` draws them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from decimal import Decimal
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+
+from services.console.screens.terms import field_values
+from services.console.screens.terms.field_values import Kind
+from shared.locales.locale import Locale
+from shared.terms.fields import kinds
+from shared.terms.fields.lookup import TermsField, fields_of
+from shared.terms.model import Plan, unpack_type
+from shared.user_input.terms_values import format_decimal
+
+_WIDGETS = {
+    kinds.CHOICE: "select",
+    kinds.YES_OR_NO: "select",
+    kinds.ZONE: "zone",
+    kinds.DAY_LENGTH: "decimal",
+    kinds.BUSINESS_HOURS: "text",
+    kinds.PERCENTAGES: "text",
+    kinds.HOLIDAYS: "text",
+    kinds.ALLOWANCE: "allowance",
+    kinds.SEVERITY_LIST: "severities",
+    kinds.TIERS: "tiers",
+    kinds.RULE: "rule",
+    kinds.CLAIM: "claim",
+    kinds.WEEK: "week",
+    kinds.ALLOWANCE_TABLE: "allowances",
+}
+"""Any other kind is a "group" of controls, or a number: "decimal" or "numeric"."""
+_TEXTS = {
+    kinds.ZONE: field_values.ZONE,
+    kinds.DAY_LENGTH: field_values.DAY_LENGTH,
+    kinds.BUSINESS_HOURS: field_values.BUSINESS_HOURS,
+    kinds.PERCENTAGES: field_values.PERCENTAGES,
+    kinds.HOLIDAYS: field_values.HOLIDAYS,
+}
+
+
+class Control(Struct, frozen=True, eq=False):
+    """A field of the terms under its `name` in the form. `parts` are the fields inside it, by key."""
+
+    field: TermsField
+    name: str
+    widget: str
+    parts: dict[str, Control]
+
+    @property
+    def shown(self) -> list[Control]:
+        """The controls that are drawn for this one: those in a group, or else itself."""
+        if self.widget != "group":
+            return [self]
+        return [one for part in _in_order(self.parts.values()) for one in part.shown]
+
+    @property
+    def options(self) -> list[Control]:
+        """The optional fields in this group and in the groups that it requires."""
+        parts = _in_order(self.parts.values()) if self.widget == "group" else []
+        return [one for part in parts for one in (part.options if part.field.is_required else [part])]
+
+    @property
+    def essentials(self) -> list[Control]:
+        """The required fields in this group, without the `advanced` ones."""
+        return _in_order(
+            one for one in self.parts.values() if one.field.is_required and one not in self.advanced
+        )
+
+    @property
+    def advanced(self) -> list[Control]:
+        """The required fields in this group that few vendors change."""
+        required = (one for one in self.parts.values() if one.field.is_required)
+        return _in_order(one for one in required if one.field.heading == "fine_points")
+
+    @property
+    def rules(self) -> dict[str, list[Control]]:
+        """The controls of each rule for credits, by its name. "none" stands for tiers without any tier."""
+        rules = {
+            str(rule.__struct_config__.tag): [self.parts[key] for key in fields_of(rule)]
+            for rule in self.field.classes
+        }
+        return rules | {"none": []} if "tiers" in rules else rules
+
+    @property
+    def choices(self) -> dict[str, str]:
+        """What each option of a select sends, with the key of its text."""
+        if self.widget == "rule":
+            return {name: self.field.words.get(name, f"rule_{name}") for name in self.rules}
+        if self.widget == "claim":
+            return {"": self.field.words[None], "within": "claim_within", "any_time": "claim_any_time"}
+        return {self.kind.write(value): text for value, text in self.field.choices.items()}
+
+    @property
+    def kind(self) -> Kind:
+        """How a value with a single input is typed. An optional one is blank at its default."""
+        if self.field.is_required:
+            return self.required_kind
+        return field_values.optional(self.required_kind, msgspec.to_builtins(self.field.default))
+
+    @property
+    def required_kind(self) -> Kind:
+        """Like `kind`, for an input that must be filled in."""
+        field = self.field
+        if self.widget == "select":
+            return _select({one: field.input_values.get(one, str(one)) for one in field.choices})
+        if field.kind in _TEXTS or field.read is None:
+            return _TEXTS[field.kind]
+        number = field_values.decimal if self.widget == "decimal" else field_values.whole
+        least, most = field.bounds
+        kind = number(least, min(most, field.kind.form_most or most), field.read)
+        if field.kind is kinds.PRICE:
+            return kind._replace(write=lambda price: format_decimal(Decimal(price)))
+        return kind
+
+    @property
+    def is_preset(self) -> bool:
+        """Whether it is a select without a blank option, which has a value before anybody chooses one."""
+        return self.widget == "select" and self.field.is_required
+
+    def has_error(self, errors: Mapping[str, str]) -> bool:
+        """Whether this control, or one inside it, has an error."""
+        return self.name in errors or any(part.has_error(errors) for part in self.parts.values())
+
+    def has_advanced_error(self, errors: Mapping[str, str]) -> bool:
+        """Whether an error is in one of the `options` or `advanced` fields, which may be folded away."""
+        return any(one.has_error(errors) for one in self.options + self.advanced)
+
+    def labelled_choices(self, locale: Locale) -> list[tuple[str, str]]:
+        """The `choices` in the person's language."""
+        return [(sent, locale.text(key)) for sent, key in self.choices.items()]
+
+    def is_used(self, fields: Mapping[str, str]) -> bool:
+        """Whether somebody has filled in this control, or one inside it."""
+        if self.widget == "severities":
+            return any(f"{self.name}-{one}" in fields for one in self.field.choices)
+        if self.parts and self.widget != "claim":
+            return any(part.is_used(fields) for part in self.parts.values())
+        return not self.is_preset and bool(fields.get(self.name, "").strip())
+
+
+def _select(sent: dict[Any, str]) -> Kind:
+    values = {text: value for value, text in sent.items()}
+    return Kind(lambda typed: values[field_values.choice(*values).read(typed)], sent.__getitem__)
+
+
+def _in_order(controls: Iterable[Control]) -> list[Control]:
+    return sorted(controls, key=lambda one: one.field.position)
+
+
+def _build_control(field: TermsField, prefix: str = "") -> Control:
+    number = "decimal" if Decimal in unpack_type(field.annotation) else "numeric"
+    widget = _WIDGETS.get(field.kind, "group" if field.parts else number)
+    inner = () if widget == "text" else field.parts.values()
+    parts = [_build_control(part, prefix + field.prefix) for part in inner]
+    parts.sort(key=lambda one: bool(one.parts) or one.widget == "severities")  # single inputs are read first
+    return Control(field, prefix + field.input_name, widget, {one.field.key: one for one in parts})
+
+
+CONTROLS = {name: _build_control(section) for name, section in fields_of(Plan).items()}
+"""The control of each section."""

@@ -1,0 +1,170 @@
+"""The kinds of value in the terms: how people type each, and how it is shown to staff."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any
+
+from msgspec import Struct
+
+from shared.terms.model import Claim, Exact, Interval, PerDay, StartedDay, Tier, Tiers
+from shared.user_input import terms_values as values
+from shared.user_input.numbers import read_percent
+from shared.user_input.terms_values import format_decimal, format_hours
+from shared.user_input.words import read_choice
+
+if TYPE_CHECKING:
+    from shared.locales.locale import Locale
+
+LIMIT = re.compile(r"(?P<hours>[^/]+?)(?: per | an? | ?/ ?)(?P<per>[a-z ]+)")
+OPEN_TIME = re.compile(r"(?i)\b(?:business|working) (?=hour|minute)")
+"""As in "4 business hours", which is what an allowance means unless its severity is always open."""
+_YES_OR_NO = {"true": ("yes", "on", "ja", "oui", "sì"), "false": ("no", "off", "nein", "non")}
+
+
+def _format_value(value: object) -> str:
+    match value:
+        case Decimal():
+            return format_decimal(value)
+        case bool():
+            return str(value).lower()
+        case tuple():
+            return ", ".join(map(str, value)) or "none"
+    return str(value)
+
+
+class ValueKind(Struct, frozen=True, eq=False):
+    """What all fields with one kind of value have in common."""
+
+    read: Callable[[str], Any] | None = None
+    """Reads a single value in a file or a form. Raises UnreadableValue."""
+    expand: Callable[[str], Any] = str
+    """Turns the short form of a mapping, such as "4 hours a month", into that mapping."""
+    format: Callable[[Any], str] = _format_value
+    """The value in English, for commands."""
+    describe: Callable[[Any, Locale], str] = lambda value, _: _format_value(value)
+    """The value in the console's words."""
+    form_most: int | None = None
+    """The editor's upper bound, where it is lower than the model's."""
+    is_amount: bool = False
+    """The value may have thousands separators, so that 1.125 is ambiguous."""
+    is_group: bool = False
+    """The value is a mapping that is shown field by field."""
+    is_inline: bool = False
+    """The value is a mapping that YAML has on one line."""
+    is_rows: bool = False
+    """The value is a list of mappings, which YAML has on one line each."""
+
+
+def describe_hours(hours: tuple[Interval, ...] | None, locale: Locale) -> str:
+    """The business hours of a date; None is a date that is no holiday."""
+    if hours is None:
+        return locale.text("no_holiday")
+    return format_hours(hours).replace("-", "–") or locale.text("closed")
+
+
+def describe_allowance(allowance: str, locale: Locale) -> str:
+    """ "30 min", "4 h" or "2 business days"."""
+    if allowance.endswith("bd"):
+        return locale.count("business_days", int(allowance[:-2]))
+    return f"{allowance[:-1]}\u00a0{'h' if allowance.endswith('h') else 'min'}"
+
+
+def _format_rule(rule: StartedDay | Exact | Tiers | PerDay) -> str:
+    match rule:
+        case Tiers():
+            return f"tiers: {', '.join(map(_format_tier, rule.tiers))}" if rule.tiers else "none"
+        case PerDay():
+            return f"per-day: {rule.hours_of_fee} h of the fee, beyond {rule.longer_than_minutes} min"
+        case Exact() if rule.times != 1:
+            return f"exact, {format_decimal(rule.times)} times"
+    return str(rule.__struct_config__.tag)
+
+
+def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, locale: Locale) -> str:
+    match rule:
+        case Tiers():
+            tiers = [_describe_tier(one, locale) for one in rule.tiers]
+            return ", ".join([locale.text("rule_tiers"), *tiers]) if tiers else locale.text("rule_none")
+        case PerDay():
+            hours, minutes = format_decimal(rule.hours_of_fee), rule.longer_than_minutes
+            return locale.text("per_day_credit", hours=hours, minutes=minutes)
+        case Exact() if rule.times != 1:
+            return f"{locale.text('rule_exact')} ×\u00a0{format_decimal(rule.times)}"
+    return locale.text(f"rule_{rule.__struct_config__.tag}")
+
+
+def _format_tier(tier: Tier) -> str:
+    amount = f"{tier.hours_of_fee} h" if tier.percent_of_fee is None else f"{tier.percent_of_fee} %"
+    return f"{amount} below {tier.below_percent} %"
+
+
+def _describe_tier(tier: Tier, locale: Locale) -> str:
+    if tier.hours_of_fee is None:
+        fee = locale.percent(str(tier.percent_of_fee))
+    else:
+        fee = locale.text("fee_for_hours", hours=format_decimal(tier.hours_of_fee))
+    return locale.text("tier", below=locale.percent(str(tier.below_percent)), fee=fee)
+
+
+def _describe_claim(claim: Claim, locale: Locale) -> str:
+    if claim.within_days is None:
+        return locale.text("claim_any_time")
+    return locale.count("claim_within_days", claim.within_days)
+
+
+# Single values
+TEXT = ValueKind(str)
+ZONE = ValueKind(str)
+DATE = ValueKind(values.read_day)
+YES_OR_NO = ValueKind(lambda text: read_choice(text, _YES_OR_NO) == "true")
+CHOICE = ValueKind()
+PERCENT = ValueKind(read_percent)
+WHOLE_PERCENT = ValueKind(values.read_whole_percent)
+MINUTES = ValueKind(values.read_minutes)
+HOURS = ValueKind(values.read_hours, form_most=8_760)
+DAYS = ValueKind(values.read_days)
+GRACE_MINUTES = ValueKind(values.read_minutes, form_most=1_440)
+DAY_LENGTH = ValueKind(
+    values.read_minutes, describe=lambda minutes, _: format_decimal(round(Decimal(minutes) / 60, 2))
+)
+HOURS_OF_FEE = ValueKind(values.read_hours_of_fee, is_amount=True)
+TIMES = ValueKind(values.read_times, is_amount=True)
+PRICE = ValueKind(values.read_price, form_most=1_000_000, is_amount=True)
+ALLOWANCE = ValueKind(
+    lambda text: values.read_allowance(OPEN_TIME.sub("", text)), describe=describe_allowance
+)
+
+# Lists
+TIERS = ValueKind(is_rows=True)
+HOLIDAYS = ValueKind()
+BUSINESS_HOURS = ValueKind(format=lambda hours: format_hours(hours) or "closed", describe=describe_hours)
+PERCENTAGES = ValueKind(describe=lambda percentages, _: ", ".join(map(str, percentages)))
+SEVERITY_LIST = ValueKind(
+    describe=lambda names, locale: locale.listing([locale.text(f"severity_{one}") for one in names])
+)
+
+# Mappings
+GROUP = ValueKind(is_group=True)
+SECTION = ValueKind(
+    is_group=True,
+    format=lambda is_promised: "promised" if is_promised else "no promise",
+    describe=lambda is_promised, locale: locale.text("promised" if is_promised else "not_promised"),
+)
+WEEK = ValueKind(is_group=True)
+ALLOWANCE_TABLE = ValueKind(is_group=True, describe=describe_allowance)
+PLANS = ValueKind()
+RULE = ValueKind(format=_format_rule, describe=_describe_rule)
+HOURS_PER_PERIOD = ValueKind(
+    expand=lambda text: found.groupdict() if (found := LIMIT.fullmatch(text[:1_000])) else text,
+    format=lambda limit: f"{limit.hours} h a {limit.per}",
+    describe=lambda limit, locale: f"{limit.hours}\u00a0h {locale.text(f'per_{limit.per}')}",
+    is_inline=True,
+)
+CLAIM = ValueKind(
+    expand=lambda text: {"within_days": text.removeprefix("within ")},
+    format=lambda claim: "at any time" if claim.within_days is None else f"within {claim.within_days} days",
+    describe=_describe_claim,
+)
