@@ -84,6 +84,57 @@ def test_what_billing_computes_needs_no_clock_and_no_database(path: str) -> None
             assert top in sys.stdlib_module_names - IMPURE | {"msgspec"}, f"{path} imports {name}"
 
 
+BILLING_LAYERS = (
+    *("tables", "migrations", "metrics", "runtime"),
+    *("customers", "subscriptions", "credits", "invoices", "transfers"),
+    "settings",  # it builds the rules, limits and choices of the subjects below
+    *("imports", "restore", "statements"),
+)
+"""Lowest first. Above them all are the routes (`api.py` or `api/`) and the other files in billing's root."""
+
+
+def billing_layer(name: str) -> int:
+    parts = name.split(".")[2:]
+    is_layered = parts and parts[0] in BILLING_LAYERS and "api" not in parts
+    return BILLING_LAYERS.index(parts[0]) if is_layered else len(BILLING_LAYERS)
+
+
+def find_layer_violations(source: Source) -> Iterator[str]:
+    folder, *below = source.path.split("/")[2:]
+    if below and folder not in BILLING_LAYERS:
+        yield f"{source.path}: give {folder} its place in BILLING_LAYERS"
+    layer = billing_layer(module(source.path))
+    for _, name in source.imports:
+        if name.startswith("services.billing") and billing_layer(name) > layer:
+            yield f"{source.path} imports {name}, which is above it"
+    if "fastapi.APIRouter" in source.names and layer < len(BILLING_LAYERS):
+        yield f"{source.path} has routes; move them to api.py"
+
+
+def test_billing_imports_only_downward() -> None:
+    files = map(read_source, sources("services/billing"))
+    assert [found for one in files for found in find_layer_violations(one)] == []
+
+
+@pytest.mark.parametrize(
+    ("path", "text", "is_allowed"),
+    [
+        ("invoices/store.py", "from services.billing.credits import ledger", True),
+        ("credits/api.py", "from services.billing.invoices import store", True),
+        ("credits/api/review.py", "from services.billing.invoices import store", True),
+        ("credits/ledger.py", "from services.billing.invoices import store", False),
+        ("credits/ledger.py", "def f():\n from services.billing import invoices", False),
+        ("credits/ledger.py", "from services.billing.customers import api", False),
+        ("statements/pdf.py", "import services.billing.overview", False),
+        ("tables.py", "from services.billing.customers import vat", False),
+        ("credits/ledger.py", "from fastapi import APIRouter", False),
+        ("unknown/store.py", "", False),
+    ],
+)
+def test_the_layers_catch_offenders_and_unknown_folders(path: str, text: str, is_allowed: bool) -> None:
+    assert any(find_layer_violations(Source(f"services/billing/{path}", text))) != is_allowed
+
+
 MAY_IMPORT = {
     "services.status": (
         *(f"{module(PROJECTIONS)}.", "services.sla.figures."),

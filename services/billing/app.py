@@ -39,7 +39,7 @@ from services.billing.runtime.rounds import run_round
 from services.billing.runtime.work_poller import WorkPoller
 from services.billing.settings import STATUS_TOKEN, SUPPORT_TOKEN, TOKEN, BillingSettings
 from services.billing.statements.api import statement_routes
-from services.billing.statements.emails.sender import send_customer_emails
+from services.billing.statements.emails.jobs import send_customer_emails
 from services.billing.statements.sources import Sources
 from services.billing.tables import (
     BILLING_DATABASE,

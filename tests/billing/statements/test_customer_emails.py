@@ -12,7 +12,7 @@ from services.billing import metrics
 from services.billing.app import serve
 from services.billing.credits.email_queue import queue_credits
 from services.billing.customers.email_switches import read_switches, set_switch, skip_after_restore
-from services.billing.statements.emails import sender
+from services.billing.statements.emails import jobs as sender
 from services.billing.subscriptions.store import record_event
 from services.billing.tables import email_switches
 from services.support.contacts.contacts import put_contact

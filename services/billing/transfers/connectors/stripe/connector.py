@@ -12,7 +12,7 @@ import stripe
 
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits, PlacedCredit
 from services.billing.transfers.connectors.stripe.amounts import to_stripe
-from services.billing.transfers.connectors.stripe.api import (
+from services.billing.transfers.connectors.stripe.client import (
     NET,
     REFERENCE,
     Json,

@@ -10,7 +10,7 @@ import stripe
 
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
 from services.billing.transfers.connectors.stripe.amounts import from_stripe, round_down, round_up, to_stripe
-from services.billing.transfers.connectors.stripe.api import NET, REFERENCE, Json
+from services.billing.transfers.connectors.stripe.client import NET, REFERENCE, Json
 from services.billing.transfers.connectors.stripe.invoices import (
     has_stripe_tax,
     invoice_of_service,

@@ -9,7 +9,7 @@ from typing import Any
 
 import stripe
 
-from services.billing.transfers.connectors.stripe.api import Json, open_client
+from services.billing.transfers.connectors.stripe.client import Json, open_client
 from services.billing.transfers.connectors.stripe.invoices import has_stripe_tax
 from services.billing.transfers.connectors.stripe.settings import StripeSettings
 from shared.runtime.diagnosis import Diagnosis

@@ -9,7 +9,7 @@ from typing import Any
 import stripe
 
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
-from services.billing.transfers.connectors.stripe.api import REFERENCE, Json, metadata_of, read_pages
+from services.billing.transfers.connectors.stripe.client import REFERENCE, Json, metadata_of, read_pages
 from shared.time import DAY, SECOND, Instant
 
 ISSUED = ("open", "paid", "uncollectible")

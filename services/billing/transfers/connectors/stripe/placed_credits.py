@@ -13,7 +13,7 @@ from services.billing.transfers.connectors.connector import (
     PlacedCredit,
 )
 from services.billing.transfers.connectors.stripe.amounts import from_stripe
-from services.billing.transfers.connectors.stripe.api import NET, Json, metadata_of
+from services.billing.transfers.connectors.stripe.client import NET, Json, metadata_of
 from services.billing.transfers.connectors.stripe.credit_notes import PAY_OUT
 from services.billing.transfers.connectors.stripe.invoices import ISSUED
 from services.billing.transfers.connectors.stripe.taxes import gross_up

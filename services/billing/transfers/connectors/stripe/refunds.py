@@ -9,7 +9,7 @@ from typing import Any
 import stripe
 import structlog
 
-from services.billing.transfers.connectors.stripe.api import Json, read_pages
+from services.billing.transfers.connectors.stripe.client import Json, read_pages
 
 log = structlog.get_logger()
 

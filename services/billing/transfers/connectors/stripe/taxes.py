@@ -14,7 +14,7 @@ import structlog
 from msgspec import Struct
 
 from services.billing.transfers.connectors.connector import CreditLine, CreditWaits
-from services.billing.transfers.connectors.stripe.api import Json
+from services.billing.transfers.connectors.stripe.client import Json
 from services.billing.transfers.connectors.stripe.invoices import (
     has_stripe_tax,
     invoice_of_service,
