@@ -10,6 +10,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from services.console.lookups.budgets import TIGHT
 from shared.contracts.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient, send_request
+from shared.contracts.status.budgets import LIST_BUDGET_CAUSES
 from shared.errors import OperatorError
 from shared.time import MINUTE, parse_instant
 
@@ -85,16 +86,10 @@ def read_counters() -> dict[str, object]:
 def _read_tight_budgets() -> object:
     """To the minute: during an outage they change all the time."""
     try:
-        causes = STATUS._replace(timeout_s=_TIMEOUT_S).get("/budget-causes", **TIGHT, limit=30)
+        causes = STATUS._replace(timeout_s=_TIMEOUT_S).call(LIST_BUDGET_CAUSES, **TIGHT, limit=30)
     except OperatorError:
         return None
     return [
-        (
-            one["target"],
-            one["subscriptions"],
-            one["missed"],
-            one["down_since"],
-            (one["left_ms"] or 0) // MINUTE,
-        )
+        (one.target, one.subscriptions, one.missed, one.down_since, (one.left_ms or 0) // MINUTE)
         for one in causes
     ]

@@ -95,12 +95,16 @@ class CustomerContext(PageContext):
     def form_token(self) -> str:
         return "" if self.session is None else self.session.form_token()
 
-    def own(self, *parts: str | int) -> str:
-        """The path of something of this account in a service's API: `own("tickets", ticket)`. Raises
-        HTTPException for a part that a proxy on the way could read as a step out of the account."""
-        if any({"", ".", ".."} & set(re.split(r"[/\\]", str(part))) for part in parts):
+    def own_ids(self, *ids: str | int) -> tuple[str | int, ...]:
+        """This account and `ids`, for an endpoint of the portal. Raises HTTPException for an id that a proxy
+        on the way could read as a step out of the account."""
+        if any({"", ".", ".."} & set(re.split(r"[/\\]", str(one))) for one in ids):
             raise HTTPException(404)
-        return "/".join(["/portal/accounts", *(quote_path(str(part)) for part in (self.account, *parts))])
+        return self.account, *ids
+
+    def own(self, *parts: str | int) -> str:
+        """The path of a file of this account in a service's API: `own("invoices", number, "pdf")`."""
+        return "/".join(["/portal/accounts", *(quote_path(str(part)) for part in self.own_ids(*parts))])
 
     def add_texts(self, *screens: str) -> None:
         """Lets this page use templates and texts of the console's `screens`. The portal's own texts win."""

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, TypeVar
 
 from msgspec import Struct
 
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.endpoint import Endpoint
+
+_T = TypeVar("_T")
 
 
 class Task(Struct, frozen=True):
@@ -22,10 +25,10 @@ class Task(Struct, frozen=True):
     id: str = ""
 
 
-def get_if_offered(service: ServiceClient, path: str, **query: Any) -> Any:
+def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], **query: Any) -> _T | None:
     """The service's answer; None from an older release that does not know the request."""
     try:
-        return service.get(path, **query)
+        return service.call(endpoint, **query)
     except RequestRefused as refusal:
         if refusal.status not in (404, 422):
             raise

@@ -5,17 +5,22 @@ Billing is asked first, and refuses another account's credit: only then is anyth
 
 from __future__ import annotations
 
-from typing import Any
-
 from fastapi import APIRouter
 from fastapi.responses import Response
 
 from services.console.portal.customer_request import CustomerRequest
-from services.console.portal.pages.lists import After, ask_billing, read_page
+from services.console.portal.pages.lists import After, read_list, read_with_account
 from services.console.screens.credits.credit import name_entry
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import address_of
 from shared.calendar import local_date
+from shared.contracts.billing.portal import (
+    CLAIM_OWN_CREDIT,
+    GET_OWN_CREDIT,
+    LIST_OWN_CREDITS,
+    OwnCreditRecord,
+    OwnEntry,
+)
 from shared.contracts.client import RequestRefused
 
 ROUTES = APIRouter(prefix="/credits")
@@ -23,13 +28,13 @@ ROUTES = APIRouter(prefix="/credits")
 
 @ROUTES.get("")
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
-    return request.render("credits.html", **read_page(request, "credits", after))
+    return request.render("credits.html", **read_list(request, LIST_OWN_CREDITS, after))
 
 
 @ROUTES.get("/{credit:path}/explanation")
 def show_explanation(request: CustomerRequest, credit: str, after: int = 0) -> Response:
     """The part of the page that takes a moment, once there is more than the `after` steps that it shows."""
-    record = request.billing.get(request.own("credits", credit))
+    record = request.billing.call(GET_OWN_CREDIT, *request.own_ids(credit))
     request.add_texts("credits")
     values = add_explanation(request, record, after, may_wait=True)
     return request.render("credits/explanation.html", **values)
@@ -37,14 +42,14 @@ def show_explanation(request: CustomerRequest, credit: str, after: int = 0) -> R
 
 @ROUTES.get("/{credit:path}")
 def show(request: CustomerRequest, credit: str) -> Response:
-    record, account = ask_billing(request, "credits", credit)
+    record, account = read_with_account(request, GET_OWN_CREDIT, credit)
     request.add_texts("credits")
-    own = (one for one in account["subscriptions"] if one["subscription"] == record["subscription"])
-    ends_on = next((one["ends_on"] for one in own), None)
+    own = (one for one in account.subscriptions if one.subscription == record.subscription)
+    ends_on = next((one.ends_on for one in own), None)
     return request.render(
         "credit.html",
         account=account,
-        has_ended=ends_on is not None and ends_on <= str(local_date(request.now, request.zone)),
+        has_ended=ends_on is not None and ends_on <= local_date(request.now, request.zone),
         history=_history(record),
         **add_explanation(request, record),
     )
@@ -54,7 +59,9 @@ def show(request: CustomerRequest, credit: str) -> Response:
 def claim(request: CustomerRequest, credit: str) -> Response:
     """Billing records one claim for a credit, however often it is asked."""
     try:
-        request.billing.post(request.own("credits", credit, "claim"), {"contact": request.contact.contact})
+        request.billing.call(
+            CLAIM_OWN_CREDIT, *request.own_ids(credit), body={"contact": request.contact.contact}
+        )
     except RequestRefused as refusal:
         if refusal.status != 409:
             raise
@@ -62,9 +69,8 @@ def claim(request: CustomerRequest, credit: str) -> Response:
     return request.redirect(address_of(credit), request.locale.text("claim_received"))
 
 
-def _history(record: dict[str, Any]) -> list[dict[str, Any]]:
-    """The revisions of a credit, its claim, and what deducted it, in order."""
-    entries = [{**one, "kind": name_entry(one)} for one in record["entries"]]
-    if record["claimed_at"]:
-        entries.append({"kind": "claimed", "booked_at": record["claimed_at"]})
-    return sorted(entries, key=lambda one: one["booked_at"])
+def _history(record: OwnCreditRecord) -> list[tuple[str, str, OwnEntry | None]]:
+    """The time, kind and ledger entry of each revision and deduction, and of the claim, in order."""
+    entries = [(one.booked_at, name_entry(one), one) for one in record.entries]
+    claims = [(record.claimed_at, "claimed", None)] if record.claimed_at else []
+    return sorted([*entries, *claims], key=lambda one: one[0])

@@ -14,8 +14,12 @@ from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from services.console.portal.pages.lists import read_page
+from services.console.portal.pages.lists import read_list
 from services.console.portal.pages.month import MonthName
+from shared.contracts.billing.portal import (
+    LIST_OWN_INVOICES,
+)
+from shared.contracts.billing.statements import LIST_OWN_STATEMENTS
 from shared.contracts.client import RequestRefused
 
 ROUTES = APIRouter()
@@ -30,8 +34,8 @@ _typesetting, _lock = Counter[str](), Lock()
 def show_invoices(request: CustomerRequest, after: str = "") -> Response:
     return request.render(
         "invoices.html",
-        **read_page(request, "invoices", after),
-        day_before=lambda day: str(date.fromisoformat(day) - timedelta(days=1)),
+        **read_list(request, LIST_OWN_INVOICES, after),
+        day_before=lambda day: day - timedelta(days=1),
     )
 
 
@@ -43,12 +47,12 @@ def download_invoice(request: CustomerRequest, number: str) -> Response:
 @ROUTES.get("/statements")
 def show_statements(request: CustomerRequest) -> Response:
     try:
-        found = request.billing.get(request.own("statements"))
+        found = request.billing.call(LIST_OWN_STATEMENTS, *request.own_ids())
     except RequestRefused as refusal:
         if refusal.status != 404:  # which is the answer for an account without a subscription
             raise
         found = []
-    statements = [{**one, "first_day": date.fromisoformat(f"{one['month']}-01")} for one in found]
+    statements = [(date.fromisoformat(f"{one.month}-01"), one) for one in found]
     return request.render("statements.html", statements=statements)
 
 

@@ -7,6 +7,9 @@ from fastapi.responses import Response
 
 from services.console.background.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
+from shared.contracts.billing.portal import (
+    LIST_OWN_CREDITS,
+)
 
 ROUTES = APIRouter(prefix="/evidence")
 
@@ -29,5 +32,5 @@ def download(request: CustomerRequest) -> Response:
 def _prepare(request: CustomerContext, wait_s: float) -> EvidenceTask:
     """Nothing that the customer sends is in the task's key, so they cannot have more than one file made."""
     files: EvidenceFiles = request.request.app.state.evidence
-    credits = request.billing.get_all(request.own("credits"))
-    return files.prepare(request.account, tuple((one["credit"], one["granted"]) for one in credits), wait_s)
+    credits = request.billing.read_all(LIST_OWN_CREDITS, *request.own_ids())
+    return files.prepare(request.account, tuple((one.credit, one.granted) for one in credits), wait_s)

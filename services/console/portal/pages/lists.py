@@ -2,32 +2,41 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any
+from typing import Annotated, Any, TypeVar
 
 from fastapi import Query
 from starlette.exceptions import HTTPException
 
 from services.console.portal.customer_request import CustomerContext
+from shared.contracts.billing.portal import (
+    GET_OWN_ACCOUNT,
+    OwnAccount,
+    OwnCredit,
+    OwnInvoice,
+)
+from shared.contracts.endpoint import Endpoint
 
 PAGE_LENGTH = 50
 After = Annotated[int, Query(ge=0, lt=2**63)]
 
+_T = TypeVar("_T")
+_Row = TypeVar("_Row", OwnCredit, OwnInvoice)
 
-def ask_billing(request: CustomerContext, *path: str, **query: Any) -> tuple[Any, dict[str, Any]]:
-    """Something of the account, and the account itself. Raises HTTPException while billing is away."""
-    found = request.call_all(
-        {
-            "wanted": lambda: request.billing.get(request.own(*path), **query),
-            "account": lambda: request.billing.get(request.own()),
-        }
-    )
-    if None in found.values():
+
+def read_with_account(
+    request: CustomerContext, endpoint: Endpoint[_T], *ids: str, **query: Any
+) -> tuple[_T, OwnAccount]:
+    """Billing's answer about the account, and the account. Raises HTTPException while billing is away."""
+    wanted = request.start(lambda: request.billing.call(endpoint, *request.own_ids(*ids), **query))
+    own_account = request.start(lambda: request.billing.call(GET_OWN_ACCOUNT, *request.own_ids()))
+    answer, account = wanted(), own_account()
+    if answer is None or account is None:
         raise HTTPException(503)
-    return found["wanted"], found["account"]
+    return answer, account
 
 
-def read_page(request: CustomerContext, name: str, after: int | str) -> dict[str, Any]:
-    """What a template needs of a page of billing's list `name`."""
-    rows, account = ask_billing(request, name, limit=PAGE_LENGTH + 1, after=after)
-    following = rows[PAGE_LENGTH - 1]["number"] if rows[PAGE_LENGTH:] else None
-    return {name: rows[:PAGE_LENGTH], "next": following, "is_first_page": not after, "account": account}
+def read_list(request: CustomerContext, endpoint: Endpoint[list[_Row]], after: int | str) -> dict[str, Any]:
+    """The template's values for one page of credits or invoices."""
+    rows, account = read_with_account(request, endpoint, limit=PAGE_LENGTH + 1, after=after)
+    following = rows[PAGE_LENGTH - 1].number if rows[PAGE_LENGTH:] else None
+    return {"rows": rows[:PAGE_LENGTH], "next": following, "is_first_page": not after, "account": account}

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from datetime import date
-from typing import Annotated, Any
+from typing import Annotated, TypeVar
 
 from fastapi import APIRouter, Path
 from fastapi.responses import Response
@@ -13,13 +12,23 @@ from starlette.exceptions import HTTPException
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.tickets import read_tickets
 from shared.calendar import local_date, month_of, next_month
+from shared.contracts.billing.portal import (
+    GET_OWN_ACCOUNT,
+    LIST_OWN_CREDITS,
+    OwnCredit,
+)
 from shared.contracts.client import RequestRefused
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.status.account_month import GET_PORTAL_MONTH, AccountMonth, FirstResponse
+from shared.contracts.status.budgets import LIST_PORTAL_BUDGETS
 from shared.locales.durations import format_downtime
+from shared.money import format_amount
 from shared.terms.credit_periods import period_dates
 from shared.time import parse_instant
 
 ROUTES = APIRouter()
 
+_T = TypeVar("_T")
 MonthName = Annotated[str, Path(pattern=r"^[12][0-9]{3}-(0[1-9]|1[0-2])$")]
 
 
@@ -38,59 +47,57 @@ def _render(request: CustomerContext, month: date) -> Response:
     name, is_present = f"{month:%Y-%m}", month == month_of(today)
     if month > today:
         raise HTTPException(404)
-    calls: dict[str, Callable[[], Any]] = {
-        "figures": lambda: _ask_status(request, "months", name),
-        "budgets": lambda: _ask_status(request, "budgets") if is_present else [],
-        "account": lambda: request.billing.get(request.own()),
-        "credits": lambda: request.billing.get_all(request.own("credits")),
-    }
-    found = request.call_all(calls)
-    figures, account, credits = found["figures"], found["account"], found["credits"] or []
-    subscriptions = account["subscriptions"] if account else []
-    if figures is None and any(one["starts_on"] <= str(today) for one in subscriptions):
+    own_month = request.start(lambda: _ask_status(request, GET_PORTAL_MONTH, name))
+    own_budgets = request.start(lambda: _ask_status(request, LIST_PORTAL_BUDGETS) if is_present else None)
+    own_account = request.start(lambda: request.billing.call(GET_OWN_ACCOUNT, *request.own_ids()))
+    own_credits = request.start(lambda: request.billing.read_all(LIST_OWN_CREDITS, *request.own_ids()))
+    figures, budgets, account, credits = own_month(), own_budgets() or [], own_account(), own_credits() or []
+    subscriptions = account.subscriptions if account else []
+    if figures is None and any(one.starts_on <= today for one in subscriptions):
         request.away.append("status")  # one that does not know the account yet, or has no such figures
-    months = figures["months"] if figures else []
+    months = figures.months if figures else []
     if not is_present and name not in months and not request.away:
         raise HTTPException(404)
-    responses = [one for one in figures["responses"] if one["outcome"] != "withdrawn"] if figures else []
+    responses = [one for one in figures.responses if one.outcome != "withdrawn"] if figures else []
     return request.render(
         "month.html",
         month=month,
         is_present=is_present,
-        today=str(today),
+        today=today,
         figures=figures,
         account=account,
         months=sorted({*months, f"{today:%Y-%m}", name}),
-        budgets={(one["subscription"], one["period"]): one for one in found["budgets"] or ()},
+        budgets={(one.subscription, one.period): one for one in budgets},
         responses=responses,
         tickets=read_tickets(request, _list_ticket_ids(responses, figures)),
         credits=[one for one in credits if _is_about(one, month, request.zone)],
-        claimable=[one for one in credits if one["status"] == "claimable" and is_present],
+        claimable=[one for one in credits if one.status == "claimable" and is_present],
+        format_amount=format_amount,
         downtime=format_downtime,
         first_day=lambda period: (period_dates(period) or (month,))[0],
     )
 
 
-def _ask_status(request: CustomerContext, *path: str) -> Any:
+def _ask_status(request: CustomerContext, endpoint: Endpoint[_T], *ids: str) -> _T | None:
     """None where the status service has never heard of the account."""
     try:
-        return request.status.get(request.own(*path))
+        return request.status.call(endpoint, *request.own_ids(*ids))
     except RequestRefused as refusal:
         if refusal.status != 404:
             raise
         return None
 
 
-def _list_ticket_ids(responses: list[dict[str, Any]], figures: dict[str, Any] | None) -> list[str]:
+def _list_ticket_ids(responses: list[FirstResponse], figures: AccountMonth | None) -> list[str]:
     """The tickets that the page names, those of the latest work before those of earlier work."""
-    quotas = [quota for one in (figures["subscriptions"] if figures else ()) for quota in one["quotas"]]
-    work = [one for quota in quotas for one in reversed(quota["work"])]
-    return list(dict.fromkeys(one["ticket"] for one in (*responses, *work)))
+    quotas = [quota for one in (figures.subscriptions if figures else ()) for quota in one.quotas]
+    work = [one for quota in quotas for one in reversed(quota.work)]
+    return list(dict.fromkeys(one.ticket for rows in (responses, work) for one in rows))
 
 
-def _is_about(credit: dict[str, Any], month: date, zone: str) -> bool:
+def _is_about(credit: OwnCredit, month: date, zone: str) -> bool:
     """Whether a credit is for the month, for its quarter, or for an outage that began in it."""
-    if credit["cause"] == "outage":
-        return month_of(local_date(parse_instant(credit["period"]), zone)) == month
-    dates = period_dates(credit["period"])
+    if credit.cause == "outage":
+        return month_of(local_date(parse_instant(credit.period), zone)) == month
+    dates = period_dates(credit.period)
     return dates is not None and dates[0] < next_month(month) and month < dates[1]

@@ -20,6 +20,8 @@ from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from services.console.staff.task import Task
 from shared.alerts.wording import describe_expiry
+from shared.contracts.support.inbox import COUNT_SKIPPED_EMAILS
+from shared.contracts.support.setup import GET_SETUP
 from shared.security.certificate_watch import ALERT, list_expiring
 from shared.time import SECOND
 from shared.user_input.words import matches
@@ -134,20 +136,26 @@ def show(request: StaffRequest) -> Response:
 @SCREEN.get("/mailbox")
 def show_mailbox(request: StaffRequest) -> Response:
     """What support has of a mailbox, the settings for what is missing, and the emails that were skipped."""
-    setup = request.support.get("/setup")
-    logins = {"sends": setup.get("smtp_login"), "receives": setup.get("imap_login")}
+    setup = request.support.call(GET_SETUP)
+    logins = {"sends": setup.smtp_login, "receives": setup.imap_login}
     parts = dict(_MAILBOX_SETTINGS)
     for part, login in logins.items():
         if login in _OAUTH_SETTINGS:
             parts[part] = (*(one for one in parts[part] if "PASSWORD" not in one), *_OAUTH_SETTINGS[login])
-    if provider := _PROVIDERS.get(setup.get("provider")):
+    if provider := _PROVIDERS.get(setup.provider or ""):
         parts["authenticates"] = ("MAIL_PROVIDER",)
     # An older support service knows neither logins nor skipped emails.
-    skipped = request.support.get("/skipped-emails") if logins["receives"] else []
+    skipped = request.support.call(COUNT_SKIPPED_EMAILS) if logins["receives"] else []
     return request.render(
         "mailbox.html",
         setup=setup,
         parts=parts,
+        is_set={
+            "address": bool(setup.address),
+            "sends": setup.sends,
+            "receives": setup.receives,
+            "authenticates": setup.authenticates,
+        },
         logins=logins,
         provider=provider,
         skipped=skipped,

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
 from services.console.access.people import Role
+from shared.contracts.billing.overview import Overview
+from shared.contracts.billing.seller import SellerResponse
+from shared.contracts.reading import takes_json
+from shared.contracts.status.terms import TermsResponse
+from shared.contracts.support.setup import SetupResponse
 from shared.runtime.demonstration import DEMO_VERSIONS
 
 SKIPPING_ROLES = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
@@ -22,20 +26,20 @@ class Step(Struct, frozen=True):
     is_optional: bool = True
 
 
-def has_demo_terms(terms: Sequence[dict[str, Any]] | None) -> bool:
+@takes_json
+def has_demo_terms(terms: Sequence[TermsResponse] | None) -> bool:
     """Whether the demonstration's terms apply, or are about to."""
-    return any(
-        one["version"] in DEMO_VERSIONS and one["state"] in ("in force", "coming") for one in terms or ()
-    )
+    return any(one.version in DEMO_VERSIONS and one.state in ("in force", "coming") for one in terms or ())
 
 
+@takes_json
 def list_steps(
     *,
-    terms: Sequence[dict[str, Any]] | None,
-    seller: dict[str, Any] | None,
-    measuring: dict[str, str] | None,
-    overview: dict[str, Any] | None,
-    setup: dict[str, Any] | None,
+    terms: Sequence[TermsResponse] | None,
+    seller: SellerResponse | None,
+    measuring: Mapping[str, str] | None,
+    overview: Overview | None,
+    setup: SetupResponse | None,
 ) -> list[Step]:
     """The steps in the order in which to take them, from the services' answers. An answer that is None
     (the service is away) leaves its step out. Nobody is invited to move into the demonstration."""
@@ -43,24 +47,22 @@ def list_steps(
         return []
 
     def find_open() -> Iterator[Step]:
-        if terms is not None and all(one["effective_on"] is None for one in terms):
+        if terms is not None and all(one.effective_on is None for one in terms):
             yield Step("terms", "terms", "/terms")
-        if seller is not None and seller["invoiced_here"] and seller["source"] is None:
-            yield Step("seller", "invoices", "/system/seller", is_optional=not seller["is_required"])
+        if seller is not None and seller.invoiced_here and seller.source is None:
+            yield Step("seller", "invoices", "/system/seller", is_optional=not seller.is_required)
         if measuring is not None and all(state == "removed" for state in measuring.values()):
             yield Step("targets", "targets", "/targets/new")
-        if overview is not None and not overview["subscriptions"]:
+        if overview is not None and not overview.subscriptions:
             yield Step("customers", "customers", "/customers/subscriptions/import", is_optional=False)
-        if _needs_mailbox(
-            setup, emails_invoices=bool(seller and seller["invoiced_here"] and seller["source"])
-        ):
+        if _needs_mailbox(setup, emails_invoices=bool(seller and seller.invoiced_here and seller.source)):
             yield Step("mailbox", "email", "/system/mailbox")
 
-    return [step for step in find_open() if not (step.is_optional and step.name in setup["skipped"])]
+    return [step for step in find_open() if not (step.is_optional and step.name in setup.skipped)]
 
 
-def _needs_mailbox(setup: dict[str, Any], *, emails_invoices: bool) -> bool:
-    sends = setup["address"] is not None and setup["sends"]
-    if setup["has_help_desk"]:  # it receives the customers' emails, but does not send our invoices
+def _needs_mailbox(setup: SetupResponse, *, emails_invoices: bool) -> bool:
+    sends = setup.address is not None and setup.sends
+    if setup.has_help_desk:  # it receives the customers' emails, but does not send our invoices
         return emails_invoices and not sends
-    return not (sends and setup["receives"] and setup["authenticates"])
+    return not (sends and setup.receives and setup.authenticates)

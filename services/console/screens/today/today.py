@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from functools import partial
-from typing import Any
 
 from fastapi.responses import Response
 
@@ -23,10 +21,24 @@ from services.console.screens.today.subscription_tasks import (
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from services.console.staff.task import Task as Task
-from services.console.staff.task import get_if_offered
+from services.console.staff.task import call_if_offered
 from shared.calendar import local_date
+from shared.contracts.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
+from shared.contracts.billing.invoices import LIST_DRAFTS, PendingInvoiceResponse
+from shared.contracts.billing.overview import GET_OVERVIEW
+from shared.contracts.billing.seller import GET_SELLER
+from shared.contracts.billing.transfers import LIST_TRANSFERS, TransferResponse
 from shared.contracts.client import quote_path
 from shared.contracts.status.budgets import BudgetCause
+from shared.contracts.status.incidents import LIST_INCIDENTS, IncidentResponse
+from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, TargetResponse
+from shared.contracts.status.terms import LIST_TERMS
+from shared.contracts.support.inbox import LIST_QUARANTINE, MessageWithText
+from shared.contracts.support.outbox import ListedEmail
+from shared.contracts.support.rejections import RESOLVE_REJECTIONS
+from shared.contracts.support.setup import GET_SETUP, SKIP_SETUP_STEP, SetupResponse
+from shared.contracts.support.tickets import Ticket
+from shared.contracts.support.worklist import GET_OPEN_TICKETS, LIST_UNDELIVERED_EMAILS
 from shared.time import parse_instant
 
 SCREEN = Screen("today", position=0, shortcut="d")
@@ -41,59 +53,63 @@ _STUCK_MOST = 10
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
     """What is late or broken, what is due next, and what waits for a decision."""
-    found = request.call_all(
-        {
-            "tickets": partial(request.support.get, "/worklist/tickets"),
-            "emails": partial(request.support.get, "/quarantine", automatic=False),
-            "undelivered": partial(request.support.get, "/worklist/emails"),
-            "held": partial(request.billing.get, "/held", limit=_SHOWN_MOST),
-            "transfers": partial(_read_transfer_problems, request),
-            "finals": partial(_read_final_invoices, request),
-            "targets": partial(_read_targets_down, request),
-            "budgets": partial(
-                read_budgets, request.status, BudgetCause, "/budget-causes", **TIGHT, limit=_SHOWN_MOST
-            ),
-            "incidents": partial(request.status.get, "/incidents", open=True),
-            "rejections": partial(read_rejections, request, _REJECTIONS_MOST + 1),
-            "health": lambda: [read_health(service) for service in SERVICES],
-            "overview": partial(get_if_offered, request.billing, "/overview"),
-            "seller": partial(get_if_offered, request.billing, "/seller"),
-            "measuring": partial(get_if_offered, request.status, "/measuring"),
-            "terms": partial(get_if_offered, request.status, "/terms"),
-            "setup": partial(get_if_offered, request.support, "/setup"),
-        }
+    start, support, billing, status = request.start, request.support, request.billing, request.status
+    open_tickets = start(lambda: support.call(GET_OPEN_TICKETS))
+    quarantine = start(lambda: support.call(LIST_QUARANTINE, automatic=False))
+    undelivered_emails = start(lambda: support.call(LIST_UNDELIVERED_EMAILS))
+    held_credits = start(lambda: billing.call(LIST_HELD_CREDITS, limit=_SHOWN_MOST))
+    transfer_problems = start(lambda: _read_transfer_problems(request))
+    final_invoices = start(lambda: _read_final_invoices(request))
+    targets_down = start(lambda: _read_targets_down(request))
+    budget_causes = start(
+        lambda: read_budgets(status, BudgetCause, "/budget-causes", **TIGHT, limit=_SHOWN_MOST)
     )
-    worklist = found["tickets"] or {"waiting": (), "answered": ()}
-    tickets = worklist["waiting"]
-    written = [ticket for ticket in worklist["answered"] if not ticket["waiting_for_customer"]]
-    undelivered, held = found["undelivered"] or (), found["held"] or ()
-    rejections = found["rejections"] or ()
-    finals, transfers = found["finals"] or (), found["transfers"] or ()
-    rows = (*tickets, *written, *undelivered, *held, *finals, *(one for one in rejections if one["account"]))
-    overview, measuring = found["overview"], found["measuring"]
-    is_all_known = not request.away and None not in (overview, measuring, found["budgets"])
-    unmeasured = find_unmeasured(overview["targets"], measuring) if overview and measuring is not None else []
-    blocked = overview["blocked"] if overview else []
-    named = (*rows, *transfers, *unmeasured[:_SHOWN_MOST], *blocked)
-    request.customers.read_names(one["account"] for one in named if one["account"])
-    late = [ticket for ticket in tickets if ticket["sla_status"] == "overdue"]
-    late.sort(key=lambda ticket: ticket["severity"] != "down")
-    in_time = [ticket for ticket in tickets if ticket["sla_status"] != "overdue"]
-    coming = [ticket for ticket in in_time if ticket["severity"] != "down"]
-    urgent = [_ticket(request, ticket, "down") for ticket in in_time if ticket["severity"] == "down"]
+    open_incidents = start(lambda: status.call(LIST_INCIDENTS, open=True))
+    open_rejections = start(lambda: read_rejections(request, _REJECTIONS_MOST + 1))
+    service_health = start(lambda: [read_health(service) for service in SERVICES])
+    billing_overview = start(lambda: call_if_offered(billing, GET_OVERVIEW))
+    seller = start(lambda: call_if_offered(billing, GET_SELLER))
+    measured_targets = start(lambda: call_if_offered(status, GET_MEASURING))
+    terms = start(lambda: call_if_offered(status, LIST_TERMS))
+    setup = start(lambda: call_if_offered(support, GET_SETUP))
+
+    worklist, emails, undelivered = open_tickets(), quarantine() or [], undelivered_emails() or []
+    held, transfers, finals = held_credits() or [], transfer_problems() or [], final_invoices() or []
+    down, down_count = targets_down() or ([], 0)
+    budgets, rejections, health = budget_causes(), open_rejections() or [], service_health() or []
+    overview, measuring = billing_overview(), measured_targets()
+    steps = list_steps(terms=terms(), seller=seller(), measuring=measuring, overview=overview, setup=setup())
+    tickets = worklist.waiting if worklist else []
+    written = [ticket for ticket in worklist.answered if not ticket.waiting_for_customer] if worklist else []
+    unmeasured = find_unmeasured(overview.targets, measuring) if overview and measuring is not None else []
+    blocked = overview.blocked if overview else []
+    named = (
+        tickets,
+        written,
+        undelivered,
+        held,
+        finals,
+        rejections,
+        transfers,
+        unmeasured[:_SHOWN_MOST],
+        blocked,
+    )
+    request.customers.read_names(one.account for rows in named for one in rows if one.account)
+    late = [ticket for ticket in tickets if ticket.sla_status == "overdue"]
+    late.sort(key=lambda ticket: ticket.severity != "down")
+    in_time = [ticket for ticket in tickets if ticket.sla_status != "overdue"]
+    coming = [ticket for ticket in in_time if ticket.severity != "down"]
+    urgent = [_ticket(request, ticket, "down") for ticket in in_time if ticket.severity == "down"]
     troubles = [
-        *_open_incidents(request, found["incidents"] or ()),
-        *_services_not_well(request, found["health"]),
-        *certificate_tasks(request, found["health"]),
-        *_undelivered(
-            request, [email for email in undelivered if email["state"] == "waiting"][-_STUCK_MOST:]
-        ),
+        *_open_incidents(request, open_incidents() or ()),
+        *_services_not_well(request, health),
+        *certificate_tasks(request, health),
+        *_undelivered(request, [email for email in undelivered if email.state == "waiting"][-_STUCK_MOST:]),
     ]
-    down, down_count = found["targets"] or ((), 0)
     down = down[: max(_SHOWN_MOST - len(urgent) - len(troubles), 0)]  # a wide outage must not hide the rest
     wording = BudgetWording(request.locale.language)
-    causes = {one.target: one for one in found["budgets"] or ()}
-    down_names = {target["target"] for target in down}
+    causes = {one.target: one for one in budgets or ()}
+    down_names = {target.target for target in down}
     groups = {
         "late": [_ticket(request, ticket, "down") for ticket in late],
         "now": [*urgent, *_targets_down(request, down, causes, wording), *troubles],
@@ -101,20 +117,20 @@ def show(request: StaffRequest) -> Response:
         "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
         "next": [
             *(
-                _ticket(request, ticket, "warn" if ticket["sla_status"] == "at-risk" else "")
+                _ticket(request, ticket, "warn" if ticket.sla_status == "at-risk" else "")
                 for ticket in coming
             ),
             *(_ticket(request, ticket, "blue") for ticket in written),
         ],
         "decide": [
-            *imported_tasks(request, overview and overview["imported"]),
+            *imported_tasks(request, overview.imported if overview else None),
             *blocked_tasks(request, blocked),
             *_held_credits(request, held),
             *_transfer_problems(request, transfers),
             *_final_invoices(request, finals),
-            *_undelivered(request, [email for email in undelivered if email["state"] != "waiting"]),
-            *_emails_over_budget(request, found["setup"] or {}),
-            *_emails(request, found["emails"] or ()),
+            *_undelivered(request, [email for email in undelivered if email.state != "waiting"]),
+            *_emails_over_budget(request, setup()),
+            *_emails(request, emails),
         ],
     }
     today = request.locale.weekday_and_day(local_date(request.now, request.zone))
@@ -123,14 +139,12 @@ def show(request: StaffRequest) -> Response:
         groups=groups,
         counts={name: len(tasks) for name, tasks in groups.items()}
         | {"now": len(urgent) + down_count + len(troubles), "unmeasured": len(unmeasured)},
-        steps=list_steps(
-            **{name: found[name] for name in ("terms", "seller", "measuring", "overview", "setup")}
-        ),
+        steps=steps,
         may_skip=request.person.has(*SKIPPING_ROLES),
-        is_demo=has_demo_terms(found["terms"]),
-        is_all_known=is_all_known,
-        is_all_up=bool(measuring) and "silent" not in measuring.values(),
-        has_budgets=found["budgets"] is not None,
+        is_demo=has_demo_terms(terms()),
+        is_all_known=not request.away and None not in (overview, measuring, budgets),
+        is_all_up=measuring and "silent" not in measuring.values(),
+        has_budgets=budgets is not None,
         wording=wording,
         most=_SHOWN_MOST,
         today=today,
@@ -142,7 +156,7 @@ def show(request: StaffRequest) -> Response:
 @SCREEN.post("/rejections/{rejection}/resolve", *ROLES)
 def resolve_rejection(request: StaffRequest, rejection: int) -> Response:
     """Takes a rejection off everybody's Today."""
-    request.support.post("/rejections/resolve", {"rejections": [rejection]})
+    request.support.call(RESOLVE_REJECTIONS, body={"rejections": [rejection]})
     request.announce("rejections")
     return request.redirect("/today", request.locale.text("resolved"))
 
@@ -150,43 +164,42 @@ def resolve_rejection(request: StaffRequest, rejection: int) -> Response:
 @SCREEN.post("/steps/{step}/skip", *SKIPPING_ROLES)
 def skip_step(request: StaffRequest, step: str) -> Response:
     """Takes a step of the setup off everybody's Today."""
-    request.support.request("PUT", f"/setup/skipped/{quote_path(step)}")
+    request.support.call(SKIP_SETUP_STEP, step)
     request.announce("system")
     return request.redirect("/today", request.locale.text("step_skipped"))
 
 
-def _ticket(request: StaffRequest, ticket: dict[str, Any], tone: str) -> Task:
-    severity = request.locale.text(f"severity_{ticket['severity']}")
-    due = ticket["due_at"]
+def _ticket(request: StaffRequest, ticket: Ticket, tone: str) -> Task:
+    severity = request.locale.text(f"severity_{ticket.severity}")
     return Task(
         "tickets",
-        ticket["subject"] or request.locale.text("no_subject", ticket=ticket["ticket"]),
-        f"/tickets/{quote_path(ticket['ticket'])}",
-        f"{request.customers.name(ticket['account'])} · {severity}",
-        None if due is None else parse_instant(due),
+        ticket.subject or request.locale.text("no_subject", ticket=ticket.ticket),
+        f"/tickets/{quote_path(ticket.ticket)}",
+        f"{request.customers.name(ticket.account)} · {severity}",
+        ticket.due_at,
         tone,
     )
 
 
-def _read_targets_down(request: StaffRequest) -> tuple[list[dict[str, Any]], int]:
+def _read_targets_down(request: StaffRequest) -> tuple[list[TargetResponse], int]:
     """The first ones, and how many there are. An older status service does not say."""
-    answer = request.status.request("GET", "/targets", query={"state": "down", "limit": _SHOWN_MOST})
-    targets = answer.json()
+    answer = request.status.request("GET", LIST_TARGETS.path, query={"state": "down", "limit": _SHOWN_MOST})
+    targets = LIST_TARGETS.read(answer.json())
     return targets, int(answer.headers.get("Garant-Total", len(targets)))
 
 
 def _targets_down(
     request: StaffRequest,
-    targets: Sequence[dict[str, Any]],
+    targets: Sequence[TargetResponse],
     causes: Mapping[str | None, BudgetCause],
     wording: BudgetWording,
 ) -> Iterator[Task]:
     for target in targets:
-        since = None if target["since"] is None else parse_instant(target["since"])
-        title = request.locale.text("target_down", target=target["name"])
-        cause = causes.get(target["target"])
+        since = None if target.since is None else parse_instant(target.since)
+        title = request.locale.text("target_down", target=target.name)
+        cause = causes.get(target.target)
         detail = "" if cause is None else wording.cause_detail(cause, with_left=True)
-        yield Task("targets", title, f"/targets/{quote_path(target['target'])}", detail, since, "down")
+        yield Task("targets", title, f"/targets/{quote_path(target.target)}", detail, since, "down")
 
 
 def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:
@@ -196,14 +209,14 @@ def _budget(cause: BudgetCause, wording: BudgetWording) -> Task:
     return Task("budgets", title, f"{address_of_cause(cause)}&tight=true", detail, tone=tone)
 
 
-def _open_incidents(request: StaffRequest, incidents: Sequence[dict[str, Any]]) -> Iterator[Task]:
+def _open_incidents(request: StaffRequest, incidents: Sequence[IncidentResponse]) -> Iterator[Task]:
     for one in incidents:
         yield Task(
             "status-page",
-            pick(request, one["title"]),
-            f"/status-page/incidents/{quote_path(one['incident'])}",
+            pick(request, one.title),
+            f"/status-page/incidents/{quote_path(one.incident)}",
             request.locale.text("incident_open"),
-            parse_instant(one["updates"][0]["at"]),
+            parse_instant(one.updates[0].at),
             "down",
         )
 
@@ -215,11 +228,11 @@ def _services_not_well(request: StaffRequest, services: list[ServiceHealth]) -> 
             yield Task("system", title, "/system", "; ".join(service.problems), None, "down")
 
 
-def _held_credits(request: StaffRequest, credits: Sequence[dict[str, Any]]) -> Iterator[Task]:
+def _held_credits(request: StaffRequest, credits: Sequence[HeldCreditResponse]) -> Iterator[Task]:
     for credit in credits:
-        amount = request.locale.money(credit["amount"], credit["currency"])
-        url, details = f"/credits/{quote_path(credit['credit'])}", [request.customers.name(credit["account"])]
-        if review := credit.get("review"):
+        amount = request.locale.money(credit.amount, credit.currency)
+        url, details = f"/credits/{quote_path(credit.credit)}", [request.customers.name(credit.account)]
+        if review := credit.review:
             details.append(request.locale.text(f"review_{review}"))
         yield Task(
             "credits",
@@ -228,75 +241,73 @@ def _held_credits(request: StaffRequest, credits: Sequence[dict[str, Any]]) -> I
             ),
             f"{url}/gaps" if review == "unmeasured" else url,
             " · ".join(details),
-            parse_instant(credit["held_at"]),
+            parse_instant(credit.held_at),
         )
 
 
-def _read_transfer_problems(request: StaffRequest) -> list[dict[str, Any]]:
+def _read_transfer_problems(request: StaffRequest) -> list[TransferResponse]:
     """An older billing refuses the filter, or ignores it."""
     query = {"waiting": True, "only_problems": True, "limit": _SHOWN_MOST}
-    return [one for one in get_if_offered(request.billing, "/transfers", **query) or () if one["problem"]]
+    return [one for one in call_if_offered(request.billing, LIST_TRANSFERS, **query) or () if one.problem]
 
 
-def _transfer_problems(request: StaffRequest, transfers: Sequence[dict[str, Any]]) -> Iterator[Task]:
+def _transfer_problems(request: StaffRequest, transfers: Sequence[TransferResponse]) -> Iterator[Task]:
     for one in transfers:
         yield Task(
             "credits",
-            request.locale.text(
-                "transfer_problem", amount=request.locale.money(one["amount"], one["currency"])
-            ),
-            f"/credits/{quote_path(one['credit'])}",
-            request.customers.name(one["account"]),
-            parse_instant(one["changed_at"]),
-            id=f"transfer-{one['number']}",
+            request.locale.text("transfer_problem", amount=request.locale.money(one.amount, one.currency)),
+            f"/credits/{quote_path(one.credit)}",
+            request.customers.name(one.account),
+            parse_instant(one.changed_at),
+            id=f"transfer-{one.number}",
         )
 
 
-def _read_final_invoices(request: StaffRequest) -> list[dict[str, Any]]:
+def _read_final_invoices(request: StaffRequest) -> list[PendingInvoiceResponse]:
     """A billing that does not know final invoices yet takes nothing else off the screen: it refuses the
     request, or ignores its filter."""
-    drafts = get_if_offered(request.billing, "/drafts", only_final=True, limit=_SHOWN_MOST)
-    return [one for one in drafts or () if one.get("is_final")]
+    drafts = call_if_offered(request.billing, LIST_DRAFTS, only_final=True, limit=_SHOWN_MOST)
+    return [one for one in drafts or () if one.is_final]
 
 
-def _final_invoices(request: StaffRequest, drafts: Sequence[dict[str, Any]]) -> Iterator[Task]:
+def _final_invoices(request: StaffRequest, drafts: Sequence[PendingInvoiceResponse]) -> Iterator[Task]:
     for draft in drafts:
-        amount = request.locale.money(draft["total"], draft["currency"])
+        amount = request.locale.money(draft.total, draft.currency)
         yield Task(
             "invoices",
             request.locale.text("final_invoice", amount=amount),
-            f"/invoices/next/{quote_path(draft['subscription'])}",
-            request.customers.name(draft["account"]),
-            parse_instant(draft["not_before"]),
+            f"/invoices/next/{quote_path(draft.subscription)}",
+            request.customers.name(draft.account),
+            parse_instant(draft.not_before) if draft.not_before else None,
         )
 
 
-def _undelivered(request: StaffRequest, emails: Sequence[dict[str, Any]]) -> Iterator[Task]:
+def _undelivered(request: StaffRequest, emails: Sequence[ListedEmail]) -> Iterator[Task]:
     for email in emails:
-        is_stuck = email["state"] == "waiting"
+        is_stuck = email.state == "waiting"
         yield Task(
             "email",
             request.locale.text(
-                "reply_stuck" if is_stuck else "email_undelivered", recipient=email["recipient"] or "?"
+                "reply_stuck" if is_stuck else "email_undelivered", recipient=email.recipient or "?"
             ),
-            f"/tickets/emails/sent/{quote_path(email['id'])}",
-            request.customers.name(email["account"]),
-            parse_instant(email["bounced_at"] or email["created_at"]),
+            f"/tickets/emails/sent/{quote_path(email.id)}",
+            request.customers.name(email.account) if email.account else "",
+            email.bounced_at or email.created_at,
             "down" if is_stuck else "",
         )
 
 
-def _emails_over_budget(request: StaffRequest, setup: dict[str, Any]) -> Iterator[Task]:
-    if count := setup.get("over_budget"):
-        yield Task("email", request.locale.text("emails_over_budget", n=count), "/system/mailbox")
+def _emails_over_budget(request: StaffRequest, setup: SetupResponse | None) -> Iterator[Task]:
+    if setup and setup.over_budget:
+        yield Task("email", request.locale.text("emails_over_budget", n=setup.over_budget), "/system/mailbox")
 
 
-def _emails(request: StaffRequest, emails: Sequence[dict[str, Any]]) -> Iterator[Task]:
+def _emails(request: StaffRequest, emails: Sequence[MessageWithText]) -> Iterator[Task]:
     for email in emails:
         yield Task(
             "email",
-            email["subject"] or request.locale.text("email_without_subject"),
-            f"/tickets/quarantine/{email['message']}",
-            request.locale.text("email_waits", sender=email["sender"] or "?"),
-            parse_instant(email["received_at"]),
+            email.subject or request.locale.text("email_without_subject"),
+            f"/tickets/quarantine/{email.message}",
+            request.locale.text("email_waits", sender=email.sender or "?"),
+            email.received_at,
         )
