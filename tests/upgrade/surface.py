@@ -1,6 +1,7 @@
 """What programs can rely on: commands, routes, settings, metrics, chart values, topics, events, and the
 public names of the Python packages. Run as a script, it prints that of the Garant which its Python imports.
-So it imports nothing of the tests: a release's Python runs it, too.
+So it imports nothing of the tests: a release's Python runs it, too, and it names modules by their oldest
+paths.
 
 A line has a thing, a tab, and its features. A later version must have each thing with each feature. Features
 that begin with `!` are what a caller must give: those may go away, but none may be added.
@@ -63,12 +64,16 @@ def gather(things: Iterable[tuple[str, Iterable[str]]]) -> Surface:
 
 
 def read_surface(*, with_imports: bool) -> Surface:
-    """A release promises the names that a module defines. `with_imports` adds those that it imports, because
-    what has moved keeps the promise that way."""
+    """A release promises the names that a module defines. `with_imports` adds those that it imports and
+    the old paths, because what has moved keeps the promise in these ways."""
     root = Path(import_module("shared").__path__[0]).parent
     files = sorted(file for name in PACKAGES for file in (root / name).rglob("*.py"))
     names = (file.relative_to(root).with_suffix("").parts for file in files if "migrations" not in file.parts)
-    modules = [import_module(".".join(parts).removesuffix(".__init__")) for parts in names]
+    paths = [".".join(parts).removesuffix(".__init__") for parts in names]
+    if with_imports:
+        moved = import_module("shared.old_paths.table")
+        paths += sorted({*moved.MODULES, *moved.NAMES} - set(paths))
+    modules = [import_module(path) for path in paths]
     return gather(
         [
             *_commands(import_module("cli.main").app, "garant"),
@@ -77,7 +82,7 @@ def read_surface(*, with_imports: bool) -> Surface:
             *_metrics(modules),
             *_chart_values(root / "deploy" / "chart"),
             *_topics(),
-            *(thing for module in modules for thing in _python_names(module, with_imports)),
+            *(thing for path in paths for thing in _python_names(path, with_imports)),
         ]
     )
 
@@ -186,12 +191,12 @@ def _settings(modules: list[ModuleType]) -> Things:
             if inspect.isclass(kind) and issubclass(kind, BaseSettings) and kind.model_config["env_prefix"]:
                 for name in kind.model_fields:
                     yield f"setting {(kind.model_config['env_prefix'] + name).upper()}", ()
-    yield f"setting {import_module('shared.runtime.logs').LEVEL}", ()  # read before the others
+    yield f"setting {import_module('shared.logs').LEVEL}", ()  # read before the others
 
 
 def _metrics(modules: list[ModuleType]) -> Things:
     registry = CollectorRegistry()
-    import_module("shared.runtime.metrics").register_process_metrics(registry, "any")
+    import_module("shared.metrics").register_process_metrics(registry, "any")
     owners = [*modules, import_module("services.probe.metrics").Metrics()]
     for metric in (*(one for owner in owners for one in vars(owner).values()), *registry._collector_to_names):
         if isinstance(metric, MetricWrapperBase):
@@ -241,13 +246,14 @@ def _literals(info: Any) -> list[Any]:
     return [*getattr(info, "values", ()), *(value for part in _parts(info) for value in _literals(part))]
 
 
-def _python_names(module: ModuleType, with_imports: bool) -> Things:
+def _python_names(path: str, with_imports: bool) -> Things:
+    module = import_module(path)
     is_package = hasattr(module, "__path__")  # its imports are there to be used
-    names = set(vars(module)) if with_imports else set(_defined_names(module, is_package))
+    names = set(dir(module)) if with_imports else set(_defined_names(module, is_package))
     public = sorted(name for name in names if not name.startswith("_") and hasattr(module, name))
-    yield f"python {module.__name__}", public
+    yield f"python {path}", public
     for name in public:
-        value, thing = getattr(module, name), f"python {module.__name__}.{name}"
+        value, thing = getattr(module, name), f"python {path}.{name}"
         if not _is_ours(value):
             continue
         if inspect.isclass(value):

@@ -1,0 +1,64 @@
+"""What has moved is importable where a release had it, in each way that Python offers."""
+
+import importlib
+import pickle
+import subprocess
+import sys
+
+import pytest
+
+from shared.old_paths.table import METHODS, MODULES, NAMES
+from tests.source_files import ROOT, module, read_product
+
+
+def run(program):
+    return subprocess.check_output([sys.executable, "-W", "error", "-c", program], text=True, cwd=ROOT)
+
+
+def test_an_old_path_is_the_same_module_even_if_it_is_imported_first():
+    program = """
+import services.billing.write_offs.amounts
+from services.billing.credits.write_offs import amounts
+from services.billing import vat
+print(services.billing.write_offs.amounts is amounts, vat.__name__)
+"""
+    assert run(program) == "True services.billing.customers.vat\n"
+
+
+def test_a_module_that_became_a_package_loads_its_names_when_they_are_asked_for():
+    program = """
+import sys, shared.terms
+print("shared.terms.model" in sys.modules)
+from shared.terms import *
+print(Terms.__module__)
+"""
+    assert run(program) == "False\nshared.terms.model\n"
+
+
+def test_a_class_that_was_pickled_under_its_old_path_is_found():
+    from shared.terms.model import Terms
+
+    assert pickle.loads(b"cshared.terms\nTerms\n.") is Terms  # noqa: S301
+
+
+def test_what_never_existed_fails_as_usual():
+    with pytest.raises(ImportError, match="cannot import name 'Nothing'"):
+        from shared.terms import Nothing  # noqa: F401
+    with pytest.raises(ModuleNotFoundError):
+        importlib.import_module("services.billing.connectors.nothing")
+
+
+@pytest.mark.slow
+def test_every_entry_leads_somewhere_and_hides_nothing():
+    today = {module(one.path) for one in read_product()}
+    assert not today & MODULES.keys()
+    assert set(MODULES.values()) <= today
+    for path, homes in NAMES.items():
+        for home, names in homes.items():
+            for name in names.split():
+                old, new = name.partition("=")[0], name.rpartition("=")[2]
+                assert f"{path}.{old}" not in today
+                assert getattr(importlib.import_module(path), old) is vars(importlib.import_module(home))[new]
+    for path, methods in METHODS.items():
+        for owner, name in (one.split(".") for one in methods):
+            assert callable(getattr(getattr(importlib.import_module(path), owner), name))
