@@ -17,7 +17,8 @@ from sqlalchemy import Connection, Engine, Row, delete, insert, select
 
 from services.billing.imports.plan_rows import ImportPlan
 from services.billing.tables import contact_handovers
-from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.client import Refusal, SupportClient
+from shared.contracts.support.contacts import IMPORT_CONTACTS
 from shared.contracts.support.handover import keep_handing_over
 from shared.database import Clock, read_transaction, write_transaction
 from shared.time import SECOND
@@ -75,10 +76,8 @@ async def hand_over_next(engine: Engine, support: SupportClient, clock: Clock) -
     left = await asyncio.to_thread(_read_oldest, engine, clock() - _LEFT_TO_CALLER_MS)
     if left is None:
         return False
-    status, answer = await support.request(
-        "POST", "/contact-imports", {"contacts": json.loads(left.contacts)}
-    )
-    if status in REFUSED or any(one["outcome"] == "taken" for one in answer["contacts"]):
+    answer = await support.call(IMPORT_CONTACTS, body={"contacts": json.loads(left.contacts)})
+    if isinstance(answer, Refusal) or any(one.outcome == "taken" for one in answer.contacts):
         log.error("billing.contacts.refused", advice="import the file again to see which")
     await asyncio.to_thread(finish_handover, engine, left.handover)
     return True

@@ -20,9 +20,9 @@ from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.store import read_document
 from services.billing.invoices.undelivered import follow_deliveries
 from services.billing.tables import credit_notes, invoice_emails, invoices
-from shared.contracts.client import quote_path
-from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.client import Refusal, SupportClient
 from shared.contracts.support.handover import keep_handing_over
+from shared.contracts.support.notifications import ERASE_INVOICE_EMAILS, QUEUE_INVOICE_EMAIL
 from shared.contracts.support.requests.invoice_email import InvoiceEmail
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
@@ -66,14 +66,14 @@ async def send_next(engine: Engine, support: SupportClient, clock: Clock) -> boo
     if email is None:
         return False
     if isinstance(email, InvoiceDocument):
-        await support.request("DELETE", f"/accounts/{quote_path(email.account)}/invoice-emails")
+        await support.call(ERASE_INVOICE_EMAILS, email.account)
         await asyncio.to_thread(_store_result, engine, email.number, {"problem": "forgotten"}, is_erased=True)
         return True
     body = email.model_dump(mode="json", exclude_none=True)  # an older support refuses fields that are new
-    status, answer = await support.request("POST", "/invoice-emails", body)
+    answer = await support.call(QUEUE_INVOICE_EMAIL, body=body)
     changes: dict[str, object] = {"sent_at": clock(), "recipient": None}
-    if status in REFUSED:
-        fields = ", ".join(str(one["loc"][-1]) for one in answer["detail"]) if status == 422 else "too large"
+    if isinstance(answer, Refusal):
+        fields = ", ".join(one[-1] for one in answer.fields) if answer.status == 422 else "too large"
         changes = {"problem": f"refused: {fields}"}
         log.error("billing.invoice-email.refused", number=email.number, reason=changes["problem"])
     await asyncio.to_thread(_store_result, engine, email.number, changes)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from typing import Any
-from urllib.parse import urlencode
 
 import structlog
 from sqlalchemy import Connection, Engine, Row, literal, literal_column, select, union_all, update
@@ -17,8 +16,8 @@ from sqlalchemy import Connection, Engine, Row, literal, literal_column, select,
 from services.billing.customers.store import read_customer
 from services.billing.invoices.store import read_document
 from services.billing.tables import credit_notes, invoice_emails, invoices, voids
-from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
-from shared.contracts.support.notifications import InvoiceEmailDelivery
+from shared.contracts.support.client import Refusal, SupportAway, SupportClient
+from shared.contracts.support.notifications import LIST_INVOICE_EMAILS, InvoiceEmailDelivery
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.time import Instant
@@ -68,11 +67,14 @@ def _list_reported(engine: Engine) -> dict[tuple[str, int | None], str] | None:
 async def _ask(support: SupportClient, **query: str) -> list[InvoiceEmailDelivery]:
     found: list[InvoiceEmailDelivery] = []
     while True:
-        page = urlencode({**query, "after": found[-1].id if found else "", "limit": _PAGE})
-        status, answer = await support.request("GET", f"/invoice-emails?{page}")
-        if status in REFUSED:
-            raise SupportAway(f"support answered {status} when asked which emails bounced; see its log")
-        found += map(InvoiceEmailDelivery.model_validate, answer)
+        answer = await support.call(
+            LIST_INVOICE_EMAILS, **query, after=found[-1].id if found else "", limit=_PAGE
+        )
+        if isinstance(answer, Refusal):
+            raise SupportAway(
+                f"support answered {answer.status} when asked which emails bounced; see its log"
+            )
+        found += answer
         if len(answer) < _PAGE:
             return found
 

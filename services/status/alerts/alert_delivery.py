@@ -19,9 +19,9 @@ from services.status.alerts.alert_store import oldest_waiting
 from services.status.alerts.checkpoints import STALE_MS
 from services.status.tables import alerts
 from shared.contracts.status.alerts import EmailState
-from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.support.client import Refusal, SupportAway, SupportClient
 from shared.contracts.support.handover import keep_handing_over
-from shared.contracts.support.notifications import AlertReceipt
+from shared.contracts.support.notifications import QUEUE_STAFF_ALERT
 from shared.database import Clock, read_transaction, write_transaction
 from shared.time import SECOND
 
@@ -52,8 +52,8 @@ async def deliver_waiting(engine: Engine, support: SupportClient, clock: Clock) 
             state, reason = "given up", row.reason or "it is more than a day old"
         else:
             try:
-                status, answer = await support.request("POST", "/staff-alerts", json.loads(row.body))
-                state = "refused" if status in REFUSED else AlertReceipt.model_validate(answer).state
+                answer = await support.call(QUEUE_STAFF_ALERT, body=json.loads(row.body))
+                state = "refused" if isinstance(answer, Refusal) else answer.state
                 reason = _REASONS.get(state, "")
             except SupportAway as error:
                 state, reason = "waiting", str(error)

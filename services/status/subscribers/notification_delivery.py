@@ -15,11 +15,12 @@ import structlog
 from sqlalchemy import Connection, Engine, delete, func, select
 
 from services.status import metrics
-from services.status.subscribers.notifications import CONFIRM_WITHIN_MS, addressed, contact_id
+from services.status.subscribers.notifications import CONFIRM_WITHIN_MS, addressed
 from services.status.subscribers.subscriptions import delete_unconfirmed, unsubscribe
 from services.status.tables import notifications, subscribers, subscription_requests
-from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.client import Refusal, SupportClient
 from shared.contracts.support.handover import keep_handing_over
+from shared.contracts.support.notifications import ERASE_SUBSCRIBER_EMAILS, QUEUE_STATUS_NOTIFICATIONS
 from shared.contracts.support.requests.status_notifications import MAX_NOTIFICATIONS
 from shared.database import SENDING, Clock, read_transaction, write_transaction
 from shared.database.leader_election import leadership
@@ -78,7 +79,7 @@ async def _deliver_due(engine: Engine, support: SupportClient, clock: Clock) -> 
         await asyncio.to_thread(_note_states, engine, emails, states, clock)
     for one in due:
         if one.purpose == "erase":
-            await support.request("DELETE", f"/contacts/{contact_id(one.recipient)}")
+            await support.call(ERASE_SUBSCRIBER_EMAILS, one.recipient)
             await asyncio.to_thread(_note_states, engine, [one], {}, clock)
     return len(due)
 
@@ -114,23 +115,16 @@ def _find_address(
 
 async def _hand_over(support: SupportClient, emails: Sequence[dict[str, Any]]) -> dict[str, str]:
     """What support says about each: the state of the email, "bouncing", or "refused: ..." with the reason."""
-    status, answer = await support.request("POST", "/notifications", {"notifications": emails})
-    if status not in REFUSED:
-        return {one["id"]: one["state"] for one in answer}
+    answer = await support.call(QUEUE_STATUS_NOTIFICATIONS, body={"notifications": emails})
+    if not isinstance(answer, Refusal):
+        return {one.id: one.state for one in answer}
     if len(emails) == 1:
-        return {emails[0]["id"]: f"refused: {_refused_fields(answer)}"}
+        fields = "; ".join(map(".".join, answer.fields))[:500] or "unprocessable"
+        return {emails[0]["id"]: f"refused: {fields}"}
     states: dict[str, str] = {}
     for email in emails:  # one of them holds up the others, or together they are too many bytes
         states |= await _hand_over(support, [email])
     return states
-
-
-def _refused_fields(answer: Any) -> str:
-    """Which fields support does not accept, without what they hold."""
-    try:
-        return "; ".join(".".join(str(part) for part in one["loc"]) for one in answer["detail"])[:500]
-    except (KeyError, TypeError):
-        return "unprocessable"
 
 
 def _note_states(

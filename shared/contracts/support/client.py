@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple, TypeVar
+from urllib.parse import urlencode
 
 from shared.contracts.client import send_request
+from shared.contracts.endpoint import Endpoint
 from shared.security.tokens import TokenMissing
+
+T = TypeVar("T")
 
 _TIMEOUT_S = 30.0
 REFUSED = (413, 422)
@@ -18,12 +22,32 @@ class SupportAway(Exception):
     """The support service accepts nothing now; the message says why, without an address."""
 
 
+class Refusal(NamedTuple):
+    """An answer with a status in REFUSED. `fields` has the path to each wrong field, without its value."""
+
+    status: int
+    fields: list[list[str]]
+
+
 class SupportClient:
     """Asks the support service at `url`; `token` gives its token. `settings` is the prefix of the settings
     that have them, "GARANT_STATUS_SUPPORT"."""
 
     def __init__(self, url: str, token: Callable[[], str], settings: str) -> None:
         self._url, self._token, self._settings = url, token, settings
+
+    async def call(
+        self, endpoint: Endpoint[T], /, *ids: str, body: object = None, **query: object
+    ) -> T | Refusal:
+        """The answer of an endpoint, with `ids` in its path. Raises SupportAway."""
+        path = endpoint.path_to(*ids) + (f"?{urlencode(query, doseq=True)}" if query else "")
+        status, answer = await self.request(endpoint.method, path, body)
+        if status not in REFUSED:
+            return endpoint.read(answer)
+        try:
+            return Refusal(status, [list(map(str, one["loc"])) for one in answer["detail"]])
+        except (KeyError, TypeError):
+            return Refusal(status, [])
 
     async def request(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
         """The status and the JSON of the answer: a good one, or one of REFUSED. Raises SupportAway for

@@ -25,6 +25,7 @@ from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import credit_queue
 from shared.calendar import day_start, local_date, next_month
 from shared.contracts.support.client import SupportClient
+from shared.contracts.support.notifications import QUEUE_CREDIT_EMAIL
 from shared.contracts.support.requests.customer_emails import (
     MOST_CREDITS,
     AnnouncedCredit,
@@ -47,7 +48,7 @@ async def send_next_credits(engine: Engine, zone: str, support: SupportClient, c
         return False
     email = await asyncio.to_thread(_write_email, engine, rows, zone, clock())
     if email.credits:
-        await hand_over(support, "/credit-emails", email.account, email)
+        await hand_over(support, QUEUE_CREDIT_EMAIL.path, email.account, email)
     await asyncio.to_thread(_remove, engine, rows)
     return True
 

@@ -9,7 +9,9 @@ from pydantic import BaseModel
 from sqlalchemy import Connection, func, select
 
 from services.billing.tables import subscription_events
-from shared.contracts.support.client import REFUSED, SupportAway, SupportClient
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.support.client import Refusal, SupportAway, SupportClient
+from shared.contracts.support.notifications import QueuedEmails
 from shared.time import MINUTE
 
 log = structlog.get_logger()
@@ -25,10 +27,10 @@ class OutboxBusy(SupportAway):
 
 async def hand_over(support: SupportClient, path: str, account: str, email: BaseModel) -> None:
     """Returns once support has the email, or will never take it. Raises SupportAway."""
-    status, answer = await support.request("POST", path, email.model_dump(mode="json"))
-    if status in REFUSED:
-        log.error("billing.customer-email.refused", path=path, account=account, status=status)
-    elif answer["is_busy"]:
+    answer = await support.call(Endpoint("POST", path, QueuedEmails), body=email.model_dump(mode="json"))
+    if isinstance(answer, Refusal):
+        log.error("billing.customer-email.refused", path=path, account=account, status=answer.status)
+    elif answer.is_busy:
         raise OutboxBusy("many emails wait for the mail relay; see `garant outbox list --state waiting`")
 
 

@@ -10,7 +10,6 @@ import asyncio
 from base64 import b64encode
 from datetime import date
 from typing import Any
-from urllib.parse import urlencode
 
 import structlog
 from sqlalchemy import Connection, Engine, Row, delete, insert, literal, select, union, update
@@ -30,7 +29,9 @@ from services.billing.tables import (
     subscriptions,
 )
 from shared.calendar import day_start, local_date, month_of, next_month
-from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.client import Refusal, SupportClient
+from shared.contracts.support.contacts import LIST_CONTACTS
+from shared.contracts.support.notifications import QUEUE_STATEMENT_EMAIL
 from shared.contracts.support.requests.customer_emails import StatementEmail
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Unavailable
@@ -85,7 +86,7 @@ async def send_next_statement(engine: Engine, rules: InvoicingRules, sources: So
         for language in languages:
             pdf = b64encode(await asyncio.to_thread(render_statement, statement, language))
             email = StatementEmail(account=account, month=month, language=language, pdf=pdf)
-            await hand_over(sources.support, "/statement-emails", account, email)
+            await hand_over(sources.support, QUEUE_STATEMENT_EMAIL.path, account, email)
     await asyncio.to_thread(_remove, engine, account, month)
     return True
 
@@ -138,10 +139,10 @@ def _was_customer(connection: Connection, known: AccountMonths, month: date) -> 
 
 async def _fetch_languages(support: SupportClient, account: str) -> list[Language]:
     """Those of the contacts who get the statement."""
-    status, contacts = await support.request("GET", f"/contacts?{urlencode({'account': account})}")
-    if status in REFUSED:  # no contact can have such an account
+    contacts = await support.call(LIST_CONTACTS, account=account)
+    if isinstance(contacts, Refusal):  # no contact can have such an account
         return []
-    read = {one["language"] for one in contacts if one["notifications"] and one["addresses"]}
+    read = {one.language for one in contacts if one.notifications and one.addresses}
     return [one for one in LANGUAGES if one in read]
 
 
