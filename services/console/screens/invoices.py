@@ -15,6 +15,31 @@ from services.console.screens.credits.screen import read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from shared.calendar import local_date
+from shared.contracts.billing.credits import LedgerEntryResponse
+from shared.contracts.billing.imports import (
+    GET_WAITING_SUMMARY,
+    LIST_WAITING_INVOICES,
+    MARK_INVOICED_ELSEWHERE,
+    RELEASE_WAITING,
+    WaitingResponse,
+    WaitingSummaryResponse,
+)
+from shared.contracts.billing.invoices import (
+    GET_INVOICE,
+    ISSUE_FINAL_INVOICE,
+    ISSUE_INVOICES,
+    LIST_CREDIT_NOTES,
+    LIST_DRAFTS,
+    LIST_INVOICES,
+    LIST_UNDELIVERED,
+    LIST_WAIVERS,
+    RESEND_INVOICE,
+    VOID_INVOICE,
+    WAIVE_PRICE_RISES,
+    DraftResponse,
+)
+from shared.contracts.billing.subscriptions import GET_SUBSCRIPTION
+from shared.contracts.billing.transfers import LIST_TRANSFERS
 from shared.contracts.client import RequestRefused, quote_path
 from shared.money import format_amount, parse_amount
 from shared.time import parse_instant
@@ -32,13 +57,14 @@ _DAYS_AHEAD = 31
 def show(request: StaffRequest, q: str = "", before: str = "") -> Response:
     """The invoices that were issued, the newest first."""
     search = q.strip()[:200]
-    query = {"search": search or None, "after": before or None, "newest_first": True}
-    invoices = request.billing.get("/invoices", **query, limit=_SHOWN_MOST + 1)
+    invoices = request.billing.call(
+        LIST_INVOICES, search=search or None, after=before or None, newest_first=True, limit=_SHOWN_MOST + 1
+    )
     more = ""
     if len(invoices) > _SHOWN_MOST:
         invoices = invoices[:_SHOWN_MOST]
-        more = urlencode({"q": search, "before": invoices[-1]["number"]})
-    request.customers.read_names(one["account"] for one in invoices)
+        more = urlencode({"q": search, "before": invoices[-1].number})
+    request.customers.read_names(one.account for one in invoices)
     return request.render("list.html", invoices=invoices, search=search, more=more, is_first_page=not before)
 
 
@@ -47,13 +73,13 @@ def show_next(request: StaffRequest, after: str = "") -> Response:
     """The invoices of the coming month as they would be issued now, and those that wait for approval. Where
     another system issues them: what it is to deduct, and why it does not have that yet."""
     through = local_date(request.now, request.zone) + timedelta(days=_DAYS_AHEAD)
-    drafts = request.billing.get("/drafts", through=through, after=after, limit=_DRAFTS_MOST + 1)
+    drafts = request.billing.call(LIST_DRAFTS, through=through, after=after, limit=_DRAFTS_MOST + 1)
     more = ""
     if len(drafts) > _DRAFTS_MOST:
         drafts = drafts[:_DRAFTS_MOST]
-        more = urlencode({"after": f"{drafts[-1]['term_start']}/{drafts[-1]['subscription']}"})
-    transfers = request.billing.get("/transfers", waiting=True, limit=_SHOWN_MOST)
-    request.customers.read_names(one["account"] for one in (*drafts, *transfers))
+        more = urlencode({"after": f"{drafts[-1].term_start}/{drafts[-1].subscription}"})
+    transfers = request.billing.call(LIST_TRANSFERS, waiting=True, limit=_SHOWN_MOST)
+    request.customers.read_names([one.account for one in drafts] + [one.account for one in transfers])
     return _render(
         request,
         "next.html",
@@ -68,11 +94,11 @@ def show_next(request: StaffRequest, after: str = "") -> Response:
 @SCREEN.get("/next/{subscription}")
 def show_draft(request: StaffRequest, subscription: str) -> Response:
     """The next invoice of a subscription as it would be issued now."""
-    account = request.billing.get(f"/subscriptions/{quote_path(subscription)}")["account"]
+    account = request.billing.call(GET_SUBSCRIPTION, subscription).account
     in_a_year = local_date(request.now, request.zone) + timedelta(days=366)
-    drafts = request.billing.get("/drafts", account=account, through=in_a_year, limit=1_000)
-    draft = next((one for one in drafts if one["subscription"] == subscription), None)
-    rises = (one["amount"] for one in (draft["lines"] if draft else ()) if one["kind"] == "price-settlement")
+    drafts = request.billing.call(LIST_DRAFTS, account=account, through=in_a_year, limit=1_000)
+    draft = next((one for one in drafts if one.subscription == subscription), None)
+    rises = (one.amount for one in (draft.lines if draft else ()) if one.kind == "price-settlement")
     return _render(
         request,
         "draft.html",
@@ -84,9 +110,9 @@ def show_draft(request: StaffRequest, subscription: str) -> Response:
     )
 
 
-def _read_waivers(request: StaffRequest, subscription: str) -> list[dict[str, Any]]:
+def _read_waivers(request: StaffRequest, subscription: str) -> list[LedgerEntryResponse]:
     try:
-        return list(request.billing.get(f"/subscriptions/{quote_path(subscription)}/waivers"))
+        return request.billing.call(LIST_WAIVERS, subscription)
     except RequestRefused as refusal:
         if refusal.status != 404:
             raise
@@ -97,9 +123,7 @@ def _read_waivers(request: StaffRequest, subscription: str) -> list[dict[str, An
 def issue_final(request: StaffRequest, subscription: str) -> Response:
     """Issues the final invoice now."""
     with request.form.sending():
-        number = request.billing.post(f"/subscriptions/{quote_path(subscription)}/final-invoice", {})[
-            "number"
-        ]
+        number = request.billing.call(ISSUE_FINAL_INVOICE, subscription, body={}).number
         request.announce("invoices", subscription)
         return request.redirect(f"/invoices/{number}", request.locale.text("issued_now"))
     return show_draft(request, subscription)
@@ -116,7 +140,7 @@ def waive(request: StaffRequest, subscription: str) -> Response:
     }
     if not form.errors:
         with form.sending():
-            request.billing.post(f"/subscriptions/{quote_path(subscription)}/waivers", body)
+            request.billing.call(WAIVE_PRICE_RISES, subscription, body=body)
             request.announce("invoices", subscription)
             return request.redirect(
                 f"/invoices/next/{quote_path(subscription)}", request.locale.text("waived")
@@ -131,15 +155,15 @@ def issue(request: StaffRequest, subscription: str) -> Response:
     with request.form.sending():
         through = max(today, request.form.values.get("term_start", today))
         body = {"through": through, "subscription": subscription}
-        numbers = request.billing.post("/invoices", body)["issued"]
+        numbers = request.billing.call(ISSUE_INVOICES, body=body).issued
         request.announce("invoices", subscription)
         if numbers:
             return request.redirect(f"/invoices/{numbers[-1]}", request.locale.text("issued_now"))
-        for last in request.billing.get("/invoices", subscription=subscription, newest_first=True, limit=1):
-            done = request.who_and_when(last["author"], last["issued_at"])
-            return request.redirect(
-                f"/invoices/{last['number']}", request.locale.text("done_already", **done)
-            )
+        for last in request.billing.call(
+            LIST_INVOICES, subscription=subscription, newest_first=True, limit=1
+        ):
+            done = request.who_and_when(last.author, last.issued_at)
+            return request.redirect(f"/invoices/{last.number}", request.locale.text("done_already", **done))
     return show_draft(request, subscription)
 
 
@@ -147,20 +171,21 @@ def issue(request: StaffRequest, subscription: str) -> Response:
 def show_waiting(request: StaffRequest, after: str = "") -> Response:
     """The invoices for billing periods that began before an import: another system may have issued them."""
     try:
-        summary = request.billing.get("/waiting-invoices/summary")
-        waiting = request.billing.get("/waiting-invoices", after=after, limit=_SHOWN_MOST + 1)
+        summary = request.billing.call(GET_WAITING_SUMMARY)
+        waiting = request.billing.call(LIST_WAITING_INVOICES, after=after, limit=_SHOWN_MOST + 1)
     except RequestRefused as refusal:
         if refusal.status != 404:
             raise
-        summary, waiting = {"terms": 0, "totals": []}, []  # during an upgrade, from an older billing service
-    more = urlencode({"after": waiting[-2]["subscription"]}) if len(waiting) > _SHOWN_MOST else ""
-    request.customers.read_names(one["account"] for one in waiting)
-    totals = [request.locale.money(one["total"], one["currency"]) for one in summary["totals"]]
+        # During an upgrade, from an older billing service.
+        summary, waiting = WaitingSummaryResponse(subscriptions=0, terms=0, totals=[]), []
+    more = urlencode({"after": waiting[-2].subscription}) if len(waiting) > _SHOWN_MOST else ""
+    request.customers.read_names(one.account for one in waiting)
+    totals = [request.locale.money(one.total, one.currency) for one in summary.totals]
     return _render(
         request,
         "waiting.html",
         waiting=waiting[:_SHOWN_MOST],
-        terms=summary["terms"],
+        terms=summary.terms,
         total=request.locale.listing(totals) if totals else "",
         more=more,
         is_first_page=not after,
@@ -172,17 +197,16 @@ def decide_waiting(request: StaffRequest, decision: Literal["release", "invoiced
     """Decides for one subscription or for all, if as many invoices still wait as the person saw."""
     form = request.form
     which = {"all": True} if "all" in form.values else {"subscription": form.values.get("subscription", "")}
+    endpoint = RELEASE_WAITING if decision == "release" else MARK_INVOICED_ELSEWHERE
     try:
-        decided = request.billing.post(
-            f"/waiting-invoices/{decision}", {**which, "terms": form.values.get("terms", "")}
-        )
+        decided = request.billing.call(endpoint, body={**which, "terms": form.values.get("terms", "")})
     except RequestRefused as refusal:
         if refusal.status not in (404, 409):
             raise
         form.refuse("decision", "waiting_changed")
         return show_waiting(request)
     request.announce("invoices")
-    invoices = request.locale.count("invoices", decided["terms"])
+    invoices = request.locale.count("invoices", decided.terms)
     return request.redirect(
         "/invoices/waiting", request.locale.text(f"decided_{decision}", invoices=invoices)
     )
@@ -191,24 +215,24 @@ def decide_waiting(request: StaffRequest, decision: Literal["release", "invoiced
 @SCREEN.get("/credit-notes")
 def show_credit_notes(request: StaffRequest, before: str = "") -> Response:
     """The credit notes, the newest first."""
-    notes = request.billing.get("/credit-notes", after=before, newest_first=True, limit=_SHOWN_MOST + 1)
+    notes = request.billing.call(LIST_CREDIT_NOTES, after=before, newest_first=True, limit=_SHOWN_MOST + 1)
     more = ""
     if len(notes) > _SHOWN_MOST:
         notes = notes[:_SHOWN_MOST]
-        more = urlencode({"before": notes[-1]["number"]})
-    request.customers.read_names(one["account"] for one in notes)
+        more = urlencode({"before": notes[-1].number})
+    request.customers.read_names(one.account for one in notes)
     return request.render("credit_notes.html", notes=notes, more=more, is_first_page=not before)
 
 
 @SCREEN.get("/undelivered")
 def show_undelivered(request: StaffRequest, after: str = "") -> Response:
     """The invoices and credit notes whose email did not arrive, the oldest first."""
-    documents = request.billing.get("/undelivered-invoices", after=after, limit=_SHOWN_MOST + 1)
+    documents = request.billing.call(LIST_UNDELIVERED, after=after, limit=_SHOWN_MOST + 1)
     more = ""
     if len(documents) > _SHOWN_MOST:
         documents = documents[:_SHOWN_MOST]
-        more = urlencode({"after": documents[-1]["number"]})
-    request.customers.read_names(one["account"] for one in documents)
+        more = urlencode({"after": documents[-1].number})
+    request.customers.read_names(one.account for one in documents)
     return request.render("undelivered.html", documents=documents, more=more, is_first_page=not after)
 
 
@@ -216,7 +240,7 @@ def show_undelivered(request: StaffRequest, after: str = "") -> Response:
 def resend(request: StaffRequest, number: str) -> Response:
     """Emails an invoice or credit note again, to the address that the customer has now."""
     with request.form.sending():
-        to = request.billing.post(f"{_path(number)}/resend")["to"]
+        to = request.billing.call(RESEND_INVOICE, number).to
         request.announce("invoices", number)
         return request.redirect("/invoices/undelivered", request.locale.text("resent", number=number, to=to))
     return show_undelivered(request)
@@ -225,34 +249,34 @@ def resend(request: StaffRequest, number: str) -> Response:
 @SCREEN.get("/{number}")
 def show_invoice(request: StaffRequest, number: str) -> Response:
     """An invoice as it was issued."""
-    return _render(request, "invoice.html", invoice=request.billing.get(_path(number)))
+    return _render(request, "invoice.html", invoice=request.billing.call(GET_INVOICE, number))
 
 
 @SCREEN.get("/{number}/pdf")
 def show_pdf(request: StaffRequest, number: str) -> Response:
     """An invoice or credit note as the customer gets it."""
-    return pass_on_pdf(request.billing.request("GET", f"{_path(number)}/pdf"))
+    return pass_on_pdf(request.billing.request("GET", f"{GET_INVOICE.path_to(number)}/pdf"))
 
 
 @SCREEN.post("/{number}/void", Role.BILLING)
 def void(request: StaffRequest, number: str) -> Response:
     """Voids an invoice, and replaces it where that is wanted."""
-    form, before = request.form, request.billing.get(_path(number))
-    body: dict[str, Any] = {"replace": "replace" in form.values, "reason": before["void_reason"]}
-    if before["voided_at"] is None:
+    form, before = request.form, request.billing.call(GET_INVOICE, number)
+    body: dict[str, Any] = {"replace": "replace" in form.values, "reason": before.void_reason}
+    if before.voided_at is None:
         body["reason"] = form.text("reason")
         if 0 < len(body["reason"]) < 3:
             form.refuse("reason", "reason_too_short")
-    elif before["replaced_by"] or not body["replace"]:
-        done = request.who_and_when(before["voided_by"], before["voided_at"])
+    elif before.replaced_by or not body["replace"]:
+        done = request.who_and_when(before.voided_by, before.voided_at)
         return request.redirect(
             f"/invoices/{quote_path(number)}", request.locale.text("done_already", **done)
         )
     if not form.errors:
         with form.sending():
-            replacement = request.billing.post(f"{_path(number)}/void", body)["replaced_by"]
+            replacement = request.billing.call(VOID_INVOICE, number, body=body).replaced_by
             request.announce("invoices", number)
-            text = "replaced" if replacement else "voided_final" if before.get("is_final") else "voided"
+            text = "replaced" if replacement else "voided_final" if before.is_final else "voided"
             return request.redirect(
                 f"/invoices/{replacement or quote_path(number)}", request.locale.text(text)
             )
@@ -263,9 +287,9 @@ def void(request: StaffRequest, number: str) -> Response:
 def find_invoice(request: RequestContext, text: str) -> Iterator[Match]:
     """Invoices by a part of their number."""
     if any(letter.isdigit() for letter in text):
-        for one in request.billing.get("/invoices", search=text, newest_first=True, limit=8):
-            total = request.locale.money(one["total"], one["currency"])
-            yield Match(one["number"], f"/invoices/{one['number']}", f"{one['account']} · {total}")
+        for one in request.billing.call(LIST_INVOICES, search=text, newest_first=True, limit=8):
+            total = request.locale.money(one.total, one.currency)
+            yield Match(one.number, f"/invoices/{one.number}", f"{one.account} · {total}")
 
 
 def _render(request: RequestContext, template: str, **values: Any) -> Response:
@@ -275,15 +299,10 @@ def _render(request: RequestContext, template: str, **values: Any) -> Response:
     def month(month: str) -> str:
         return locale.month(date.fromisoformat(f"{month}-01"))
 
-    def period(invoice: dict[str, Any]) -> str:
-        first, end = date.fromisoformat(invoice["term_start"]), date.fromisoformat(invoice["term_end"])
-        return f"{locale.short_day(first)} – {locale.short_day(end - _DAY)}"
+    def period(invoice: DraftResponse | WaitingResponse) -> str:
+        return f"{locale.short_day(invoice.term_start)} – {locale.short_day(invoice.term_end - _DAY)}"
 
     def day_of(time: str) -> str:
         return locale.day(local_date(parse_instant(time), request.zone))
 
     return request.render(template, month=month, period=period, day_of=day_of, **values)
-
-
-def _path(number: str) -> str:
-    return f"/invoices/{quote_path(number)}"

@@ -8,7 +8,7 @@ from typing import Any
 from services.console.screens.credits.screen import read_reason
 from services.console.staff.request import RequestContext
 from shared.calendar import local_date
-from shared.contracts.client import quote_path
+from shared.contracts.billing.credits import CLAIM_CREDIT
 
 
 def read_claim(request: RequestContext, first_day: date | None, last_day: str | None) -> dict[str, Any]:
@@ -28,5 +28,5 @@ def read_claim(request: RequestContext, first_day: date | None, last_day: str | 
 def send_claim(request: RequestContext, subscription: str, credit: str, claim: dict[str, Any]) -> None:
     """Has billing record the claim. Raises RequestRefused."""
     body = {"claim": f"console-{request.form.key}", "credit": credit, "author": request.person.id, **claim}
-    request.billing.post(f"/subscriptions/{quote_path(subscription)}/claims", body)
+    request.billing.call(CLAIM_CREDIT, subscription, body=body)
     request.announce("credits", subscription)

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from operator import itemgetter
-from typing import Any
+from typing import NamedTuple
 
 from fastapi.responses import Response
 
@@ -11,12 +10,24 @@ from services.console.access.people import Role
 from services.console.background.evidence_files import EvidenceFiles, evidence_download
 from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.customer_page import link_address
-from services.console.screens.credits.explanation import add_explanation
+from services.console.screens.credits.explanation import add_explanation, read_last_revision
 from services.console.screens.credits.gaps import describe_gaps
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason, release_credit
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import local_date
-from shared.contracts.client import quote_path
+from shared.contracts.billing.credits import (
+    CREATE_CREDIT_LINK,
+    DECLINE_CREDITS,
+    END_CREDIT_LINK,
+    GET_CREDIT,
+    SETTLE_CREDIT,
+    ClaimResponse,
+    CreditRecordResponse,
+    LedgerEntryResponse,
+)
+from shared.contracts.billing.portal import OwnEntry
+from shared.contracts.billing.transfers import RETRY_TRANSFERS
+from shared.contracts.reading import takes_json
 from shared.money import format_amount, parse_amount
 from shared.terms.credit_periods import period_dates
 from shared.time import parse_instant
@@ -27,18 +38,18 @@ _EVIDENCE_WAIT_S = 5.0
 @SCREEN.get("/{credit:path}/explanation")
 def show_explanation(request: StaffRequest, credit: str, after: int = 0) -> Response:
     """The part of the page that takes a moment, once there is more than the `after` steps that it shows."""
-    record = request.billing.get(address_of(credit))
+    record = request.billing.call(GET_CREDIT, credit)
     return request.render("explanation.html", **add_explanation(request, record, after, may_wait=True))
 
 
 @SCREEN.get("/{credit:path}/evidence")
 def download_evidence(request: StaffRequest, credit: str) -> Response:
     """The replay file of the credit's customer; while it is being made, a page that asks again."""
-    record = request.billing.get(address_of(credit))
+    record = request.billing.call(GET_CREDIT, credit)
     files: EvidenceFiles = request.request.app.state.evidence
-    task = files.prepare(record["account"], (credit, record["event"]["revision"]), _EVIDENCE_WAIT_S)
+    task = files.prepare(record.account, (credit, read_last_revision(record).revision), _EVIDENCE_WAIT_S)
     if task.evidence is not None:
-        return evidence_download(record["account"], task.evidence)
+        return evidence_download(record.account, task.evidence)
     response = request.render("evidence.html", 503 if task.problem else 200, record=record, task=task)
     if not task.problem:
         response.headers["Refresh"] = "0"
@@ -48,74 +59,84 @@ def download_evidence(request: StaffRequest, credit: str) -> Response:
 @SCREEN.get("/{credit:path}/gaps")
 def show_gaps(request: StaffRequest, credit: str) -> Response:
     """The unmeasured time of the credit's period, and how to correct it."""
-    record = request.billing.get(address_of(credit))
+    record = request.billing.call(GET_CREDIT, credit)
     return request.render("gaps.html", record=record, **describe_gaps(request, record))
 
 
 @SCREEN.get("/{credit:path}")
 def show(request: StaffRequest, credit: str) -> Response:
     """Everything about a credit."""
-    return _render(request, request.billing.get(address_of(credit)))
+    return _render(request, request.billing.call(GET_CREDIT, credit))
 
 
-def _render(request: RequestContext, record: dict[str, Any]) -> Response:
-    link = record["link"]
+def _render(request: RequestContext, record: CreditRecordResponse) -> Response:
+    link = record.link
     return request.render(
         "credit.html",
         history=_history(record),
         today=local_date(request.now, request.zone).isoformat(),
-        granted_on=local_date(parse_instant(record["booked_at"]), request.zone).isoformat(),
-        left=format_amount(parse_amount(record["open"]) + parse_amount(record.get("written_off", "0"))),
-        link=None if link is None else link_address(request.console, link["number"]),
+        granted_on=local_date(parse_instant(record.booked_at), request.zone),
+        left=format_amount(parse_amount(record.open) + parse_amount(record.written_off)),
+        link=None if link is None else link_address(request.console, link.number),
         **add_explanation(request, record),
     )
 
 
-def _history(record: dict[str, Any]) -> list[dict[str, Any]]:
+class CreditStep(NamedTuple):
+    """A line of a credit's history."""
+
+    at: str
+    kind: str
+    author: str | None
+    note: str | None
+    amount: str = ""
+    invoice: str | None = None
+    claim: ClaimResponse | None = None
+
+
+def _history(record: CreditRecordResponse) -> list[CreditStep]:
     """What happened to a credit, in order: its ledger entries, its releases and its claim."""
-    entries = [
-        {**one, "kind": name_entry(one), "at": one["booked_at"]}
-        | ({"note": None} if one["kind"] == "write-off" else {})  # billing's own words, in English
-        for one in record["entries"]
+    lines = []
+    for one in record.entries:
+        note = None if one.kind == "write-off" else one.note  # billing's own words, in English
+        lines.append(CreditStep(one.booked_at, name_entry(one), one.author, note, one.amount, one.invoice))
+    lines += [
+        CreditStep(one.released_at, "released", one.author, one.reason, one.amount) for one in record.releases
     ]
-    releases = [
-        {"kind": "released", "amount": one["amount"], "author": one["author"], "note": one["reason"]}
-        | {"invoice": None, "at": one["released_at"]}
-        for one in record["releases"]
+    lines += [
+        CreditStep(one.recorded_at, "claimed", one.author, one.reason, claim=one)
+        for one in record.claims
+        if one.accepted
     ]
-    claims = [
-        {**one, "kind": "claimed", "note": one["reason"], "invoice": None, "at": one["recorded_at"]}
-        for one in record.get("claims", ())
-        if one["accepted"]
-    ]
-    return sorted([*entries, *releases, *claims], key=itemgetter("at"))
+    return sorted(lines, key=lambda line: line.at)
 
 
-def name_entry(entry: dict[str, Any]) -> str:
+@takes_json
+def name_entry(entry: LedgerEntryResponse | OwnEntry) -> str:
     """What a ledger entry did, as the texts of a credit's history call it."""
-    is_less = entry["amount"].startswith("-")
-    if entry["kind"] == "credit" and entry["revision"] > 1:
+    is_less = entry.amount.startswith("-")
+    if entry.kind == "credit" and (entry.revision or 0) > 1:
         return "lowered" if is_less else "raised"
-    if entry["kind"] == "deduction" and not is_less:
+    if entry.kind == "deduction" and not is_less:
         return "taken_back"
-    if entry["kind"] == "write-off":
-        written_off = "declined" if entry.get("author") else "written_off"
+    if entry.kind == "write-off":
+        written_off = "declined" if isinstance(entry, LedgerEntryResponse) and entry.author else "written_off"
         return written_off if is_less else "write_off_reversed"
-    return str(entry["kind"])
+    return entry.kind
 
 
 @SCREEN.post("/{credit:path}/claim", Role.BILLING)
 def claim(request: StaffRequest, credit: str) -> Response:
     """Records that the customer has asked for the credit."""
-    form, record = request.form, request.billing.get(address_of(credit))
-    if first := next((one for one in record.get("claims", ()) if one["accepted"]), None):
-        return _already_done(request, credit, first["author"], first["recorded_at"])
-    dates = period_dates(record["period"])
-    first_day = dates[0] if dates else local_date(parse_instant(record["period"]), request.zone)
-    asked = read_claim(request, first_day, record.get("claim_until"))
+    form, record = request.form, request.billing.call(GET_CREDIT, credit)
+    if first := next((one for one in record.claims if one.accepted), None):
+        return _already_done(request, credit, first.author, first.recorded_at)
+    dates = period_dates(record.period)
+    first_day = dates[0] if dates else local_date(parse_instant(record.period), request.zone)
+    asked = read_claim(request, first_day, record.claim_until.isoformat() if record.claim_until else None)
     if not form.errors:
         with form.sending():
-            send_claim(request, record["subscription"], credit, asked)
+            send_claim(request, record.subscription, credit, asked)
             return request.redirect(address_of(credit), request.locale.text("claim_recorded"))
     return _render(request, record)
 
@@ -123,15 +144,15 @@ def claim(request: StaffRequest, credit: str) -> Response:
 @SCREEN.post("/{credit:path}/release", Role.BILLING)
 def release(request: StaffRequest, credit: str) -> Response:
     """Lets the next invoice deduct a credit that is held."""
-    form, record = request.form, request.billing.get(address_of(credit))
-    if record["releases"] and not record["hold"]:
-        last = record["releases"][-1]
-        return _already_done(request, credit, last["author"], last["released_at"])
+    form, record = request.form, request.billing.call(GET_CREDIT, credit)
+    if record.releases and not record.hold:
+        last = record.releases[-1]
+        return _already_done(request, credit, last.author, last.released_at)
     reason = read_reason(form, "release_reason")
     if not form.errors:
         with form.sending():
             release_credit(request, credit, form.values.get("seen", ""), reason, form.key)
-            request.announce("credits", record["subscription"])
+            request.announce("credits", record.subscription)
             return request.redirect(address_of(credit), request.locale.text("released"))
     return _render(request, record)
 
@@ -139,7 +160,7 @@ def release(request: StaffRequest, credit: str) -> Response:
 @SCREEN.post("/{credit:path}/decline", Role.BILLING)
 def decline(request: StaffRequest, credit: str) -> Response:
     """Writes off a held credit that the vendor never promised."""
-    request.billing.post("/declines", {"credits": [credit], "author": request.person.id})
+    request.billing.call(DECLINE_CREDITS, body={"credits": [credit], "author": request.person.id})
     request.announce("credits")
     return request.redirect(address_of(credit))
 
@@ -147,12 +168,12 @@ def decline(request: StaffRequest, credit: str) -> Response:
 @SCREEN.post("/{credit:path}/settle", Role.BILLING)
 def settle(request: StaffRequest, credit: str) -> Response:
     """Records that a credit was paid out, or that one which cannot be taken back is waived."""
-    form, record = request.form, request.billing.get(address_of(credit))
-    settled = [one for one in record["entries"] if one["kind"] == "settlement"]
-    if settled and record["status"] == "deducted":
-        return _already_done(request, credit, settled[-1]["author"], settled[-1]["booked_at"])
-    amount, reference = form.amount("amount", record["currency"]), read_reason(form, "reference")
-    sign = "-" if record["open"].startswith("-") else ""
+    form, record = request.form, request.billing.call(GET_CREDIT, credit)
+    settled = [one for one in record.entries if one.kind == "settlement"]
+    if settled and record.status == "deducted":
+        return _already_done(request, credit, settled[-1].author, settled[-1].booked_at)
+    amount, reference = form.amount("amount", record.currency), read_reason(form, "reference")
+    sign = "-" if record.open.startswith("-") else ""
     if amount and sign:
         amount = amount.removeprefix("-")  # the page shows it with its sign, the field without
     if not form.errors:
@@ -163,8 +184,8 @@ def settle(request: StaffRequest, credit: str) -> Response:
                 "amount": f"{sign}{amount}",
                 "reason": reference,
             }
-            request.billing.post(f"/subscriptions/{quote_path(record['subscription'])}/settlements", body)
-            request.announce("credits", record["subscription"])
+            request.billing.call(SETTLE_CREDIT, record.subscription, body=body)
+            request.announce("credits", record.subscription)
             return request.redirect(address_of(credit), request.locale.text("settled"))
     return _render(request, record)
 
@@ -172,18 +193,17 @@ def settle(request: StaffRequest, credit: str) -> Response:
 @SCREEN.post("/{credit:path}/retry", Role.BILLING)
 def retry_transfer(request: StaffRequest, credit: str) -> Response:
     """Has the other billing system asked about the credit now."""
-    request.billing.post("/transfers/retry", {"credit": credit})
+    request.billing.call(RETRY_TRANSFERS, body={"credit": credit})
     return request.redirect(address_of(credit), request.locale.text("transfer_retried"))
 
 
 @SCREEN.post("/{credit:path}/link", Role.BILLING, Role.SUPPORT)
 def switch_link(request: StaffRequest, credit: str) -> Response:
     """Makes the link for the customer, or switches it off."""
-    address = f"{address_of(credit)}/link"
     if request.form.values.get("link") == "off":
-        request.billing.delete(address)
+        request.billing.call(END_CREDIT_LINK, credit)
         return request.redirect(address_of(credit), request.locale.text("link_is_off"))
-    request.billing.put(address, {})
+    request.billing.call(CREATE_CREDIT_LINK, credit, body={})
     return request.redirect(address_of(credit))
 
 

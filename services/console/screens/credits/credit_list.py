@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any
 from urllib.parse import urlencode
 
 from fastapi.responses import Response
@@ -14,14 +13,19 @@ from services.console.screens.credits.screen import SCREEN, address_of, read_rea
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from shared.calendar import local_date
+from shared.contracts.billing.credits import (
+    LIST_CREDIT_STATUSES,
+    LIST_CREDITS,
+    MAX_CREDITS_AT_ONCE,
+    RELEASE_CREDITS,
+    BookedCreditResponse,
+)
 from shared.contracts.client import RequestRefused
 from shared.money import format_amount, parse_amount
 from shared.terms.credit_periods import period_dates
 
 STATUSES = ("held", "open", "deducted")
 _SHOWN_MOST = 50
-_HELD_MOST = 500
-"""One outage may hold a credit of every customer. Billing releases so many in one request."""
 _SHOWN = "credit:"
 """The beginning of the fields that hold the credits of the list with their amounts."""
 
@@ -33,21 +37,22 @@ def show(
     """The credits, the newest first: all, or those with one status."""
     statuses = _read_statuses(request)
     search, status = q.strip()[:200], status if status in statuses else ""
-    most = _HELD_MOST if status == "held" else _SHOWN_MOST
-    credits = request.billing.get(
-        "/credits",
+    # One outage may hold a credit of every customer, and all that are shown can be released together.
+    most = MAX_CREDITS_AT_ONCE if status == "held" else _SHOWN_MOST
+    credits = request.billing.call(
+        LIST_CREDITS,
         status=status or None,
         search=search or None,
         account=account or None,
         after=before,
         limit=most + 1,
     )
-    request.customers.read_names(one["account"] for one in credits)
+    request.customers.read_names(one.account for one in credits)
     filters = {name: value for name, value in (("q", search), ("account", account)) if value}
     more = ""
     if len(credits) > most:
         credits = credits[:most]
-        more = urlencode({**filters, "status": status, "before": credits[-1]["number"]})
+        more = urlencode({**filters, "status": status, "before": credits[-1].number})
     return request.render(
         "list.html",
         credits=credits,
@@ -65,7 +70,7 @@ def show(
 
 def _read_statuses(request: RequestContext) -> tuple[str, ...]:
     try:
-        return tuple(request.billing.get("/credit-statuses"))
+        return tuple(request.billing.call(LIST_CREDIT_STATUSES))
     except RequestRefused as refusal:
         if refusal.status != 404:
             raise
@@ -97,7 +102,7 @@ def release_all(request: StaffRequest) -> Response:
     if form.errors:
         return show(request, "held", form.values.get("q", ""), form.values.get("account", ""))
     body = {"release": f"console-{form.key}", "credits": shown, "author": request.person.id, "reason": reason}
-    released = len(request.billing.post("/releases", body)["credits"])
+    released = len(request.billing.call(RELEASE_CREDITS, body=body).credits)
     request.announce("credits")
     return request.redirect("/credits?status=held", request.locale.count("released", released))
 
@@ -105,16 +110,16 @@ def release_all(request: StaffRequest) -> Response:
 @SCREEN.search
 def find_credit(request: RequestContext, text: str) -> Iterator[Match]:
     """Credits by a part of their customer, subscription or month."""
-    credits = request.billing.get("/credits", search=text, limit=8)
-    request.customers.read_names(one["account"] for one in credits)
+    credits = request.billing.call(LIST_CREDITS, search=text, limit=8)
+    request.customers.read_names(one.account for one in credits)
     for one in credits:
-        amount = request.locale.money(one["granted"], one["currency"])
-        title = request.name_credit(one["cause"], one["period"])
-        yield Match(title, address_of(one["credit"]), f"{request.customers.name(one['account'])} · {amount}")
+        amount = request.locale.money(one.granted, one.currency)
+        title = request.name_credit(one.cause, one.period)
+        yield Match(title, address_of(one.credit), f"{request.customers.name(one.account)} · {amount}")
 
 
-def _total(credits: Sequence[dict[str, Any]]) -> str | None:
+def _total(credits: Sequence[BookedCreditResponse]) -> str | None:
     """What is open of all these credits together; None where their currencies differ."""
-    if len({one["currency"] for one in credits}) != 1:
+    if len({one.currency for one in credits}) != 1:
         return None
-    return format_amount(sum(parse_amount(one["open"]) for one in credits))
+    return format_amount(sum(parse_amount(one.open) for one in credits))

@@ -7,15 +7,15 @@ links that we have made, and a link can be switched off.
 from __future__ import annotations
 
 from hmac import compare_digest
-from typing import Any
 
 from fastapi import Request
 from fastapi.responses import Response
 from starlette.exceptions import HTTPException
 
 from services.console.screens.credits.explanation import add_explanation
-from services.console.screens.credits.screen import SCREEN, address_of
+from services.console.screens.credits.screen import SCREEN
 from services.console.staff.request import Console, RequestContext
+from shared.contracts.billing.credits import GET_CREDIT, GET_CREDIT_LINK, CreditRecordResponse
 from shared.contracts.client import BILLING, RequestRefused
 
 _TIMEOUT_S = 10.0
@@ -46,7 +46,7 @@ def show_explanation(request: Request, link: str, after: int = 0) -> Response:
     return context.render("explanation.html", **add_explanation(context, record, after, may_wait=True))
 
 
-def _open(request: Request, link: str) -> tuple[RequestContext, dict[str, Any]]:
+def _open(request: Request, link: str) -> tuple[RequestContext, CreditRecordResponse]:
     """Returns the credit that a link leads to. Raises HTTPException where it was never made or is off."""
     console: Console = request.app.state.console
     number, _, signature = link.partition("-")
@@ -54,8 +54,8 @@ def _open(request: Request, link: str) -> tuple[RequestContext, dict[str, Any]]:
         raise HTTPException(404)
     billing = BILLING._replace(timeout_s=_TIMEOUT_S)
     try:
-        credit = billing.get(f"/credit-links/{number}")["credit"]
-        record: dict[str, Any] = billing.get(address_of(credit))
+        credit = billing.call(GET_CREDIT_LINK, number).credit
+        record = billing.call(GET_CREDIT, credit)
     except RequestRefused as refusal:
         raise HTTPException(404 if refusal.status == 404 else 503) from None
     return RequestContext(request, console, None), record

@@ -17,6 +17,9 @@ from services.sla.audit.calculation import calculation_steps
 from services.sla.audit.explanation import OVER_LIMIT, Explanation
 from services.sla.audit.format_values import format_fraction
 from services.sla.audit.promise import word_promise
+from shared.contracts.billing.credits import CreditRecordResponse
+from shared.contracts.billing.portal import OwnCreditRecord
+from shared.contracts.reading import takes_json
 from shared.events import Credit
 from shared.events.codec import decode_credit
 from shared.money import format_amount
@@ -105,25 +108,37 @@ def _quote_promise(request: PageContext, found: Explanation) -> str:
     return " ".join(word_promise(cause, found.terms, locale.language)).strip()
 
 
+def read_last_revision(record: CreditRecordResponse | OwnCreditRecord) -> Credit:
+    """The event that granted the credit, or last changed it."""
+    return decode_credit(msgspec.json.encode(record.event))
+
+
+@takes_json
 def add_explanation(
-    request: PageContext, record: dict[str, Any], after: int = 0, *, may_wait: bool = False
+    request: PageContext,
+    record: CreditRecordResponse | OwnCreditRecord,
+    after: int = 0,
+    *,
+    may_wait: bool = False,
 ) -> dict[str, Any]:
-    """What `explanation.html` needs to explain the credit `record`. With `may_wait` it is waited for more
-    than the `after` steps that the browser has already."""
+    """What `explanation.html` needs to explain the credit `record`. With `may_wait` it waits until there
+    are more steps than the `after` that the browser already has."""
     explanations: CreditExplanations = request.request.app.state.explanations
-    event, wait_s = record["event"], _WAIT_S if may_wait else 0
-    task = explanations.explain(record["credit"], event["revision"], after, wait_s, event["account"])
+    event, wait_s = read_last_revision(record), _WAIT_S if may_wait else 0
+    task = explanations.explain(record.credit, event.revision, after, wait_s, event.account)
     found = task.found and task.found.explanation
-    credit = found.credit if found else decode_credit(msgspec.json.encode(event))
     path = request.request.url.path
     if request.request.method == "POST":  # a form came back with a mistake, from an address below the page's
         path = path.rpartition("/")[0]
     return {
         "record": record,
-        "sum": _read_sum(request, credit),
+        "event": event,
+        "sum": _read_sum(request, found.credit if found else event),
+        "rounded": format_amount(event.total),
         "task": task,
         "found": found,
         "promise": found and _quote_promise(request, found),
+        "elsewhere_ms": found and found.credit.calculation.get("in_longer_cuts_ms"),
         "over_limit": OVER_LIMIT,
         "evidence": task.found.evidence if task.found else [],
         "timeline": task.found and draw_timeline(request, task.found),

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, TypedDict
 from urllib.parse import urlencode
 
 from services.console.staff.request import RequestContext
 from services.sla.audit.monitoring_gaps import find_gaps
 from services.sla.audit.outage_import.plan import ObservedSpan
 from shared.calendar import local_date
+from shared.contracts.billing.credits import CreditResponse
 from shared.contracts.client import quote_path
+from shared.contracts.reading import takes_json
+from shared.contracts.status.targets import GET_MEASURING
 from shared.errors import OperatorError
 from shared.terms.credit_periods import period_dates
 from shared.time import format_instant
@@ -17,23 +20,31 @@ from shared.time import format_instant
 _SHOWN_MOST = 20
 
 
-def describe_gaps(request: RequestContext, credit: dict[str, Any]) -> dict[str, Any]:
+class GapRow(TypedDict):
+    """A gap, the status of its target, and the addresses of the two forms that can mend it."""
+
+    span: ObservedSpan
+    status: str
+    correct: str
+    change: str
+
+
+@takes_json
+def describe_gaps(request: RequestContext, credit: CreditResponse) -> dict[str, Any]:
     """For `gaps.html`: the longest `gaps` and how many `more` there are, or the `problem` that hides them."""
-    kafka, dates = request.request.app.state.kafka, period_dates(credit["period"])
+    kafka, dates = request.request.app.state.kafka, period_dates(credit.period)
     try:
-        gaps = (
-            find_gaps(kafka, credit["account"], credit["subscription"], dates, request.now) if dates else []
-        )
+        gaps = find_gaps(kafka, credit.account, credit.subscription, dates, request.now) if dates else []
     except OperatorError as error:
         return {"problem": str(error)}
-    shown, measuring = gaps[:_SHOWN_MOST], request.status.get("/measuring")
+    shown, measuring = gaps[:_SHOWN_MOST], request.status.call(GET_MEASURING)
     rows = [
-        _describe(request, credit["subscription"], one, measuring.get(one.target, "unknown")) for one in shown
+        _describe(request, credit.subscription, one, measuring.get(one.target, "unknown")) for one in shown
     ]
     return {"gaps": rows, "more": len(gaps) - len(shown)}
 
 
-def _describe(request: RequestContext, subscription: str, gap: ObservedSpan, status: str) -> dict[str, Any]:
+def _describe(request: RequestContext, subscription: str, gap: ObservedSpan, status: str) -> GapRow:
     times = urlencode({"start": format_instant(gap.starts_at), "end": format_instant(gap.ends_at)})
     day = local_date(gap.starts_at, request.zone)
     return {

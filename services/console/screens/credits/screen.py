@@ -7,13 +7,13 @@ from urllib.parse import quote
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
-from shared.contracts.client import quote_path
+from shared.contracts.billing.credits import RELEASE_CREDIT
 
 SCREEN = Screen("credits", position=3, shortcut="r")
 
 
 def address_of(credit: str) -> str:
-    """The address of a credit's page, here and in billing's API. The parts of its id stay readable."""
+    """The address of a credit's page. The parts of its id stay readable."""
     return f"/credits/{quote(credit, safe='/:')}"
 
 
@@ -34,4 +34,4 @@ def release_credit(request: RequestContext, credit: str, amount: str, reason: st
         "reason": reason,
         "amount": amount,
     }
-    request.billing.post(f"/subscriptions/{quote_path(credit.rsplit('/', 2)[0])}/releases", body)
+    request.billing.call(RELEASE_CREDIT, credit.rsplit("/", 2)[0], body=body)
