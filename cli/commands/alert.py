@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from typing import Any
 
 import click
 
 from cli.commands.options import json_option
-from cli.commands.output import one_line, print_fields, print_json, print_rows
-from shared.contracts.client import STATUS, quote_path
+from cli.commands.output import one_line, print_fields, print_json, print_table
+from shared.contracts.client import STATUS
+from shared.contracts.status.alerts import GET_ALERT, LIST_ALERTS, SEND_TEST_ALERT, SentAlert
 from shared.errors import OperatorError
 
 app = click.Group(help="See the alerts that staff were sent, and send a test.")
@@ -28,12 +28,20 @@ _NOBODY = (
 @json_option
 def list_alerts(limit: int, as_json: bool) -> None:
     """List the alerts of the last 30 days, the newest first."""
-    alerts = STATUS.get("/alerts", limit=limit)
+    alerts = STATUS.call(LIST_ALERTS, limit=limit)
     if not alerts and not as_json:
         click.echo("No alerts in the last 30 days. See who would get one: garant alert test")
         return
-    print_rows(alerts, ("alert", "at", "email", "webhooks", "title"), as_json, webhooks=_call_states)
-    if not as_json and alerts[0]["email"] == "no recipient" and not alerts[0]["webhooks"]:
+    print_table(
+        alerts,
+        as_json,
+        alert=lambda row: row.alert,
+        at=lambda row: row.at,
+        email=lambda row: row.email,
+        webhooks=lambda row: [call.state for call in row.webhooks] or "none",
+        title=lambda row: row.title,
+    )
+    if not as_json and alerts[0].email == "no recipient" and not alerts[0].webhooks:
         click.echo(f"The latest alert went to nobody. {_NOBODY}", err=True)
 
 
@@ -42,49 +50,43 @@ def list_alerts(limit: int, as_json: bool) -> None:
 @json_option
 def show_alert(alert: str, as_json: bool) -> None:
     """Show what an alert said, and whom it reached."""
-    _print_alert(STATUS.get(f"/alerts/{quote_path(alert)}"), as_json)
+    _print_alert(STATUS.call(GET_ALERT, alert), as_json)
 
 
 @app.command("test")
 @json_option
 def test_alert(as_json: bool) -> None:
     """Send a test to all who get alerts, and show what became of it."""
-    alert = STATUS.post("/alerts/test")
+    alert = STATUS.call(SEND_TEST_ALERT)
     for _ in range(_CHECKS):
         if not _is_untried(alert):
             break
         time.sleep(_CHECK_EVERY_S)
-        alert = STATUS.get(f"/alerts/{alert['alert']}")
+        alert = STATUS.call(GET_ALERT, alert.alert)
     _print_alert(alert, as_json)
-    if alert["email"] in ("no recipient", "off") and not alert["webhooks"]:
+    if alert.email in ("no recipient", "off") and not alert.webhooks:
         raise OperatorError(f"nobody gets alerts. {_NOBODY}")
-    if alert["email"] != "queued" and all(call["state"] != "delivered" for call in alert["webhooks"]):
+    if alert.email != "queued" and all(call.state != "delivered" for call in alert.webhooks):
         raise OperatorError(
-            f"the test has reached nobody yet. See again with: garant alert show {alert['alert']}"
+            f"the test has reached nobody yet. See again with: garant alert show {alert.alert}"
         )
 
 
-def _is_untried(alert: dict[str, Any]) -> bool:
-    ways = [(alert["email"], alert["reason"]), *((one["state"], one["reason"]) for one in alert["webhooks"])]
+def _is_untried(alert: SentAlert) -> bool:
+    ways = [(alert.email, alert.reason), *((one.state, one.reason) for one in alert.webhooks)]
     return ("waiting", "") in ways
 
 
-def _call_states(alert: dict[str, Any]) -> object:
-    return [call["state"] for call in alert["webhooks"]] or "none"
-
-
-def _print_alert(alert: dict[str, Any], as_json: bool) -> None:
+def _print_alert(alert: SentAlert, as_json: bool) -> None:
     if as_json:
         print_json(alert)
         return
-    for line in (alert["title"], *alert["lines"]):
+    for line in (alert.title, *alert.lines):
         click.echo(one_line(line))
     click.echo()
-    why = "see garant outbox list" if alert["email"] == "queued" else alert["reason"]
-    calls = {f"webhook {one['hook']}": _with_reason(one["state"], one["reason"]) for one in alert["webhooks"]}
-    print_fields(
-        {"alert": alert["alert"], "at": alert["at"], "email": _with_reason(alert["email"], why), **calls}
-    )
+    why = "see garant outbox list" if alert.email == "queued" else alert.reason
+    calls = {f"webhook {one.hook}": _with_reason(one.state, one.reason) for one in alert.webhooks}
+    print_fields({"alert": alert.alert, "at": alert.at, "email": _with_reason(alert.email, why), **calls})
 
 
 def _with_reason(state: str, reason: str) -> str:

@@ -2,20 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from decimal import Decimal
-from typing import Any
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar
 
 import click
 
 from cli.commands.options import json_option
-from cli.commands.output import one_line, print_json, print_rows
+from cli.commands.output import one_line, print_json, print_table
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
-from shared.contracts.client import STATUS, RequestRefused, quote_path
+from shared.contracts.client import STATUS, RequestRefused
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.status.budgets import (
+    LIST_ACCOUNT_BUDGETS,
+    LIST_BUDGET_CAUSES,
+    LIST_BUDGETS,
+    Budget,
+    BudgetCause,
+    Stake,
+)
 from shared.errors import OperatorError
 from shared.locales.durations import format_downtime
+from shared.money import format_amount
+from shared.time import format_instant
 
-Row = dict[str, Any]
+_Row = TypeVar("_Row", Budget, BudgetCause)
 
 _SHOWN_MOST = 30
 
@@ -42,130 +52,132 @@ def budget(
     """
     query = {"account": account, "target": target, "used_percent": used_percent}
     if as_json or account is not None:
-        budgets = _read("/budgets", query, shows_all=True)
+        budgets = _read(LIST_BUDGETS, query, shows_all=True)
         if account is not None and not budgets:  # a mistyped account must not look like one without a promise
-            STATUS.get(f"/accounts/{quote_path(account)}/budgets")
+            STATUS.call(LIST_ACCOUNT_BUDGETS, account)
         if as_json:
             print_json(budgets)
         else:
             _print_account(budgets)
     elif target is None and used_percent is None:
-        _print_causes(_read("/budget-causes", {}, shows_all), shows_all)
+        _print_causes(_read(LIST_BUDGET_CAUSES, {}, shows_all), shows_all)
     else:
-        _print_subscriptions(budgets := _read("/budgets", query, shows_all), shows_all)
+        _print_subscriptions(budgets := _read(LIST_BUDGETS, query, shows_all), shows_all)
         if target and not budgets:
             warn_of_unmonitored([target])
 
 
-def _read(path: str, query: dict[str, Any], shows_all: bool) -> list[Row]:
+def _read(endpoint: Endpoint[list[_Row]], query: dict[str, Any], shows_all: bool) -> list[_Row]:
     try:
-        return (
-            STATUS.get_all(path, **query) if shows_all else STATUS.get(path, **query, limit=_SHOWN_MOST + 1)
-        )
+        if shows_all:
+            return STATUS.read_all(endpoint, **query)
+        return STATUS.call(endpoint, **query, limit=_SHOWN_MOST + 1)
     except RequestRefused as refusal:
         if refusal.status != 404:
             raise
         raise OperatorError("This status service has no error budgets yet. Upgrade it.") from None
 
 
-def _print_causes(causes: list[Row], shows_all: bool) -> None:
+def _print_causes(causes: list[BudgetCause], shows_all: bool) -> None:
     if not causes:
         click.echo("No error budgets. A subscription has one once it has a target and an uptime promise.")
         return
-    print_rows(
+    print_table(
         causes if shows_all else causes[:_SHOWN_MOST],
-        ("target", "now", "customers", "used", "left", "breached", "at_stake", "expected_credits"),
-        target=lambda row: row["target"] or "(no downtime)",
-        now=lambda row: row["down_since"] and "down",
-        used=lambda row: f"{row['used_percent']}%",
-        left=lambda row: format_downtime(row["left_ms"] or 0),
-        breached=lambda row: row["missed"] or None,
-        at_stake=lambda row: _sums(row, "first_credit"),
-        expected_credits=lambda row: _sums(row, "expected_credit"),
+        target=lambda row: row.target or "(no downtime)",
+        now=lambda row: None if row.down_since is None else "down",
+        customers=lambda row: row.customers,
+        used=lambda row: f"{row.used_percent}%",
+        left=lambda row: format_downtime(row.left_ms or 0),
+        breached=lambda row: row.missed or None,
+        at_stake=lambda row: _sums(row, lambda stake: stake.first_credit),
+        expected_credits=lambda row: _sums(row, lambda stake: stake.expected_credit),
     )
     _note_more(causes, shows_all)
     _warn_of_unmeasured(causes)
     click.echo("\nDetails: garant budget --target TARGET, or garant budget ACCOUNT")
 
 
-def _print_subscriptions(budgets: list[Row], shows_all: bool) -> None:
+def _print_subscriptions(budgets: list[Budget], shows_all: bool) -> None:
     if not budgets:
         click.echo("No error budget matches. `garant budget` lists the targets that use any.")
         return
-    print_rows(
+    print_table(
         budgets if shows_all else budgets[:_SHOWN_MOST],
-        ("account", "subscription", "period", "allowed", "used", "left", "down", "breach_costs", "expected"),
-        allowed=lambda row: format_downtime(row["allowed_ms"]),
-        used=lambda row: f"{row['used_percent']}%",
-        left=lambda row: "breached" if row["is_missed"] else format_downtime(row["left_ms"]),
-        down=lambda row: row["down_targets"],
-        breach_costs=lambda row: row["breach_credit"] and _money(row, row["breach_credit"]),
-        expected=lambda row: _money(row, row["expected_credit"]) if Decimal(row["expected_credit"]) else None,
+        account=lambda row: row.account,
+        subscription=lambda row: row.subscription,
+        period=lambda row: row.period,
+        allowed=lambda row: format_downtime(row.allowed_ms),
+        used=lambda row: f"{row.used_percent}%",
+        left=lambda row: "breached" if row.is_missed else format_downtime(row.left_ms),
+        down=lambda row: row.down_targets,
+        breach_costs=lambda row: None if row.breach_credit is None else _money(row, row.breach_credit),
+        expected=lambda row: _money(row, row.expected_credit) if row.expected_credit else None,
     )
     _note_more(budgets, shows_all)
     _warn_of_unmeasured(budgets)
 
 
-def _print_account(budgets: list[Row]) -> None:
+def _print_account(budgets: list[Budget]) -> None:
     blocks = ["\n  ".join(map(one_line, _describe(row))) for row in budgets]
     click.echo("\n\n".join(blocks) or "No error budget matches. One needs a target and an uptime promise.")
 
 
-def _describe(row: Row) -> Iterator[str]:
-    yield f"{row['subscription']}, {row['period']}: {row['target_percent']}% promised"
-    allowed, used = format_downtime(row["allowed_ms"]), format_downtime(row["used_ms"])
-    if row["is_missed"]:
+def _describe(row: Budget) -> Iterator[str]:
+    yield f"{row.subscription}, {row.period}: {row.target_percent}% promised"
+    allowed, used = format_downtime(row.allowed_ms), format_downtime(row.used_ms)
+    if row.is_missed:
         yield f"Breached: {used} down, {allowed} allowed."
     else:
-        yield f"{format_downtime(row['left_ms'])} left of {allowed} ({row['used_percent']}% used)."
+        yield f"{format_downtime(row.left_ms)} left of {allowed} ({row.used_percent}% used)."
     yield from _describe_unmeasured([row])
-    if row["used_by"]:
-        parts = (f"{each['target']} ({format_downtime(each['down_ms'])})" for each in row["used_by"])
+    if row.used_by:
+        parts = (f"{each.target} ({format_downtime(each.down_ms)})" for each in row.used_by)
         yield f"Used by {', '.join(parts)}."
-    if row["down_targets"]:
+    if row.down_targets:
         yield from _describe_outage(row)
-    elif (row["longest_outage_ms"] or 0) >= row["left_ms"] + 60_000:
-        yield f"A single outage of up to {format_downtime(row['longest_outage_ms'])} still meets the SLA."
-    if row["is_missed"] or Decimal(row["expected_credit"]):
-        yield f"Expected credit: {_money(row, row['expected_credit'])}."
-    if row["breach_credit"] is not None:
-        yield f"The smallest breach would cost {_money(row, row['breach_credit'])}."
-    elif not row["is_missed"]:
+    elif (longest := row.longest_outage_ms or 0) >= row.left_ms + 60_000:
+        yield f"A single outage of up to {format_downtime(longest)} still meets the SLA."
+    if row.is_missed or row.expected_credit:
+        yield f"Expected credit: {_money(row, row.expected_credit)}."
+    if row.breach_credit is not None:
+        yield f"The smallest breach would cost {_money(row, row.breach_credit)}."
+    elif not row.is_missed:
         yield "The period ends before the budget can run out."
-    if further := row["next_credit"]:
-        time, credit = format_downtime(further["after_ms"]), _money(row, further["credit"])
+    if further := row.next_credit:
+        time, credit = format_downtime(further.after_ms), _money(row, further.credit)
         yield f"Another {time} of downtime would cost {credit}."
 
 
-def _describe_outage(row: Row) -> Iterator[str]:
-    state = "Down for excluded maintenance" if row["is_in_maintenance"] else "Down now"
-    yield f"{state}: {', '.join(row['down_targets'])}."
-    if row["runs_out_at"]:
-        yield f"If this goes on, the budget runs out at {row['runs_out_at']}."
-    if (outage := row["outage"]) and outage["credit"]:
-        length, threshold = format_downtime(outage["down_ms"]), format_downtime(outage["threshold_ms"])
-        credit = _money(row, outage["credit"])
+def _describe_outage(row: Budget) -> Iterator[str]:
+    state = "Down for excluded maintenance" if row.is_in_maintenance else "Down now"
+    yield f"{state}: {', '.join(row.down_targets)}."
+    if row.runs_out_at:
+        yield f"If this goes on, the budget runs out at {format_instant(row.runs_out_at)}."
+    if (outage := row.outage) and outage.credit is not None:
+        length, threshold = format_downtime(outage.down_ms), format_downtime(outage.threshold_ms or 0)
+        credit = _money(row, outage.credit)
         yield f"The outage has lasted {length}; beyond {threshold} it earns its own credit: {credit}."
 
 
-def _describe_unmeasured(rows: list[Row]) -> Iterator[str]:
-    if names := sorted({name for row in rows for name in row.get("unmeasured_targets", ())}):
+def _describe_unmeasured(rows: list[_Row]) -> Iterator[str]:
+    if names := sorted({name for row in rows for name in row.unmeasured_targets}):
         yield f"Not monitored: {', '.join(names)}. {UNMONITORED_EFFECT}"
 
 
-def _warn_of_unmeasured(rows: list[Row]) -> None:
+def _warn_of_unmeasured(rows: list[_Row]) -> None:
     for warning in _describe_unmeasured(rows):
         click.echo(f"warning: {one_line(warning)}", err=True)
 
 
-def _note_more(rows: list[Row], shows_all: bool) -> None:
+def _note_more(rows: list[_Row], shows_all: bool) -> None:
     if not shows_all and len(rows) > _SHOWN_MOST:
         click.echo(f"These are the {_SHOWN_MOST} most urgent; --all shows the rest.")
 
 
-def _money(row: Row, amount: str) -> str:
-    return f"{row['currency']} {amount}"
+def _money(row: Budget | Stake, hundredths: int) -> str:
+    return f"{row.currency} {format_amount(hundredths)}"
 
 
-def _sums(cause: Row, field: str) -> str:
-    return " + ".join(_money(each, each[field]) for each in cause["stakes"] if Decimal(each[field]))
+def _sums(cause: BudgetCause, amount: Callable[[Stake], int]) -> str:
+    return " + ".join(_money(each, amount(each)) for each in cause.stakes if amount(each))

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, get_args
 
 import click
 
 from cli.commands.options import at_option, json_option, key_option
-from cli.commands.output import print_json, print_rows
+from cli.commands.output import print_json, print_table
 from cli.commands.page_texts import (
     component_option,
     print_languages,
@@ -15,12 +15,21 @@ from cli.commands.page_texts import (
     texts_by_language,
     title_option,
 )
-from shared.contracts.client import STATUS, quote_path
+from shared.contracts.client import STATUS
+from shared.contracts.status.incidents import (
+    GET_INCIDENT,
+    LIST_INCIDENTS,
+    OPEN_INCIDENT,
+    UPDATE_INCIDENT,
+    Impact,
+    IncidentResponse,
+    Status,
+)
 
 app = click.Group(help="Open, update and resolve incidents on the status page.")
 
-_IMPACTS = click.Choice(["none", "minor", "major", "critical"])
-_STATUSES = click.Choice(["investigating", "identified", "monitoring", "resolved"])
+_IMPACTS = click.Choice(get_args(Impact))
+_STATUSES = click.Choice(get_args(Status))
 
 
 @app.command("open")
@@ -34,7 +43,7 @@ _STATUSES = click.Choice(["investigating", "identified", "monitoring", "resolved
 def open_incident(titles: tuple[str, ...], texts: tuple[str, ...], key: str | None, **values: Any) -> None:
     """Open an incident."""
     body = {"title": texts_by_language(titles), **_update(texts, **values)}
-    _print(STATUS.post("/incidents", body, key))
+    _print(STATUS.call(OPEN_INCIDENT, body=body, key=key))
 
 
 @app.command("update")
@@ -47,7 +56,7 @@ def open_incident(titles: tuple[str, ...], texts: tuple[str, ...], key: str | No
 @key_option
 def update_incident(incident: str, texts: tuple[str, ...], key: str | None, **values: Any) -> None:
     """Add an update to an incident."""
-    _print(STATUS.post(f"/incidents/{quote_path(incident)}/updates", _update(texts, **values), key))
+    _print(STATUS.call(UPDATE_INCIDENT, incident, body=_update(texts, **values), key=key))
 
 
 @app.command("resolve")
@@ -58,7 +67,7 @@ def update_incident(incident: str, texts: tuple[str, ...], key: str | None, **va
 def resolve_incident(incident: str, texts: tuple[str, ...], at: str | None, key: str | None) -> None:
     """Resolve an incident."""
     body = {"text": texts_by_language(texts), "status": "resolved", "at": at}
-    _print(STATUS.post(f"/incidents/{quote_path(incident)}/updates", body, key))
+    _print(STATUS.call(UPDATE_INCIDENT, incident, body=body, key=key))
 
 
 @app.command("list")
@@ -69,9 +78,17 @@ def resolve_incident(incident: str, texts: tuple[str, ...], at: str | None, key:
 @json_option
 def list_incidents(open: bool, days: int, as_json: bool) -> None:
     """List incidents, newest first."""
-    columns = ("incident", "status", "impact", "components", "opened_at", "resolved_at", "title")
-    rows = STATUS.get("/incidents", open=open, days=days)
-    print_rows(rows, columns, as_json, title=lambda row: row["title"]["en"])
+    print_table(
+        STATUS.call(LIST_INCIDENTS, open=open, days=days),
+        as_json,
+        incident=lambda row: row.incident,
+        status=lambda row: row.status,
+        impact=lambda row: row.impact,
+        components=lambda row: row.components,
+        opened_at=lambda row: row.opened_at,
+        resolved_at=lambda row: row.resolved_at,
+        title=lambda row: row.title["en"],
+    )
 
 
 @app.command("show")
@@ -79,22 +96,22 @@ def list_incidents(open: bool, days: int, as_json: bool) -> None:
 @json_option
 def show_incident(incident: str, as_json: bool) -> None:
     """Show an incident with all its updates, in every language."""
-    _print(STATUS.get(f"/incidents/{quote_path(incident)}"), as_json)
+    _print(STATUS.call(GET_INCIDENT, incident), as_json)
 
 
 def _update(texts: tuple[str, ...], components: tuple[str, ...], **values: Any) -> dict[str, Any]:
     return {"text": texts_by_language(texts), "components": components or None, **values}
 
 
-def _print(incident: dict[str, Any], as_json: bool = False) -> None:
+def _print(incident: IncidentResponse, as_json: bool = False) -> None:
     if as_json:
         print_json(incident)
         return
-    components = ", ".join(incident["components"]) or "no component"
-    click.echo(f"{incident['incident']}: {incident['status']}, impact {incident['impact']} ({components})")
-    click.echo(f"opened {incident['opened_at']}, resolved {incident['resolved_at'] or '-'}")
-    click.echo(incident["url"])
-    print_languages(incident["title"])
-    for update in incident["updates"]:
-        click.echo(f"\n{update['at']} {update['status']}")
-        print_languages(update["text"])
+    components = ", ".join(incident.components) or "no component"
+    click.echo(f"{incident.incident}: {incident.status}, impact {incident.impact} ({components})")
+    click.echo(f"opened {incident.opened_at}, resolved {incident.resolved_at or '-'}")
+    click.echo(incident.url)
+    print_languages(incident.title)
+    for update in incident.updates:
+        click.echo(f"\n{update.at} {update.status}")
+        print_languages(update.text)

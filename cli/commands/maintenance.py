@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from cli.commands.options import json_option, key_option
-from cli.commands.output import print_json, print_rows
+from cli.commands.output import print_json, print_table
 from cli.commands.page_texts import (
     component_option,
     from_option,
@@ -17,7 +17,16 @@ from cli.commands.page_texts import (
     title_option,
     until_option,
 )
-from shared.contracts.client import STATUS, quote_path
+from shared.choices import Language
+from shared.contracts.client import STATUS
+from shared.contracts.status.maintenance import (
+    CANCEL_MAINTENANCE,
+    CHANGE_MAINTENANCE,
+    GET_MAINTENANCE,
+    LIST_MAINTENANCE,
+    PLAN_MAINTENANCE,
+    MaintenanceResponse,
+)
 
 app = click.Group(help="Schedule, change and cancel maintenance on the status page.")
 
@@ -32,7 +41,7 @@ app = click.Group(help="Schedule, change and cancel maintenance on the status pa
 def plan_maintenance(titles: tuple[str, ...], texts: tuple[str, ...], key: str | None, **values: Any) -> None:
     """Schedule maintenance and notify subscribers."""
     body = {"title": texts_by_language(titles), "text": texts_by_language(texts), **values}
-    _print(STATUS.post("/maintenance", body, key))
+    _print(STATUS.call(PLAN_MAINTENANCE, body=body, key=key))
 
 
 @app.command("change")
@@ -49,22 +58,30 @@ def change_maintenance(
     If the times change, subscribers are notified again.
     """
     body = {"title": texts_by_language(titles), "text": texts_by_language(texts), **times}
-    _print(STATUS.put(f"/maintenance/{quote_path(maintenance)}", body))
+    _print(STATUS.call(CHANGE_MAINTENANCE, maintenance, body=body))
 
 
 @app.command("cancel")
 @click.argument("maintenance")
 def cancel_maintenance(maintenance: str) -> None:
     """Cancel maintenance, or end it now if it has begun."""
-    _print(STATUS.delete(f"/maintenance/{quote_path(maintenance)}"))
+    _print(STATUS.call(CANCEL_MAINTENANCE, maintenance))
 
 
 @app.command("list")
 @json_option
 def list_maintenance(as_json: bool) -> None:
     """List scheduled maintenance and that of the last 13 months."""
-    columns = ("maintenance", "phase", "components", "starts_at", "ends_at", "title")
-    print_rows(STATUS.get("/maintenance"), columns, as_json, title=lambda row: _pick(row["title"]))
+    print_table(
+        STATUS.call(LIST_MAINTENANCE),
+        as_json,
+        maintenance=lambda row: row.maintenance,
+        phase=lambda row: row.phase,
+        components=lambda row: row.components,
+        starts_at=lambda row: row.starts_at,
+        ends_at=lambda row: row.ends_at,
+        title=lambda row: _pick(row.title),
+    )
 
 
 @app.command("show")
@@ -72,20 +89,20 @@ def list_maintenance(as_json: bool) -> None:
 @json_option
 def show_maintenance(maintenance: str, as_json: bool) -> None:
     """Show maintenance with its texts in every language."""
-    _print(STATUS.get(f"/maintenance/{quote_path(maintenance)}"), as_json)
+    _print(STATUS.call(GET_MAINTENANCE, maintenance), as_json)
 
 
-def _print(maintenance: dict[str, Any], as_json: bool = False) -> None:
+def _print(maintenance: MaintenanceResponse, as_json: bool = False) -> None:
     if as_json:
         print_json(maintenance)
         return
-    components = ", ".join(maintenance["components"])
-    click.echo(f"{maintenance['maintenance']}: {maintenance['phase']} ({components})")
-    click.echo(f"from {maintenance['starts_at']} to {maintenance['ends_at']}")
-    print_languages(maintenance["title"])
-    print_languages(maintenance["text"])
+    components = ", ".join(maintenance.components)
+    click.echo(f"{maintenance.maintenance}: {maintenance.phase} ({components})")
+    click.echo(f"from {maintenance.starts_at} to {maintenance.ends_at}")
+    print_languages(maintenance.title)
+    print_languages(maintenance.text)
 
 
-def _pick(texts: dict[str, str]) -> str:
+def _pick(texts: dict[Language, str]) -> str:
     """The English text, or another one."""
     return texts.get("en") or next(iter(texts.values()), "")

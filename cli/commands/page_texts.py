@@ -10,6 +10,7 @@ import click
 from cli.commands.options import LANGUAGES
 from cli.commands.output import print_text
 from cli.commands.typed_values import INSTANT
+from shared.choices import Language
 
 title_option = click.option(
     "--title",
@@ -63,7 +64,7 @@ def texts_by_language(texts: Iterable[str]) -> dict[str, str]:
     return by_language
 
 
-def print_languages(texts: dict[str, str]) -> None:
+def print_languages(texts: dict[Language, str]) -> None:
     """Prints each text once, after the languages in which it is shown."""
     by_text: dict[str, list[str]] = {}
     for language, text in texts.items():

@@ -8,15 +8,24 @@ from typing import Any
 import click
 
 from cli.commands.options import json_option
-from cli.commands.output import print_json, print_rows
+from cli.commands.output import print_json, print_table
 from cli.commands.typed_values import MONTH
+from shared.contracts.billing.customers import LIST_CUSTOMERS
 from shared.contracts.client import BILLING, STATUS, RequestRefused
+from shared.contracts.status.report import (
+    GET_REPORT,
+    CustomerReport,
+    MonthReport,
+    Report,
+    ReportCredits,
+    ReportFigures,
+    ReportQuota,
+    ReportResponses,
+)
 from shared.errors import OperatorError
 from shared.figures.report_csv import CSV_FORMATS, SEVERITIES, write_report_csv
 from shared.locales.durations import format_minutes
 from shared.security.tokens import TokenMissing
-
-Row = dict[str, Any]
 
 
 @click.command()
@@ -52,22 +61,21 @@ def report(
         raise click.UsageError("Choose either --json or --csv.")
     lists_customers = by == "customer" or as_json
     found = _read_report({"from": first, "to": last, "limit": None if lists_customers else 0}, account)
-    if found["is_updating"]:
+    if found.is_updating:
         click.echo("warning: the latest changes are still being added; try again in a minute", err=True)
-    names = _read_names(account) if found["customers"] else {}
+    names = _read_names(account) if found.customers else {}
     if as_csv:
         click.echo(write_report_csv(found, by, names, csv_format or "comma"), nl=False)
-        return
-    found["customers"] = [{**row, "name": names.get(row["account"])} for row in found["customers"]]
-    if as_json:
-        print_json(found)
+    elif as_json:
+        customers = [dict(row, name=names.get(row.account)) for row in found.customers]
+        print_json(dict(found, customers=customers))
     else:
-        _print_report(found, by)
+        _print_report(found, by, names)
 
 
-def _read_report(query: Row, account: str | None) -> Row:
+def _read_report(query: dict[str, Any], account: str | None) -> Report:
     try:
-        return dict(STATUS.get("/report", account=account, **query))
+        return STATUS.call(GET_REPORT, account=account, **query)
     except RequestRefused as refusal:
         if refusal.status == 404 and str(refusal) == "Not Found":
             raise OperatorError("The status service is too old for reports. Upgrade it.") from None
@@ -76,52 +84,67 @@ def _read_report(query: Row, account: str | None) -> Row:
 
 def _read_names(account: str | None) -> dict[str, str]:
     try:
-        return {row["account"]: row["name"] for row in BILLING.get_all("/customers", account=account)}
+        return {row.account: row.name for row in BILLING.read_all(LIST_CUSTOMERS, account=account)}
     except (RequestRefused, TokenMissing) as problem:
         click.echo(f"warning: customers' names are missing. {problem}", err=True)
         return {}
 
 
-def _print_report(found: Row, by: str) -> None:
-    period, total = f"{found['first_month']} to {found['last_month']}", found["total"]
-    if not found["customer_count"]:
-        earliest = found["earliest_month"]
+def _print_report(found: Report, by: str, names: dict[str, str]) -> None:
+    period, total = f"{found.first_month} to {found.last_month}", found.total
+    if not found.customer_count:
+        earliest = found.earliest_month
         advice = "Start one with `garant subscription start`."
         if earliest:
-            advice = f"For all there is, add --from {earliest} --to {found['present_month']}."
+            advice = f"For all there is, add --from {earliest} --to {found.present_month}."
         click.echo(f"No subscription was in service from {period}. {advice}")
         return
-    click.echo(f"{found['account'] or 'All customers'}, {period} ({found['zone']})\n")
-    months = [row for row in found["months"] if row["month"] >= found["earliest_month"]]
+    click.echo(f"{found.account or 'All customers'}, {period} ({found.zone})\n")
+    months = [row for row in found.months if row.month >= (found.earliest_month or "")]
     if by == "month":
-        rows = [{**row, "month": row["month"] + "*" * row["is_provisional"]} for row in months]
+        print_table([*months, total], month=_name_row, **_list_columns(total))
     else:
-        rows = found["customers"]
-    head = ("month",) if by == "month" else ("account", "name")
-    columns: dict[str, Any] = _list_columns(total)
-    print_rows([*rows, {**total, "name": "", head[0]: "total"}], (*head, *columns), **columns)
-    if by_severity := total["responses_by_severity"]:
+        print_table(
+            [*found.customers, total],
+            account=_name_row,
+            name=lambda row: names.get(row.account) if isinstance(row, CustomerReport) else "",
+            **_list_columns(total),
+        )
+    if by_severity := total.responses_by_severity:
         click.echo("\nFirst responses")
-        rows = [{"severity": one, **by_severity[one]} for one in SEVERITIES if one in by_severity]
-        print_rows(rows, ("severity", "in_time", "late", "unanswered", "waiting", "in_time_percent"))
+        print_table(
+            [one for one in SEVERITIES if one in by_severity],
+            severity=str,
+            in_time=lambda one: by_severity[one].in_time,
+            late=lambda one: by_severity[one].late,
+            unanswered=lambda one: by_severity[one].unanswered,
+            waiting=lambda one: by_severity[one].waiting,
+            in_time_percent=lambda one: by_severity[one].in_time_percent,
+        )
     click.echo("\nCredits are those earned, also where billing holds them or waits for a claim.")
-    if provisional := [row["month"] for row in months if row["is_provisional"]]:
+    if provisional := [row.month for row in months if row.is_provisional]:
         click.echo(f"* Not closed yet: {', '.join(provisional)}. Uptime and its credits count once closed.")
 
 
-def _list_columns(total: Row) -> dict[str, Callable[[Row], str]]:
+def _name_row(row: ReportFigures) -> str:
+    if isinstance(row, MonthReport):
+        return row.month + "*" * row.is_provisional
+    return row.account if isinstance(row, CustomerReport) else "total"
+
+
+def _list_columns(total: ReportFigures) -> dict[str, Callable[[ReportFigures], str]]:
     """Only those of promises that were made."""
-    columns: dict[str, Callable[[Row], str]] = {}
-    if total["uptime"]["measured_ms"]:
-        columns["uptime"] = lambda row: _percent(row["uptime"]["uptime_percent"])
-        columns["promised"] = lambda row: _percent(row["uptime"]["promised_percent"])
-        columns["lowest"] = lambda row: _percent(row["uptime"]["lowest_percent"])
-        columns["SLA_met"] = lambda row: _share(row["uptime"]["periods_met"], row["uptime"]["periods_missed"])
-    columns["credits_(of_fees)"] = lambda row: ", ".join(map(_credits, row["credits"])) or "-"
-    if total["responses_by_severity"]:
-        columns["responses_in_time"] = lambda row: _responses(row["responses"])
-    if total["quota"]["included_minutes"] or total["quota"]["used_minutes"]:
-        columns["support_hours"] = lambda row: _quota(row["quota"])
+    columns: dict[str, Callable[[ReportFigures], str]] = {}
+    if total.uptime.measured_ms:
+        columns["uptime"] = lambda row: _percent(row.uptime.uptime_percent)
+        columns["promised"] = lambda row: _percent(row.uptime.promised_percent)
+        columns["lowest"] = lambda row: _percent(row.uptime.lowest_percent)
+        columns["SLA_met"] = lambda row: _share(row.uptime.periods_met, row.uptime.periods_missed)
+    columns["credits_(of_fees)"] = lambda row: ", ".join(map(_credits, row.credits)) or "-"
+    if total.responses_by_severity:
+        columns["responses_in_time"] = lambda row: _responses(row.responses)
+    if total.quota.included_minutes or total.quota.used_minutes:
+        columns["support_hours"] = lambda row: _quota(row.quota)
     return columns
 
 
@@ -133,13 +156,13 @@ def _share(good: int, bad: int) -> str:
     return f"{good} of {good + bad}" if good or bad else "-"
 
 
-def _credits(one: Row) -> str:
-    return f"{one['currency']} {one['credits']} ({_percent(one['percent_of_fees'])})"
+def _credits(one: ReportCredits) -> str:
+    return f"{one.currency} {one.credits} ({_percent(one.percent_of_fees)})"
 
 
-def _responses(responses: Row) -> str:
-    return _share(responses["in_time"], responses["late"] + responses["unanswered"])
+def _responses(responses: ReportResponses) -> str:
+    return _share(responses.in_time, responses.late + responses.unanswered)
 
 
-def _quota(quota: Row) -> str:
-    return f"{format_minutes(quota['used_minutes'])} of {format_minutes(quota['included_minutes'])}"
+def _quota(quota: ReportQuota) -> str:
+    return f"{format_minutes(quota.used_minutes)} of {format_minutes(quota.included_minutes)}"

@@ -6,6 +6,7 @@ import asyncio
 import json
 import socket
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -13,7 +14,7 @@ from typing import Any
 import click
 
 from cli.commands.options import author_option, json_option
-from cli.commands.output import print_fields, print_json, print_rows
+from cli.commands.output import print_fields, print_json, print_rows, print_table
 from cli.commands.page_texts import from_option, until_option
 from cli.commands.target_options import (
     FLAGS,
@@ -25,7 +26,21 @@ from cli.commands.target_options import (
 )
 from cli.commands.target_safeguards import confirm_removal, read_host_and_checks, warn_of_unmonitored
 from cli.outages.options import dry_run_option, yes_option
-from shared.contracts.client import STATUS, quote_path
+from shared.contracts.client import STATUS
+from shared.contracts.status.targets import (
+    ADD_TARGET,
+    BEGIN_TRIAL,
+    CHANGE_TARGET,
+    CORRECT_DOWNTIME,
+    GET_PROBING,
+    GET_TARGET,
+    GET_TRIAL,
+    LIST_TARGETS,
+    REMOVE_TARGET,
+    ResultResponse,
+    TargetDetailsResponse,
+    TargetResponse,
+)
 from shared.errors import OperatorError
 from shared.time import MINUTE, parse_instant
 
@@ -34,7 +49,6 @@ app = click.Group(help="Add, see and check targets; announce maintenance, correc
 _TRIAL_S = 30.0
 """A location that says nothing for so long has no agent."""
 _PROBED = ("name", "host", "checks", "locations", "query")
-_SETTINGS = ("name", "host", "locations", "interval_s", "confirm_down", "confirm_up", "page_group", "query")
 
 
 @app.command("list")
@@ -44,8 +58,16 @@ def list_targets(as_json: bool) -> None:
 
     A target that has not been reported for an hour and a half is silent, whatever it was before.
     """
-    columns = ("target", "name", "state", "since", "reported_at", "uptime_percent")
-    print_rows(STATUS.get_all("/targets"), columns, as_json)
+    print_table(
+        STATUS.read_all(LIST_TARGETS),
+        as_json,
+        target=lambda row: row.target,
+        name=lambda row: row.name,
+        state=lambda row: row.state,
+        since=lambda row: row.since,
+        reported_at=lambda row: row.reported_at,
+        uptime_percent=lambda row: row.uptime_percent,
+    )
 
 
 @app.command("show")
@@ -53,15 +75,22 @@ def list_targets(as_json: bool) -> None:
 @json_option
 def show_target(target: str, as_json: bool) -> None:
     """Show how a target is checked, and the latest results."""
-    details = STATUS.get(f"/targets/{quote_path(target)}")
+    details = STATUS.call(GET_TARGET, target)
     if as_json:
         print_json(details)
         return
-    print_fields({field: details.get(field) for field in ("target", "state", "source", *_SETTINGS)})
+    print_fields(
+        {"target": details.target, "state": details.state, "source": details.source, **_settings(details)}
+    )
     click.echo()
-    print_rows(details["checks"], ("check", "required", "options"), options=describe_options)
+    print_table(
+        details.checks,
+        check=lambda row: row.check,
+        required=lambda row: row.required,
+        options=describe_options,
+    )
     click.echo()
-    _print_results(details["results"])
+    _print_results(details.results)
 
 
 @app.command("add")
@@ -101,21 +130,20 @@ def add_target(
     host, checks = read_host_and_checks(host, checks)
     asked = [{"check": one} for one in checks]
     apply_options(asked, settings)
-    known = STATUS.get("/probing")
+    known = STATUS.call(GET_PROBING)
     probed = {
         "name": name,
         "host": host,
         "checks": asked,
-        "locations": locations or [one["location"] for one in known["locations"]],
+        "locations": locations or [one.location for one in known.locations],
         "query": settings.pop("query", None),
     }
     if is_trial and not _answers_everywhere(probed):
         click.echo("Nothing is added: it does not answer everywhere.", err=True)
         raise SystemExit(1)
     if group is None and not not_public:
-        group = next((one["group"] for one in known["groups"]), None)
-    added = STATUS.post("/targets", {**probed, **settings, "page_group": group})
-    print_fields({field: added[field] for field in ("target", "name", "host", "locations", "components")})
+        group = next((one.group for one in known.groups), None)
+    _print_saved(STATUS.call(ADD_TARGET, body={**probed, **settings, "page_group": group}))
 
 
 @app.command("change")
@@ -136,48 +164,81 @@ def change_target(target: str, not_public: bool, is_trial: bool, **settings: Any
 
     What is not named stays as it is. An option that may be repeated replaces the present list.
     """
-    address = f"/targets/{quote_path(target)}"
-    before = STATUS.get(address)
-    if before["source"] == "file":
+    before = STATUS.call(GET_TARGET, target)
+    if before.source == "file":
         raise OperatorError(f"{target} is in the configuration file of the agents: change it there")
-    removed = find_checks(before["checks"], settings.pop("remove_check"))
-    checks = [one for one in before["checks"] if one not in removed]
+    checks = [dict(one) for one in before.checks]  # sent back whole, with options unknown here
+    removed = find_checks(checks, settings.pop("remove_check"))
+    checks = [one for one in checks if one not in removed]
     present = [one["check"] for one in checks]
     checks += [{"check": one} for one in settings.pop("add_check") if name_check(one) not in present]
-    if any("options" in one for one in before["checks"]):
+    if any(one.options for one in before.checks):
         checks = [{"options": {}, **one} for one in checks]  # else it is taken for a client without options
     for check in find_checks(checks, settings.pop("required")):
         check["required"] = True
     apply_options(checks, settings, settings.pop("unset"))
-    body = {field: before.get(field) for field in _SETTINGS} | {"checks": checks}
+    body = _settings(before) | {"checks": checks}
     body |= {field: value for field, value in settings.items() if value not in (None, ())}
     if is_trial and not _answers_everywhere({field: body[field] for field in _PROBED}):
         click.echo("Nothing is changed: it does not answer everywhere.", err=True)
         raise SystemExit(1)
-    changed = STATUS.put(address, body | ({"page_group": None} if not_public else {}))
-    print_fields({field: changed[field] for field in ("target", "name", "host", "locations", "components")})
+    if not_public:
+        body["page_group"] = None
+    _print_saved(STATUS.call(CHANGE_TARGET, target, body=body))
 
 
-def _print_results(results: list[dict[str, Any]]) -> None:
-    warning = ("warning",) if any(one.get("warning") for one in results) else ()
-    print_rows(results, ("check", "location", "outcome", "rtt_ms", "error", *warning))
+def _settings(target: TargetDetailsResponse) -> dict[str, object]:
+    """The target's settings apart from its checks, as the service takes them."""
+    return {
+        "name": target.name,
+        "host": target.host,
+        "locations": target.locations,
+        "interval_s": target.interval_s,
+        "confirm_down": target.confirm_down,
+        "confirm_up": target.confirm_up,
+        "page_group": target.page_group,
+        "query": target.query,
+    }
+
+
+def _print_saved(target: TargetResponse) -> None:
+    print_fields(
+        {
+            "target": target.target,
+            "name": target.name,
+            "host": target.host,
+            "locations": target.locations,
+            "components": target.components,
+        }
+    )
+
+
+def _print_results(results: list[ResultResponse]) -> None:
+    warning: dict[str, Callable[[ResultResponse], object]] = {"warning": lambda row: row.warning}
+    print_table(
+        results,
+        check=lambda row: row.check,
+        location=lambda row: row.location,
+        outcome=lambda row: row.outcome,
+        rtt_ms=lambda row: row.rtt_ms,
+        error=lambda row: row.error,
+        **(warning if any(one.warning for one in results) else {}),
+    )
 
 
 def _answers_everywhere(probed: dict[str, Any]) -> bool:
     """Tries a server from each location, and prints what these find."""
-    trial = STATUS.post("/trials", probed)["trial"]
+    trial = STATUS.call(BEGIN_TRIAL, body=probed).trial
     expected = len(probed["checks"]) * len(probed["locations"])
     timeout_s = max(one.get("options", {}).get("timeout_s", 0) for one in probed["checks"])
     deadline = time.monotonic() + _TRIAL_S + timeout_s
-    results: list[dict[str, Any]] = []
+    results: list[ResultResponse] = []
     while len(results) < expected and time.monotonic() < deadline:
         time.sleep(0.2)
-        results = STATUS.get(f"/trials/{quote_path(trial)}")["results"]
+        results = STATUS.call(GET_TRIAL, trial).results
     _print_results(results)
     optional = {name_check(one["check"]) for one in probed["checks"] if not one.get("required", True)}
-    return len(results) == expected and all(
-        one["outcome"] == "up" or one["check"] in optional for one in results
-    )
+    return len(results) == expected and all(one.outcome == "up" or one.check in optional for one in results)
 
 
 @app.command("remove")
@@ -189,7 +250,7 @@ def remove_target(target: str, yes: bool = False) -> None:
     It first names the subscriptions that depend on the target.
     """
     confirm_removal(target, is_confirmed=yes)
-    STATUS.delete(f"/targets/{quote_path(target)}")
+    STATUS.call(REMOVE_TARGET, target)
     click.echo(f"removed: {target}")
 
 
@@ -276,7 +337,7 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
     from services.sla.audit.outage_import.plan import ObservedSpan
 
     warn_of_unmonitored([target])
-    STATUS.get(f"/targets/{quote_path(target)}")  # nobody is asked about a target that does not exist
+    STATUS.call(GET_TARGET, target)  # nobody is asked about a target that does not exist
     start, end = (parse_instant(correction[name]) for name in ("starts_at", "ends_at"))
     if dry_run and not start < end <= parse_instant(_now()) + MINUTE:
         raise click.BadParameter("it must be after --from, and not in the future", param_hint="--until")
@@ -286,8 +347,8 @@ def correct_downtime(target: str, author: str, dry_run: bool, yes: bool, **corre
         click.echo("Nothing was corrected: this is a dry run.")
         return
     staff = STATUS._replace(author=author)
-    corrected = staff.post(f"/targets/{quote_path(target)}/corrections", correction)
-    print_fields({"target": target, **corrected})
+    corrected = staff.call(CORRECT_DOWNTIME, target, body=correction)
+    print_fields({"target": target, **dict(corrected)})
 
 
 def _publish(type: str, **fields: Any) -> None:

@@ -10,6 +10,8 @@ from typing import Any, TypeVar
 import click
 
 from cli.commands.typed_values import SECONDS, TypedValue
+from shared.contracts.reading import takes_json
+from shared.contracts.status.checks import ProbeCheck
 from shared.errors import OperatorError
 from shared.targets.check_options import COMMON_OPTIONS, read_certificates, split_header
 from shared.time import SECOND
@@ -139,11 +141,14 @@ def apply_options(checks: list[dict[str, Any]], settings: dict[str, Any], unset:
             check.setdefault("options", {})[name] = value
 
 
-def describe_options(check: dict[str, Any]) -> str:
-    """The options of a check in one line."""
-    words = [f"path {check['path']}"] if check.get("path") else []
-    for name, value in check.get("options", {}).items():
+@takes_json
+def describe_options(check: ProbeCheck) -> str:
+    """The options of a check in one line, including those that only a newer service knows."""
+    words = [f"path {check.path}"] if check.path else []
+    options = dict(check.options or {})
+    if check.options and check.options.headers:
+        options["headers"] = [f"{one.name}: {one.value}" for one in check.options.headers]
+    for name, value in options.items():
         for one in value if isinstance(value, list) else [value]:
-            shown = f"{one['name']}: {one['value']}" if name == "headers" else one
-            words.append("private authority" if name == "ca_pem" else f"{FLAGS.get(name, name)} {shown!r}")
+            words.append("private authority" if name == "ca_pem" else f"{FLAGS.get(name, name)} {one!r}")
     return ", ".join(words)

@@ -9,8 +9,10 @@ from contextlib import redirect_stdout
 import click
 from click.core import ParameterSource
 
-from cli.commands.output import is_interactive, one_line, print_rows
+from cli.commands.output import is_interactive, one_line, print_table
+from shared.contracts.billing.subscriptions import LIST_DEPENDENTS
 from shared.contracts.client import BILLING, STATUS, RequestRefused
+from shared.contracts.status.targets import GET_MEASURING
 from shared.errors import OperatorError
 from shared.security.tokens import TokenMissing
 from shared.user_input.errors import UnreadableValue
@@ -47,7 +49,7 @@ def warn_of_unmonitored(targets: Collection[str], effect: str = "") -> None:
     from shared.user_input.words import nearest
 
     try:
-        measuring = STATUS._replace(timeout_s=_TIMEOUT_S).get("/measuring") if targets else {}
+        measuring = STATUS._replace(timeout_s=_TIMEOUT_S).call(GET_MEASURING) if targets else {}
     except (RequestRefused, TokenMissing) as error:
         click.echo(f"warning: the targets were not checked: {error}", err=True)
         return
@@ -71,15 +73,19 @@ def confirm_removal(target: str, *, is_confirmed: bool) -> None:
     a script goes on."""
     billing = BILLING._replace(timeout_s=_TIMEOUT_S)
     try:
-        (found,) = billing.get("/dependents", target=target, or_later=True, limit=_NAMED_MOST)
+        (found,) = billing.call(LIST_DEPENDENTS, target=target, or_later=True, limit=_NAMED_MOST)
     except (RequestRefused, TokenMissing) as error:
         click.echo(f"warning: cannot tell which subscriptions depend on {target}: {error}", err=True)
     else:
-        if not found["count"]:
+        if not found.count:
             return
         with redirect_stdout(sys.stderr):  # scripts read "removed:" alone from standard output
-            click.echo(f"Subscriptions that depend on {target}: {found['count']}")
-            print_rows(found["subscriptions"], ("subscription", "account"))
+            click.echo(f"Subscriptions that depend on {target}: {found.count}")
+            print_table(
+                found.subscriptions,
+                subscription=lambda row: row.subscription,
+                account=lambda row: row.account,
+            )
             click.echo(f"Take {target} out of them, since it will not be monitored. {UNMONITORED_EFFECT}")
     if not is_confirmed and is_interactive():
         click.confirm(f"Remove {target}?", abort=True)

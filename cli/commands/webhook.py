@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from cli.commands.options import LANGUAGES, json_option, key_option
-from cli.commands.output import print_fields, print_json, print_rows
+from cli.commands.output import print_fields, print_json, print_table
 from cli.commands.typed_values import URL
 from shared.alerts.kinds import parse_kinds
-from shared.contracts.client import STATUS, quote_path
+from shared.contracts.client import STATUS
+from shared.contracts.status.webhooks import (
+    ADD_WEBHOOK,
+    GET_WEBHOOK,
+    LIST_WEBHOOKS,
+    REMOVE_WEBHOOK,
+    TEST_WEBHOOK,
+    WebhookResponse,
+)
 from shared.errors import OperatorError
 
 app = click.Group(help="Post the status page's announcements, and alerts for staff, to other systems.")
@@ -54,42 +60,47 @@ def add_webhook(
     language: str | None = None,
 ) -> None:
     """Add a webhook and show its secret, which is not shown again."""
-    options = {
+    body = {
+        "url": url,
+        "components": components or None,
         "alerts": alerts or None,
         "announcements": announcements or None,
         "format": None if form == "json" else "slack",
         "language": language,
     }
-    added = STATUS.post("/hooks", {"url": url, "components": components or None, **options}, key)
-    if "format" not in added and (alerts or form != "json"):  # an older service ignores what it does not know
-        STATUS.delete(f"/hooks/{quote_path(added['hook'])}")
+    added = STATUS.call(ADD_WEBHOOK, body=body, key=key)
+    if "format" not in dict(added) and (alerts or form != "json"):  # an older service ignores these options
+        STATUS.call(REMOVE_WEBHOOK, added.hook)
         raise OperatorError("the status service is too old for --alerts and --format; upgrade it first")
-    click.echo(f"webhook: {added['hook']}")
+    click.echo(f"webhook: {added.hook}")
     if form == "json":
-        click.echo(f"secret: {added['secret']}")
+        click.echo(f"secret: {added.secret}")
         click.echo("Verify signatures with the secret (Standard Webhooks). Keep it: it is not shown again.")
     elif not alerts:
         click.echo("It gets the page's announcements. For alerts to staff, add one with --alerts all.")
-    click.echo(f"Try it: garant webhook test {added['hook']}")
+    click.echo(f"Try it: garant webhook test {added.hook}")
 
 
 @app.command("list")
 @json_option
 def list_webhooks(as_json: bool) -> None:
     """List webhooks, the oldest first."""
-    columns = ("hook", "url", "components", "waiting", "given_up", "stopped", "alerts", "format")
-    print_rows(
-        STATUS.get("/hooks"),
-        columns,
+    print_table(
+        STATUS.call(LIST_WEBHOOKS),
         as_json,
+        hook=lambda row: row.hook,
+        url=lambda row: row.url,
         components=_components,
-        alerts=lambda row: row.get("alerts") or "none",
-        format=lambda row: row.get("format", "json"),
+        waiting=lambda row: row.waiting,
+        given_up=lambda row: row.given_up,
+        stopped=lambda row: row.stopped,
+        alerts=lambda row: row.alerts or "none",
+        format=lambda row: row.format,
     )
 
 
-def _components(webhook: dict[str, Any]) -> object:
-    return webhook["components"] or ("all" if webhook.get("announcements", True) else "none")
+def _components(webhook: WebhookResponse) -> object:
+    return webhook.components or ("all" if webhook.announcements else "none")
 
 
 @app.command("show")
@@ -97,21 +108,28 @@ def _components(webhook: dict[str, Any]) -> object:
 @json_option
 def show_webhook(webhook: str, as_json: bool) -> None:
     """Show a webhook and its latest calls."""
-    details = STATUS.get(f"/hooks/{quote_path(webhook)}")
+    details = STATUS.call(GET_WEBHOOK, webhook)
     if as_json:
         print_json(details)
         return
-    calls = details.pop("calls")
-    print_fields({**details, "components": _components(details)})
+    print_fields(dict(details, components=_components(details), calls=None))
     click.echo()
-    print_rows(calls, ("call", "announcement", "state", "attempts", "next_attempt_at", "reason"))
+    print_table(
+        details.calls,
+        call=lambda row: row.call,
+        announcement=lambda row: row.announcement,
+        state=lambda row: row.state,
+        attempts=lambda row: row.attempts,
+        next_attempt_at=lambda row: row.next_attempt_at,
+        reason=lambda row: row.reason,
+    )
 
 
 @app.command("test")
 @click.argument("webhook")
 def test_webhook(webhook: str) -> None:
     """Send a test to a webhook, and re-enable it if it was stopped."""
-    call = STATUS.post(f"/hooks/{quote_path(webhook)}/test")["call"]
+    call = STATUS.call(TEST_WEBHOOK, webhook).call
     click.echo(f"{call} is being sent. See the result with: garant webhook show {webhook}")
 
 
@@ -119,5 +137,5 @@ def test_webhook(webhook: str) -> None:
 @click.argument("webhook")
 def remove_webhook(webhook: str) -> None:
     """Remove a webhook and drop its queued announcements."""
-    STATUS.delete(f"/hooks/{quote_path(webhook)}")
+    STATUS.call(REMOVE_WEBHOOK, webhook)
     click.echo(f"removed: {webhook}")

@@ -39,5 +39,6 @@ def import_outages(
 
     period = read_period(observed_from, observed_until, zone)
     data = file.read(MAX_TABLE_BYTES + 1)
-    found = read_outages(data, period, check_zone(zone), named, read_known_targets(STATUS))
-    review_and_import(found.spans, ignored_columns=found.ignored_columns, **how)
+    known = read_known_targets(STATUS)
+    found = read_outages(data, period, check_zone(zone), named, known)
+    review_and_import(found.spans, ignored_columns=found.ignored_columns, known=known, **how)

@@ -8,7 +8,6 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Any
 
 import click
 import msgspec
@@ -23,7 +22,8 @@ from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.problems import ImportRefused
 from services.sla.audit.outage_import.targets import read_known_targets
 from services.sla.projections.state_confirmation import Effects, StateChange, TargetStatus, apply_slot
-from shared.contracts.client import STATUS, quote_path
+from shared.contracts.client import STATUS
+from shared.contracts.status.targets import GET_TARGET, LIST_TARGETS
 from shared.errors import OperatorError
 from shared.events import State, TargetConfigured
 
@@ -50,14 +50,15 @@ def list_targets(configuration: Configuration, named: Sequence[str]) -> list[Tar
         raise ImportRefused(unknown)
     ids = [id for id in found.values() if id is not None]
     if not named:
-        ids += [one["target"] for one in STATUS.get_all("/targets") if one["source"] == "console"]
+        ids += [one.target for one in STATUS.read_all(LIST_TARGETS) if one.source == "console"]
     return [in_file.get(id) or _read_configured(id) for id in dict.fromkeys(ids)]
 
 
 def _read_configured(id: str) -> Target:
-    details: dict[str, Any] = STATUS.get(f"/targets/{quote_path(id)}")
-    details["options"] = [one | one.get("options", {}) for one in details["checks"]]
-    if details["source"] == "console" and (target := read_target(msgspec.convert(details, TargetConfigured))):
+    details = STATUS.call(GET_TARGET, id)
+    # The answer has the event's fields, but nests the options in their checks.
+    fields = dict(details, options=[dict(one) | dict(one.options or {}) for one in details.checks])
+    if details.source == "console" and (target := read_target(msgspec.convert(fields, TargetConfigured))):
         return target
     raise OperatorError(f"{id} is neither in this file nor configured in the console: add it to the file.")
 

@@ -20,7 +20,7 @@ from services.sla.audit.outage_import.run import (
     preview_import,
     publish_import,
 )
-from services.sla.audit.outage_import.targets import read_known_targets
+from services.sla.audit.outage_import.targets import KnownTargets, read_known_targets
 from shared.contracts.client import BILLING, STATUS, RequestRefused
 from shared.errors import OperatorError
 from shared.locales.durations import format_duration
@@ -41,11 +41,12 @@ def review_and_import(
     yes: bool,
     as_json: bool,
     ignored_columns: Sequence[str] = (),
+    known: KnownTargets | None = None,
 ) -> None:
-    """Prints what the import of `spans` does and the credits that follow, and imports them. Raises an
-    OperatorError."""
+    """Prints what the import of `spans` does and the credits that follow, and imports them. The `known`
+    targets are fetched unless given. Raises an OperatorError."""
     logs.configure()
-    spans = _with_ids(spans)
+    spans = _with_ids(spans, known or read_known_targets(STATUS))
     kafka = reach_kafka()
     preview = preview_import(kafka, BILLING, spans, _now())
     if not as_json:
@@ -85,8 +86,7 @@ def review_correction(span: ObservedSpan, *, dry_run: bool, yes: bool) -> None:
         click.confirm(f"Correct {span.target}?", abort=True)
 
 
-def _with_ids(spans: Sequence[ObservedSpan]) -> list[ObservedSpan]:
-    known = read_known_targets(STATUS)
+def _with_ids(spans: Sequence[ObservedSpan], known: KnownTargets) -> list[ObservedSpan]:
     ids = {name: known.find(name) for name in dict.fromkeys(span.target for span in spans)}
     if unknown := [known.describe_unknown(name) for name, id in ids.items() if id is None]:
         raise ImportRefused(unknown)

@@ -5,53 +5,66 @@ from __future__ import annotations
 import csv
 import io
 from collections.abc import Iterator, Mapping
-from typing import Any
+from typing import get_args
 
+from shared.choices import Severity
+from shared.contracts.reading import takes_json
+from shared.contracts.status.report import MonthReport, Report, ReportFigures, ReportResponses
 from shared.user_input.spreadsheet_output import as_text_cell
 
 CSV_FORMATS = {"comma": (",", "."), "semicolon": (";", "."), "decimal-comma": (";", ",")}
 """What stands between cells, and before decimals. A spreadsheet expects those of its computer's region."""
-SEVERITIES = ("down", "serious", "moderate", "limited")
-_OUTCOMES = ("in_time", "late", "unanswered", "waiting")
-_UPTIME = (
-    *("uptime_percent", "promised_percent", "lowest_percent"),
-    *("periods_met", "periods_missed", "periods_unmeasured", "months_open"),
-)
+SEVERITIES: tuple[Severity, ...] = get_args(Severity)
 
 
-def write_report_csv(report: dict[str, Any], by: str, names: Mapping[str, str], csv_format: str) -> bytes:
+@takes_json
+def write_report_csv(report: Report, by: str, names: Mapping[str, str], csv_format: str) -> bytes:
     """A row for each month, or `by` customer, of an answer of `GET /report`. Each currency has columns of its
     own, and there is no row of totals, so the sum of any column of amounts is right."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
-    currencies = [one["currency"] for one in report["total"]["credits"]]
+    currencies = [one.currency for one in report.total.credits]
     text = io.StringIO()
     writer = csv.writer(text, delimiter=delimiter)
     head = ("month", "provisional") if by == "month" else ("account", "name")
-    writer.writerow([*head, *(name for name, _ in _figures(report["total"], currencies))])
-    for row in report["months" if by == "month" else "customers"]:
-        if by == "month":
-            head = row["month"], "yes" if row["is_provisional"] else "no"
+    writer.writerow([*head, *(name for name, _ in _figures(report.total, currencies))])
+    for row in report.months if by == "month" else report.customers:
+        if isinstance(row, MonthReport):
+            head = row.month, "yes" if row.is_provisional else "no"
         else:
-            head = as_text_cell(row["account"]), as_text_cell(names.get(row["account"], ""))
+            head = as_text_cell(row.account), as_text_cell(names.get(row.account, ""))
         numbers = ("" if value is None else str(value) for _, value in _figures(row, currencies))
         writer.writerow([*head, *(number.replace(".", decimal_mark) for number in numbers)])
     return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
 
 
-def _figures(row: dict[str, Any], currencies: list[str]) -> Iterator[tuple[str, str | int | None]]:
+def _figures(row: ReportFigures, currencies: list[str]) -> Iterator[tuple[str, str | int | None]]:
     """The name and the value of each column."""
-    yield from ((name, row["uptime"][name]) for name in _UPTIME)
-    yield "measured_seconds", row["uptime"]["measured_ms"] // 1_000
-    yield "down_seconds", -(-row["uptime"]["down_ms"] // 1_000)
-    credits = {one["currency"]: one for one in row["credits"]}
+    yield "uptime_percent", row.uptime.uptime_percent
+    yield "promised_percent", row.uptime.promised_percent
+    yield "lowest_percent", row.uptime.lowest_percent
+    yield "periods_met", row.uptime.periods_met
+    yield "periods_missed", row.uptime.periods_missed
+    yield "periods_unmeasured", row.uptime.periods_unmeasured
+    yield "months_open", row.uptime.months_open
+    yield "measured_seconds", row.uptime.measured_ms // 1_000
+    yield "down_seconds", -(-row.uptime.down_ms // 1_000)
+    credits = {one.currency: one for one in row.credits}
     for currency in currencies:
-        one = credits.get(currency, {})
-        yield f"fees_{currency}", one.get("fees")
-        yield f"credits_{currency}", one.get("credits")
-        yield f"credits_percent_of_fees_{currency}", one.get("percent_of_fees")
-    yield from ((f"responses_{name}", row["responses"][name]) for name in (*_OUTCOMES, "in_time_percent"))
+        one = credits.get(currency)
+        yield f"fees_{currency}", one.fees if one else None
+        yield f"credits_{currency}", one.credits if one else None
+        yield f"credits_percent_of_fees_{currency}", one.percent_of_fees if one else None
+    yield from _outcomes("responses", row.responses)
+    yield "responses_in_time_percent", row.responses.in_time_percent
     for severity in SEVERITIES:
-        responses = row["responses_by_severity"].get(severity, {})
-        yield from ((f"responses_{severity}_{name}", responses.get(name, 0)) for name in _OUTCOMES)
-    for name in ("used_minutes", "included_minutes", "years_exceeded"):
-        yield f"quota_{name}", row["quota"][name]
+        yield from _outcomes(f"responses_{severity}", row.responses_by_severity.get(severity))
+    yield "quota_used_minutes", row.quota.used_minutes
+    yield "quota_included_minutes", row.quota.included_minutes
+    yield "quota_years_exceeded", row.quota.years_exceeded
+
+
+def _outcomes(prefix: str, responses: ReportResponses | None) -> Iterator[tuple[str, int]]:
+    yield f"{prefix}_in_time", responses.in_time if responses else 0
+    yield f"{prefix}_late", responses.late if responses else 0
+    yield f"{prefix}_unanswered", responses.unanswered if responses else 0
+    yield f"{prefix}_waiting", responses.waiting if responses else 0

@@ -13,6 +13,7 @@ from services.sla.audit.outage_import.plan import CorrectionKey, ImportPlan, Obs
 from services.sla.audit.present_history import open_histories
 from services.sla.projections.timeline import Timeline
 from shared.contracts.client import ServiceClient
+from shared.contracts.status.targets import IMPORT_CORRECTIONS
 from shared.errors import OperatorError
 from shared.events import DowntimeCorrected
 from shared.events.codec import Undecodable, decode_event, encode
@@ -93,7 +94,7 @@ def publish_import(
             }
             for span in plan.corrections[first : first + _AT_ONCE]
         ]
-        status.post("/imported-corrections", {"corrections": corrections})
+        status.call(IMPORT_CORRECTIONS, body={"corrections": corrections})
         advance(len(corrections))
 
 

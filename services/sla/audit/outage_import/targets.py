@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 
 from services.sla.audit.outage_import.problems import Problem
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.status.targets import GET_TARGET, LIST_TARGETS
 from shared.targets.checks import TARGET
 from shared.targets.names import TargetNames
 
@@ -47,12 +48,12 @@ def read_known_targets(status: ServiceClient) -> KnownTargets:
 
     def exists(typed: str) -> bool:
         try:
-            return bool(re.fullmatch(TARGET, typed) and status.get(f"/targets/{typed}"))
+            return bool(re.fullmatch(TARGET, typed) and status.call(GET_TARGET, typed))
         except RequestRefused as refusal:
             if refusal.status != 404:
                 raise
             return False
 
-    listed = status.get_all("/targets")
-    hosts = {one["target"]: one["host"] for one in listed if one["host"]}
-    return KnownTargets({one["target"]: one["name"] for one in listed}, hosts, exists)
+    listed = status.read_all(LIST_TARGETS)
+    hosts = {one.target: one.host for one in listed if one.host}
+    return KnownTargets({one.target: one.name for one in listed}, hosts, exists)
