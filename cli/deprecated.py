@@ -1,4 +1,4 @@
-"""Released functions of the command line that it no longer uses."""
+"""Released names of the command line that it no longer uses."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ from typing import Any
 from cli.commands.invoice import print_invoice_or_draft
 from shared.contracts.billing.invoices import DraftResponse, InvoiceResponse
 from shared.contracts.reading import read
+
+Row = dict[str, Any]
 
 
 def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:

@@ -8,6 +8,7 @@ from urllib.parse import urlencode
 
 from services.console.pages.renderer import read_locale
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.endpoint import Endpoint
 from shared.contracts.status.budgets import Budget, BudgetCause
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language
@@ -23,9 +24,17 @@ Shape = TypeVar("Shape", Budget, BudgetCause)
 
 
 def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: Any) -> list[Shape] | None:
+    """Deprecated: use `fetch_budgets`."""
+    rows = fetch_budgets(status, Endpoint("GET", path.replace("%", "%%"), list[Any]), **query)
+    return None if rows is None else [shape.model_validate(row) for row in rows]
+
+
+def fetch_budgets(
+    status: ServiceClient, endpoint: Endpoint[list[Shape]], *ids: str, **query: Any
+) -> list[Shape] | None:
     """None where the status service works but has none to give: it is older, or still reads the journal."""
     try:
-        return [shape.model_validate(row) for row in status.get(path, **query)]
+        return status.call(endpoint, *ids, **query)
     except RequestRefused as refusal:
         if refusal.status not in (404, 503):
             raise

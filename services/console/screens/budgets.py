@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
-from typing import Annotated, Any
+from typing import Annotated
 from urllib.parse import urlencode
 
 from fastapi import Query
 from fastapi.responses import Response
 
-from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, read_budgets
+from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, fetch_budgets
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
-from shared.contracts.status.budgets import Budget, BudgetCause
+from shared.contracts.status.budgets import LIST_BUDGET_CAUSES, LIST_BUDGETS
 
 SCREEN = Screen("budgets", position=7, shortcut="b")
 
@@ -33,23 +31,20 @@ def show(
     chosen = {name: value for name, value in (("cause", cause), ("target", target)) if value is not None}
     query = {**chosen, **TIGHT} if tight else chosen
     page = {"after": after, "limit": _SHOWN_MOST + 1}
-    calls: dict[str, Callable[[], Any]] = {
-        "causes": partial(
-            read_budgets, request.status, BudgetCause, "/budget-causes", **(query if chosen else page)
-        )
-    }
+    filters = query if chosen else page
+    causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, **filters))
+    budgets = None
     if chosen:
-        calls["budgets"] = partial(read_budgets, request.status, Budget, "/budgets", **query, **page)
-    found = request.call_all(calls)
-    rows = found["budgets" if chosen else "causes"]
-    request.customers.read_names(one.account for one in found.get("budgets") or ())
+        budgets = request.start(lambda: fetch_budgets(request.status, LIST_BUDGETS, **query, **page))()
+    rows = budgets if chosen else causes()
+    request.customers.read_names(one.account for one in budgets or ())
     first = {**chosen, "tight": "true"} if tight else chosen
     return request.render(
         "list.html" if chosen else "causes.html",
         rows=rows and rows[:_SHOWN_MOST],
-        causes=found["causes"] or (),
+        causes=causes() or (),
         target=cause or target,
-        names={one.target: one.target_name for one in found["causes"] or ()},
+        names={one.target: one.target_name for one in causes() or ()},
         more=urlencode({**first, "after": after + _SHOWN_MOST}) if len(rows or ()) > _SHOWN_MOST else "",
         first=f"?{urlencode(first)}",
         whole=f"/budgets?{urlencode(chosen)}" if tight else "",

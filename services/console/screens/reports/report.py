@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from typing import Annotated
+from typing import Annotated, Any
 from urllib.parse import urlencode
 
 from fastapi import Depends, Query
@@ -14,8 +14,9 @@ from services.console.screens.reports.charts import draw_charts
 from services.console.screens.reports.periods import first_day, list_months, list_usual_periods
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Screen
+from shared.contracts.billing.customers import LIST_CUSTOMERS
 from shared.contracts.client import RequestRefused
-from shared.contracts.status.report import Report
+from shared.contracts.status.report import GET_REPORT
 from shared.figures.report_csv import CSV_FORMATS, write_report_csv
 from shared.security.tokens import TokenMissing
 from shared.user_input.dates import read_month
@@ -48,7 +49,7 @@ def _read_month(typed: str) -> str:
     return typed
 
 
-Scope = Annotated[dict[str, str], Depends(_read_scope)]
+Scope = Annotated[dict[str, Any], Depends(_read_scope)]
 
 
 @SCREEN.get()
@@ -57,8 +58,8 @@ def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> R
     search, offset = q.strip()[:200], max(offset, 0)
     named, is_cut = request.customers.find_by_name(search)
     try:
-        found = request.status.get(
-            "/report", **scope, search=search or None, also=named, offset=offset, limit=_SHOWN_MOST
+        report = request.status.call(
+            GET_REPORT, **scope, search=search or None, also=named, offset=offset, limit=_SHOWN_MOST
         )
     except RequestRefused as refusal:
         if refusal.status not in (404, 422):
@@ -67,7 +68,6 @@ def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> R
             return request.render("refused.html", 422, problem="period")
         is_unknown_route = str(refusal) == "Not Found"
         return request.render("refused.html", problem="service" if is_unknown_route else "customer")
-    report = Report.model_validate(found)
     request.customers.read_names(one.account for one in report.customers)
     months = [one for one in report.months if one.month >= (report.earliest_month or "")]
     listed = {**scope, "q": search} if search else scope
@@ -108,20 +108,20 @@ def show(request: StaffRequest, scope: Scope, q: str = "", offset: int = 0) -> R
 def download(request: StaffRequest, scope: Scope, by: str = "month", csv_format: str = "") -> Response:
     """The whole report for a spreadsheet, a row for each month or each customer."""
     by = "customer" if by == "customer" else "month"
-    found = request.status.get("/report", **scope, limit=None if by == "customer" else 0)
-    if found["is_updating"]:  # a file cannot say so
+    report = request.status.call(GET_REPORT, **scope, limit=None if by == "customer" else 0)
+    if report.is_updating:  # a file cannot say so
         return request.render("refused.html", 503, problem="updating")
     names = _read_names(request, scope.get("account")) if by == "customer" else {}
     chosen = csv_format if csv_format in CSV_FORMATS else _guess_csv_format(request)
     whose = re.sub(r"[^A-Za-z0-9._-]", "_", scope.get("account", f"by-{by}"))
-    name = f"report-{whose}-{found['first_month']}-to-{found['last_month']}.csv"
+    name = f"report-{whose}-{report.first_month}-to-{report.last_month}.csv"
     headers = {"Content-Disposition": f'attachment; filename="{name}"'}
-    return Response(write_report_csv(found, by, names, chosen), media_type="text/csv", headers=headers)
+    return Response(write_report_csv(report, by, names, chosen), media_type="text/csv", headers=headers)
 
 
 def _read_names(request: RequestContext, account: str | None) -> dict[str, str]:
     try:
-        return {row["account"]: row["name"] for row in request.billing.get_all("/customers", account=account)}
+        return {row.account: row.name for row in request.billing.read_all(LIST_CUSTOMERS, account=account)}
     except (RequestRefused, TokenMissing):
         return {}  # a file with ids is better than none
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from fastapi.responses import Response
 
 from services.console.screens.status_page.screen import (
@@ -19,6 +17,8 @@ from services.console.screens.status_page.screen import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.contracts.client import quote_path
+from shared.contracts.status.incidents import GET_INCIDENT, OPEN_INCIDENT, UPDATE_INCIDENT
+from shared.contracts.status.page import GET_PAGE
 
 IMPACTS = ("minor", "major", "critical", "none")
 STATUSES = ("investigating", "identified", "monitoring", "resolved")
@@ -29,7 +29,7 @@ def begin(request: StaffRequest, component: Chosen = ()) -> Response:
     """An empty form, in which each `component` is ticked."""
     return request.render(
         "new_incident.html",
-        **form_values(request, request.status.get("/page")),
+        **form_values(request, request.status.call(GET_PAGE)),
         chosen=component,
         impacts=_names(request, "impact", IMPACTS),
         statuses=_names(request, "status", STATUSES),
@@ -49,24 +49,24 @@ def open_incident(request: StaffRequest) -> Response:
     }
     if not form.errors:
         with form.sending():
-            opened = request.status.post("/incidents", body, key=form.key)
-            request.announce("status-page", opened["incident"])
-            return request.redirect(_address(opened["incident"]), request.locale.text("published"))
+            opened = request.status.call(OPEN_INCIDENT, body=body, key=form.key)
+            request.announce("status-page", opened.incident)
+            return request.redirect(_address(opened.incident), request.locale.text("published"))
     return begin(request)
 
 
 @SCREEN.get("/incidents/{incident}")
 def show(request: StaffRequest, incident: str) -> Response:
     """An incident with its updates, and a form for the next one."""
-    details = request.status.get(f"/incidents/{quote_path(incident)}")
+    details = request.status.call(GET_INCIDENT, incident)
     return request.render(
         "incident.html",
-        **form_values(request, request.status.get("/page")),
+        **form_values(request, request.status.call(GET_PAGE)),
         incident=details,
-        title=pick(request, details["title"]),
-        texts={one["update"]: pick(request, one["text"]) for one in details["updates"]},
+        title=pick(request, details.title),
+        texts={one.update: pick(request, one.text) for one in details.updates},
         address=_address(incident),
-        chosen=() if request.form.values else details["components"],
+        chosen=() if request.form.values else details.components,
         impacts=_names(request, "impact", IMPACTS),
         statuses=_names(request, "status", STATUSES),
     )
@@ -75,7 +75,7 @@ def show(request: StaffRequest, incident: str) -> Response:
 @SCREEN.post("/incidents/{incident}", *WRITERS)
 def update(request: StaffRequest, incident: str) -> Response:
     """Adds an update; `then` may say that it resolves the incident."""
-    form, address = request.form, f"/incidents/{quote_path(incident)}"
+    form = request.form
     resolves = form.values.get("then") == "resolve"
     status = "resolved" if resolves else form.choice("status", STATUSES)
     body = {
@@ -84,22 +84,22 @@ def update(request: StaffRequest, incident: str) -> Response:
         "impact": form.choice("impact", IMPACTS),
         "components": read_components(form),
     }
-    if not form.errors and not _was_updated_meanwhile(request, address):
+    if not form.errors and not _was_updated_meanwhile(request, incident):
         with form.sending():
-            request.status.post(f"{address}/updates", body, key=form.key)
+            request.status.call(UPDATE_INCIDENT, incident, body=body, key=form.key)
             request.announce("status-page", incident)
             return request.redirect(_address(incident), request.locale.text("published"))
     return show(request, incident)
 
 
-def _was_updated_meanwhile(request: RequestContext, address: str) -> bool:
+def _was_updated_meanwhile(request: RequestContext, incident: str) -> bool:
     """Whether a colleague has written since the person opened the page. The text then stays, to be read again
     beside what is new."""
-    updates: list[dict[str, Any]] = request.status.get(address)["updates"]
+    latest = request.status.call(GET_INCIDENT, incident).updates[0]
     seen = request.form.values.get("seen", "")
-    if seen in ("", updates[0]["update"]) or updates[0]["author"] == request.person.id:
+    if seen in ("", latest.update) or latest.author == request.person.id:
         return False
-    who = request.who_and_when(updates[0]["author"], updates[0]["at"])
+    who = request.who_and_when(latest.author, latest.at)
     request.form.errors[""] = request.locale.text("updated_meanwhile", **who)
     return True
 

@@ -22,9 +22,18 @@ from services.console.screens.status_page.screen import (
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
 from shared.contracts.client import quote_path
+from shared.contracts.status.maintenance import (
+    CANCEL_MAINTENANCE,
+    CHANGE_MAINTENANCE,
+    GET_MAINTENANCE,
+    PLAN_MAINTENANCE,
+    MaintenanceResponse,
+    Phase,
+)
+from shared.contracts.status.page import GET_PAGE
 from shared.time import DAY, HOUR, format_instant, parse_instant
 
-_OVER = ("done", "cancelled")
+_OVER = (Phase.DONE, Phase.CANCELLED)
 _USUAL_MOST_MS = 7 * DAY
 """Longer maintenance may be a slip in the month or year, and subscribers get it by email at once."""
 
@@ -44,19 +53,17 @@ def plan(request: StaffRequest) -> Response:
         request.form.refuse("components", "form_choose")
     if not request.form.errors:
         with request.form.sending():
-            planned = request.status.post("/maintenance", body, key=request.form.key)
-            request.announce("status-page", planned["maintenance"])
-            return request.redirect(_address(planned["maintenance"]), request.locale.text("announced"))
+            planned = request.status.call(PLAN_MAINTENANCE, body=body, key=request.form.key)
+            request.announce("status-page", planned.maintenance)
+            return request.redirect(_address(planned.maintenance), request.locale.text("announced"))
     return begin(request)
 
 
 @SCREEN.get("/maintenance/{maintenance}")
 def show(request: StaffRequest, maintenance: str) -> Response:
     """A maintenance, to change it as long as it is not over."""
-    details = request.status.get(_api_address(maintenance))
-    return _render_form(
-        request, details, parse_instant(details["starts_at"]), parse_instant(details["ends_at"])
-    )
+    details = request.status.call(GET_MAINTENANCE, maintenance)
+    return _render_form(request, details, parse_instant(details.starts_at), parse_instant(details.ends_at))
 
 
 @SCREEN.post("/maintenance/{maintenance}", *WRITERS)
@@ -65,7 +72,7 @@ def change(request: StaffRequest, maintenance: str) -> Response:
     body = _read_plan(request)
     if not request.form.errors and not _is_over(request, maintenance):
         with request.form.sending():
-            request.status.put(_api_address(maintenance), body)
+            request.status.call(CHANGE_MAINTENANCE, maintenance, body=body)
             request.announce("status-page", maintenance)
             return request.redirect(_address(maintenance), request.locale.text("saved"))
     return show(request, maintenance)
@@ -76,7 +83,7 @@ def cancel(request: StaffRequest, maintenance: str) -> Response:
     """Cancels it, or ends it now."""
     if not _is_over(request, maintenance):
         with request.form.sending():
-            request.status.delete(_api_address(maintenance))
+            request.status.call(CANCEL_MAINTENANCE, maintenance)
             request.announce("status-page", maintenance)
             return request.redirect(_address(maintenance), request.locale.text("cancelled"))
     return show(request, maintenance)
@@ -84,20 +91,20 @@ def cancel(request: StaffRequest, maintenance: str) -> Response:
 
 def _render_form(
     request: RequestContext,
-    maintenance: dict[str, Any] | None,
+    maintenance: MaintenanceResponse | None,
     starts_at: int,
     ends_at: int,
     chosen: Sequence[str] = (),
 ) -> Response:
     return request.render(
         "maintenance.html",
-        **form_values(request, request.status.get("/page")),
+        **form_values(request, request.status.call(GET_PAGE)),
         maintenance=maintenance,
         chosen=chosen,
-        title=pick(request, maintenance["title"]) if maintenance else "",
-        text=pick(request, maintenance["text"]) if maintenance else "",
-        address=_address(maintenance["maintenance"]) if maintenance else "/status-page/maintenance/new",
-        is_over=maintenance is not None and maintenance["phase"] in _OVER,
+        title=pick(request, maintenance.title) if maintenance else "",
+        text=pick(request, maintenance.text) if maintenance else "",
+        address=_address(maintenance.maintenance) if maintenance else "/status-page/maintenance/new",
+        is_over=maintenance is not None and maintenance.phase in _OVER,
         starts_at=local_moment(starts_at, request.zone)[:16],  # to the minute
         ends_at=local_moment(ends_at, request.zone)[:16],
     )
@@ -124,12 +131,12 @@ def _read_plan(request: RequestContext) -> dict[str, Any]:
 
 def _is_over(request: RequestContext, maintenance: str) -> bool:
     """Whether it is over already. Then the page says who has cancelled it, and when."""
-    details = request.status.get(_api_address(maintenance))
-    if details["phase"] not in _OVER:
+    details = request.status.call(GET_MAINTENANCE, maintenance)
+    if details.phase not in _OVER:
         return False
-    last = next(iter(details["changes"]), None)
-    if last is not None and last["action"] == "cancelled":
-        who = request.who_and_when(last["author"], last["at"])
+    last = next(iter(details.changes), None)
+    if last is not None and last.action == "cancelled":
+        who = request.who_and_when(last.author, last.at)
         request.form.errors[""] = request.locale.text("cancelled_already", **who)
     else:
         request.form.errors[""] = request.locale.text("over_already")
@@ -138,7 +145,3 @@ def _is_over(request: RequestContext, maintenance: str) -> bool:
 
 def _address(maintenance: str) -> str:
     return f"/status-page/maintenance/{quote_path(maintenance)}"
-
-
-def _api_address(maintenance: str) -> str:
-    return f"/maintenance/{quote_path(maintenance)}"

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
-from typing import Any
 
 from fastapi.responses import Response
 from msgspec import Struct
@@ -13,6 +11,9 @@ from services.console.screens.status_page.screen import SCREEN, name_components,
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from shared.contracts.client import quote_path
+from shared.contracts.status.incidents import LIST_INCIDENTS, IncidentResponse
+from shared.contracts.status.maintenance import LIST_MAINTENANCE, MaintenanceResponse
+from shared.contracts.status.page import GET_PAGE
 from shared.time import parse_instant
 from shared.user_input.words import matches
 
@@ -35,7 +36,7 @@ class Entry(Struct, frozen=True):
 @SCREEN.get()
 def show(request: StaffRequest) -> Response:
     """Everything that staff wrote, the current first."""
-    page = request.status.get("/page")
+    page = request.status.call(GET_PAGE)
     entries = list(_read_entries(request, name_components(request, page)))
     groups = {name: [one for one in entries if one.group == name] for name in ("now", "planned", "past")}
     groups["planned"].reverse()  # the next first
@@ -52,44 +53,40 @@ def find_texts(request: RequestContext, text: str) -> Iterator[Match]:
 
 
 def _read_entries(request: RequestContext, names: dict[str, str]) -> Iterator[Entry]:
-    found = request.call_all(
-        {
-            "incidents": partial(request.status.get, "/incidents"),
-            "maintenance": partial(request.status.get, "/maintenance"),
-        }
-    )
-    entries = [_incident(request, one, names) for one in found["incidents"] or ()]
-    entries += [_maintenance(request, one, names) for one in found["maintenance"] or ()]
+    incidents = request.start(lambda: request.status.call(LIST_INCIDENTS))
+    maintenance = request.start(lambda: request.status.call(LIST_MAINTENANCE))
+    entries = [_incident(request, one, names) for one in incidents() or ()]
+    entries += [_maintenance(request, one, names) for one in maintenance() or ()]
     yield from sorted(entries, key=lambda one: -one.at)
 
 
-def _incident(request: RequestContext, one: dict[str, Any], names: dict[str, str]) -> Entry:
-    is_open = one["resolved_at"] is None
+def _incident(request: RequestContext, one: IncidentResponse, names: dict[str, str]) -> Entry:
+    is_open = one.resolved_at is None
     return Entry(
         "alert" if is_open else "check",
         "now" if is_open else "past",
-        pick(request, one["title"]),
-        f"/status-page/incidents/{quote_path(one['incident'])}",
-        request.locale.text(f"status_{one['status']}"),
-        _list_names(request, one, names),
-        parse_instant(one["opened_at"]),
+        pick(request, one.title),
+        f"/status-page/incidents/{quote_path(one.incident)}",
+        request.locale.text(f"status_{one.status}"),
+        _list_names(request, one.components, names),
+        parse_instant(one.opened_at),
         "down" if is_open else "grey",
     )
 
 
-def _maintenance(request: RequestContext, one: dict[str, Any], names: dict[str, str]) -> Entry:
-    group = {"running": "now", "announced": "planned"}.get(one["phase"], "past")
+def _maintenance(request: RequestContext, one: MaintenanceResponse, names: dict[str, str]) -> Entry:
+    group = {"running": "now", "announced": "planned"}.get(one.phase, "past")
     return Entry(
         "clock",
         group,
-        pick(request, one["title"]) or request.locale.text("maintenance"),
-        f"/status-page/maintenance/{quote_path(one['maintenance'])}",
-        request.locale.text(f"phase_{one['phase']}"),
-        _list_names(request, one, names),
-        parse_instant(one["starts_at"]),
+        pick(request, one.title) or request.locale.text("maintenance"),
+        f"/status-page/maintenance/{quote_path(one.maintenance)}",
+        request.locale.text(f"phase_{one.phase}"),
+        _list_names(request, one.components, names),
+        parse_instant(one.starts_at),
         {"now": "warn", "planned": "blue"}.get(group, "grey"),
     )
 
 
-def _list_names(request: RequestContext, one: dict[str, Any], names: dict[str, str]) -> str:
-    return request.locale.listing([names.get(id, id) for id in one["components"]])
+def _list_names(request: RequestContext, components: list[str], names: dict[str, str]) -> str:
+    return request.locale.listing([names.get(id, id) for id in components])

@@ -11,6 +11,9 @@ from services.console.access.people import Role
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
 from services.console.staff.screen import Screen
+from shared.choices import Language
+from shared.contracts.reading import takes_json
+from shared.contracts.status.page import PageResponse
 from shared.locales.locale import LANGUAGES
 
 SCREEN = Screen("status-page", position=5, shortcut="p")
@@ -38,17 +41,19 @@ def read_components(form: Form) -> list[str]:
     return [name.removeprefix(prefix) for name in form.values if name.startswith(prefix)]
 
 
-def name_components(request: RequestContext, page: dict[str, Any]) -> dict[str, str]:
+@takes_json
+def name_components(request: RequestContext, page: PageResponse) -> dict[str, str]:
     """The name of each component in this person's language, by its id."""
-    return {one["component"]: pick(request, one["name"]) or one["component"] for one in page["components"]}
+    return {one.component: pick(request, one.name) or one.component for one in page.components}
 
 
-def pick(request: RequestContext, texts: dict[str, str]) -> str:
+def pick(request: RequestContext, texts: dict[Language, str]) -> str:
     """A text in this person's language, or any other."""
     return texts.get(request.locale.language) or next(iter(texts.values()), "")
 
 
-def form_values(request: RequestContext, page: dict[str, Any]) -> dict[str, Any]:
+@takes_json
+def form_values(request: RequestContext, page: PageResponse) -> dict[str, Any]:
     """What the templates of forms need: the page, and the language that is shown first, at first the
     person's own."""
     return {

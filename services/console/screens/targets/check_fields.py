@@ -11,6 +11,9 @@ from msgspec import Struct
 
 from services.console.pages.forms import Form
 from services.console.screens.targets.check_options import format_options, read_check
+from shared.contracts.reading import takes_json
+from shared.contracts.status.checks import ProbeCheck
+from shared.contracts.status.targets import TargetResponse
 from shared.events import MAX_CHECKS
 from shared.targets.address import check_of_address
 from shared.targets.check_options import COMMON_OPTIONS
@@ -52,11 +55,12 @@ def format_page(check: ParsedCheck) -> str:
     return (f":{check.port}" if check.port else "") + check.path
 
 
-def saved_checks(target: dict[str, Any] | None) -> dict[str, dict[str, Any]]:
+@takes_json
+def saved_checks(target: TargetResponse | None) -> dict[str, ProbeCheck]:
     """A target's checks by the prefix of their fields."""
     saved, pages = {}, 0
-    for check in target["checks"] if target else ():
-        parsed = parse_check(check["check"])
+    for check in target.checks if target else ():
+        parsed = parse_check(check.check)
         if parsed.path:
             pages += 1
             saved[_page_prefix(pages)] = check
@@ -65,17 +69,19 @@ def saved_checks(target: dict[str, Any] | None) -> dict[str, dict[str, Any]]:
     return saved
 
 
-def first_values(target: dict[str, Any] | None) -> dict[str, str]:
+@takes_json
+def first_values(target: TargetResponse | None) -> dict[str, str]:
     """What stands at first in the fields for checks that are always seen."""
     saved = saved_checks(target)
-    ports = [one["check"].removeprefix("tcp:") for one in saved.values() if one["check"].startswith("tcp:")]
+    ports = [one.check.removeprefix("tcp:") for one in saved.values() if one.check.startswith("tcp:")]
     page = {"web": "" if target else "https", "page": "/"}
     if _FIRST_PAGE in saved:
         page = _page_values(saved[_FIRST_PAGE])
     return page | {"ports": " ".join(ports), "ping": "icmp" if _PING in saved else ""}
 
 
-def read_checks(form: Form, target: dict[str, Any] | None, interval_s: int) -> list[dict[str, Any]]:
+@takes_json
+def read_checks(form: Form, target: TargetResponse | None, interval_s: int) -> list[dict[str, Any]]:
     """The checks that were typed, as the status service takes them."""
     saved, names = saved_checks(target), {_PING: "icmp"} if "ping" in form.values else {}
     ports = _typed_ports(form.values.get("ports", ""))
@@ -97,30 +103,31 @@ def read_checks(form: Form, target: dict[str, Any] | None, interval_s: int) -> l
         elif fields and not form.values[f"{fields}web"]:
             continue
         elif fields and not form.values.get(f"{fields}page", "").strip():
-            if prefix in saved or _has_options(form, prefix, {}):
+            if prefix in saved or _has_options(form, prefix, None):
                 form.refuse(f"{fields}page", "page_wrong")
         elif (page := _read_page(form, fields)) and page.whole_name in names.values():
             form.refuse(f"{fields}page", "page_twice")
         elif page:
             names[prefix] = page.whole_name
-    checks = [read_check(form, one, name, saved.get(one, {}), interval_s) for one, name in names.items()]
+    checks = [read_check(form, one, name, saved.get(one), interval_s) for one, name in names.items()]
     if not checks and form.errors.keys().isdisjoint(("host", "page", "ports")):
         form.refuse("checks", "check_something")
     elif checks and not any(one["required"] for one in checks):
         form.refuse("checks", "require_something")
-    if any(one.get("options") for one in saved.values()):
+    if any(one.options for one in saved.values()):
         return checks
     # A status service that is not yet upgraded refuses even empty options.
     return [{name: value for name, value in one.items() if value != {}} for one in checks]
 
 
-def list_folds(form: Form, target: dict[str, Any] | None) -> list[Fold]:
+@takes_json
+def list_folds(form: Form, target: TargetResponse | None) -> list[Fold]:
     """The folds of the form as it is now. The last page is always an empty one."""
     saved, values = saved_checks(target), form.values
 
     def fold(prefix: str, kind: Any, check: str = "") -> Fold:
-        start = format_options(saved.get(prefix, {}))
-        is_set = _has_options(form, prefix, saved.get(prefix, {}))
+        start = format_options(saved.get(prefix))
+        is_set = _has_options(form, prefix, saved.get(prefix))
         is_open = any(re.fullmatch(rf"{prefix}[a-z_]+", field) for field in form.errors)
         return Fold(prefix, kind, check, start | _page_values(saved.get(prefix)), is_set, is_open)
 
@@ -139,10 +146,10 @@ def list_folds(form: Form, target: dict[str, Any] | None) -> list[Fold]:
     return [*folds, fold(_PING, "ping", "icmp")]
 
 
-def _has_options(form: Form, prefix: str, check: dict[str, Any]) -> bool:
+def _has_options(form: Form, prefix: str, check: ProbeCheck | None) -> bool:
     start = format_options(check)
     return any(
-        form.values.get(prefix + one, start[one]) != usual for one, usual in format_options({}).items()
+        form.values.get(prefix + one, start[one]) != usual for one, usual in format_options(None).items()
     )
 
 
@@ -150,18 +157,18 @@ def _page_prefix(number: int) -> str:
     return _FIRST_PAGE if number == 1 else f"web{number}-"
 
 
-def _page_prefixes(form: Form, saved: dict[str, dict[str, Any]]) -> list[str]:
+def _page_prefixes(form: Form, saved: dict[str, ProbeCheck]) -> list[str]:
     every = (_page_prefix(number) for number in range(1, MAX_CHECKS + 2))
     return [one for one in every if one == _FIRST_PAGE or one in saved or f"{one}web" in form.values]
 
 
-def _parse_saved(check: dict[str, Any]) -> ParsedCheck:
-    parsed = parse_check(check["check"])
-    return parsed._replace(path=check.get("path") or parsed.path)
+def _parse_saved(check: ProbeCheck) -> ParsedCheck:
+    parsed = parse_check(check.check)
+    return parsed._replace(path=check.path or parsed.path)
 
 
-def _page_values(check: dict[str, Any] | None) -> dict[str, str]:
-    page = check and _parse_saved(check)
+def _page_values(check: ProbeCheck | None) -> dict[str, str]:
+    page = _parse_saved(check) if check else None
     return (
         {"web": page.kind, "page": format_page(page)} if page and page.path else {"web": "https", "page": ""}
     )
@@ -184,7 +191,7 @@ def _is_port(text: str) -> bool:
     return bool(re.fullmatch("[1-9][0-9]{0,4}", text)) and int(text) <= 65_535  # 8,080 is not 8 and 80
 
 
-def _find_replaced(typed: list[str], saved: dict[str, dict[str, Any]]) -> dict[str, str]:
+def _find_replaced(typed: list[str], saved: dict[str, ProbeCheck]) -> dict[str, str]:
     """The prefix of the port that each new one replaces, where as many were added as removed."""
     added = [one for one in typed if one not in saved]
     removed = [one for one in saved if one.startswith(_NEW_PORTS) and one not in typed]

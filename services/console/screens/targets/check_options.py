@@ -10,6 +10,8 @@ from collections.abc import Callable
 from typing import Any
 
 from services.console.pages.forms import Form
+from shared.contracts.reading import takes_json
+from shared.contracts.status.checks import ProbeCheck, ProbeOptions
 from shared.locales.locale import Locale
 from shared.targets import check_options as rules
 from shared.targets.address import read_host
@@ -18,21 +20,28 @@ from shared.time import SECOND
 _REDIRECTS = {"": None, "yes": True, "no": False}
 
 
-def format_options(check: dict[str, Any]) -> dict[str, str]:
+@takes_json
+def format_options(check: ProbeCheck | None) -> dict[str, str]:
     """What stands in the fields of a check as the status service has it, by their names without prefix."""
-    options = check.get("options", {})
-    fields = {name: str(options.get(name, "")) for name in READERS}
-    return fields | {
-        "required": "yes" if check.get("required", True) else "no",
-        "contains": "\n".join(options.get("contains", ())),
-        "not_contains": "\n".join(options.get("not_contains", ())),
-        "headers": "\n".join(f"{one['name']}: {one['value']}" for one in options.get("headers", ())),
-        "follow_redirects": {True: "yes", False: "no", None: ""}[options.get("follow_redirects")],
-        "timeout_s": f"{options['timeout_s']:g}" if "timeout_s" in options else "",
+    if check is None or (options := check.options) is None:
+        options = ProbeOptions.model_validate({})
+    return {
+        "status": options.status or "",
+        "contains": "\n".join(options.contains),
+        "not_contains": "\n".join(options.not_contains),
+        "follow_redirects": {True: "yes", False: "no", None: ""}[options.follow_redirects],
+        "headers": "\n".join(f"{one.name}: {one.value}" for one in options.headers),
+        "host": options.host or "",
+        "ca_pem": options.ca_pem or "",
+        "certificate_days": "" if options.certificate_days is None else str(options.certificate_days),
+        "timeout_s": "" if options.timeout_s is None else f"{options.timeout_s:g}",
+        "query": options.query or "",
+        "required": "yes" if check is None or check.required else "no",
     }
 
 
-def list_options(locale: Locale, check: dict[str, Any]) -> list[tuple[str, str]]:
+@takes_json
+def list_options(locale: Locale, check: ProbeCheck) -> list[tuple[str, str]]:
     """The label and value of each option that a check has."""
     fields = format_options(check)
     lines = [(locale.text("if_failing"), locale.text("required_no"))] if fields["required"] == "no" else []
@@ -44,9 +53,13 @@ def list_options(locale: Locale, check: dict[str, Any]) -> list[tuple[str, str]]
     return lines
 
 
-def read_check(form: Form, prefix: str, name: str, before: dict[str, Any], interval_s: int) -> dict[str, Any]:
+@takes_json
+def read_check(
+    form: Form, prefix: str, name: str, before: ProbeCheck | None, interval_s: int
+) -> dict[str, Any]:
     """The check `name` as the status service takes it. `before` is what its fields began with."""
-    start, options = format_options(before), dict(before.get("options", {}))
+    start = format_options(before)
+    options = dict(before.options) if before and before.options else {}  # a newer service's options, too
     for option, read in READERS.items():
         field = prefix + option
         if field in form.values and form.values[field].replace("\r\n", "\n") != start[option]:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from fastapi.responses import Response
 
+from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.staff.request import StaffRequest
+from shared.contracts.status.targets import GET_TARGET
 
 _NAMED_MOST = 1_000
 
@@ -15,8 +15,6 @@ _NAMED_MOST = 1_000
 @SCREEN.get("/{target}/remove")
 def ask_before_removal(request: StaffRequest, target: str) -> Response:
     """Names the subscriptions that depend on the target, today or later."""
-    details = request.status.get(address_of(target))
-    read = partial(request.billing.get, "/dependents", target=target, or_later=True, limit=_NAMED_MOST)
-    dependents = next(iter(request.call_all({"dependents": read})["dependents"] or ()), None)
-    request.customers.read_names(one["account"] for one in (dependents or {}).get("subscriptions", ()))
+    details = request.status.call(GET_TARGET, target)
+    dependents = read_dependents(request, [target], or_later=True, limit=_NAMED_MOST).get(target)
     return request.render("remove.html", target=details, address=address_of(target), dependents=dependents)

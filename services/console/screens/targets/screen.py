@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any
 
 from msgspec import Struct
 
 from services.console.screens.targets.reasons import explain_reason
 from services.console.staff.screen import Screen
 from shared.contracts.client import quote_path
+from shared.contracts.reading import takes_json
+from shared.contracts.status.targets import ResultResponse
 from shared.locales.locale import Locale
 
 SCREEN = Screen("targets", position=6, shortcut="s")
@@ -32,26 +33,28 @@ class Finding(Struct, frozen=True):
     advice: str = ""
 
 
-def summarize_results(locale: Locale, results: Iterable[dict[str, Any]]) -> Iterator[Finding]:
+@takes_json
+def summarize_results(locale: Locale, results: Iterable[ResultResponse]) -> Iterator[Finding]:
     """One finding for each location: that of its worst check."""
-    by_location: dict[str, list[dict[str, Any]]] = {}
+    by_location: dict[str, list[ResultResponse]] = {}
     for result in results:
-        by_location.setdefault(result["location"], []).append(result)
+        by_location.setdefault(result.location, []).append(result)
     for found in by_location.values():
         yield describe_result(locale, min(found, key=_badness))
 
 
-def _badness(result: dict[str, Any]) -> tuple[int, bool, float]:
+def _badness(result: ResultResponse) -> tuple[int, bool, float]:
     """The worst result comes first: one that is down, else one with a warning, else the slowest."""
-    rank = ("down", "unknown", "up").index(result["outcome"])
-    return rank, not result.get("warning"), -(result["rtt_ms"] or 0)
+    rank = ("down", "unknown", "up").index(result.outcome)
+    return rank, not result.warning, -(result.rtt_ms or 0)
 
 
-def describe_result(locale: Locale, result: dict[str, Any]) -> Finding:
+@takes_json
+def describe_result(locale: Locale, result: ResultResponse) -> Finding:
     """One result as people read it."""
-    outcome, rtt = result["outcome"], result["rtt_ms"]
+    outcome, rtt = result.outcome, result.rtt_ms
     # A status service that is not yet upgraded has the warning of a result that is up in `error`.
-    reason = result.get("warning") or result["error"] or ("" if outcome == "up" else "?")
+    reason = result.warning or result.error or ("" if outcome == "up" else "?")
     label, advice = explain_reason(locale, reason) if reason else ("", "")
     text, tone = label, "down" if outcome == "down" else "warn" if reason else "up"
     if outcome == "up":
@@ -59,9 +62,9 @@ def describe_result(locale: Locale, result: dict[str, Any]) -> Finding:
         text += f", {label}" if label else ""
     if advice and outcome != "down":
         advice += " " + locale.text(f"counts_{outcome}")
-    return Finding(result["location"], text, tone, result["at"], outcome == "up", reason, label, advice)
+    return Finding(result.location, text, tone, result.at, outcome == "up", reason, label, advice)
 
 
 def address_of(target: str) -> str:
-    """Where the console shows a target, and the status service answers for it."""
+    """Where the console shows a target."""
     return f"/targets/{quote_path(target)}"

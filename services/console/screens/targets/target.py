@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 from datetime import datetime
-from functools import partial
-from typing import Any
 
 from fastapi.responses import Response
 from msgspec import Struct
 
 from services.console.access.people import Role
-from services.console.lookups.budgets import BudgetWording, read_budgets
+from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.pages.forms import local_moment
 from services.console.screens.targets.check_options import list_options
+from services.console.screens.targets.dependents import read_dependents
 from services.console.screens.targets.screen import SCREEN, address_of, describe_result
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
 from services.sla.audit.outage_import.plan import ObservedSpan
 from services.sla.audit.outage_import.run import digest_of, preview_correction
 from shared.contracts.client import RequestRefused, quote_path
-from shared.contracts.status.budgets import BudgetCause
+from shared.contracts.status.budgets import LIST_BUDGET_CAUSES
+from shared.contracts.status.targets import CORRECT_DOWNTIME, GET_TARGET, REMOVE_TARGET
 from shared.errors import OperatorError
 from shared.events import State
 from shared.time import format_instant, parse_instant
@@ -38,33 +38,21 @@ class _Review(Struct, frozen=True):
 @SCREEN.get("/{target}")
 def show(request: StaffRequest, target: str) -> Response:
     """Everything about a target."""
-    details = request.status.get(address_of(target))
-    found = request.call_all(
-        {
-            "dependents": partial(request.billing.get, "/dependents", target=target),
-            "budgets": partial(
-                read_budgets, request.status, BudgetCause, "/budget-causes", target=target, limit=5
-            ),
-        }
-    )
-    dependents = next(iter(found["dependents"] or ()), None)
-    request.customers.read_names(one["account"] for one in (dependents or {}).get("subscriptions", ()))
-    results = {
-        (one["check"], one["location"]): describe_result(request.locale, one) for one in details["results"]
-    }
+    details = request.status.call(GET_TARGET, target)
+    causes = request.start(lambda: fetch_budgets(request.status, LIST_BUDGET_CAUSES, target=target, limit=5))
+    dependents = read_dependents(request, [target]).get(target)
+    results = {(one.check, one.location): describe_result(request.locale, one) for one in details.results}
     return request.render(
         "target.html",
         target=details,
         address=address_of(target),
         results=results,
-        options={
-            one["check"]: lines for one in details["checks"] if (lines := list_options(request.locale, one))
-        },
+        options={one.check: lines for one in details.checks if (lines := list_options(request.locale, one))},
         dependents=dependents,
-        causes=found["budgets"],
+        causes=causes(),
         wording=BudgetWording(request.locale.language),
-        on_page="&".join(f"component={quote_path(one)}" for one in details["components"]),
-        months=[(datetime.fromisoformat(f"{one['month']}-01").date(), one) for one in details["months"]],
+        on_page="&".join(f"component={quote_path(one)}" for one in details.components),
+        months=[(datetime.fromisoformat(f"{one.month}-01").date(), one) for one in details.months],
     )
 
 
@@ -72,7 +60,7 @@ def show(request: StaffRequest, target: str) -> Response:
 def remove(request: StaffRequest, target: str) -> Response:
     """Ends the probing of a target."""
     with request.form.sending():
-        request.status.delete(address_of(target))
+        request.status.call(REMOVE_TARGET, target)
         return request.redirect("/targets", request.locale.text("removed", target=target))
     return show(request, target)
 
@@ -95,19 +83,21 @@ def correct(request: StaffRequest, target: str) -> Response:
         review = _review(request, ObservedSpan(target, start, end, state))
         if form.values.get("confirmed") != review.digest:
             return _render_correction(request, target, "", "", review)
-        body = {"starts_at": format_instant(start), "ends_at": format_instant(end), "state": state}
+        starts_at, ends_at = format_instant(start), format_instant(end)
+        body = {"starts_at": starts_at, "ends_at": ends_at, "state": state, "reason": reason}
         with form.sending():
             try:
-                request.status.post(f"{address_of(target)}/corrections", {**body, "reason": reason})
+                request.status.call(CORRECT_DOWNTIME, target, body=body)
                 return request.redirect(address_of(target), request.locale.text("corrected"))
             except RequestRefused as refusal:
                 if refusal.status != 409:
                     raise
-                stated = request.status.get(address_of(target))["corrections"]
-                same = next((one for one in stated if body.items() <= one.items()), None)
+                stated = request.status.call(GET_TARGET, target).corrections
+                at_that_time = (one for one in stated if (one.starts_at, one.ends_at) == (starts_at, ends_at))
+                same = next((one for one in at_that_time if one.state == state), None)
                 if same is None:  # another instance of the service has answered, which does not know it yet
                     raise
-                form.refuse("", "done_already", **request.who_and_when(same["author"], same["at"]))
+                form.refuse("", "done_already", **request.who_and_when(same.author, same.at))
     return _render_correction(request, target, "", "")
 
 
@@ -124,7 +114,7 @@ def _render_correction(
 ) -> Response:
     """`start` and `end` are instants, or "" where the fields are empty at first."""
     exact = {"starts_at": start, "ends_at": end}
-    details: dict[str, Any] = request.status.get(address_of(target))
+    details = request.status.call(GET_TARGET, target)
     return request.render(
         "correct.html",
         target=details,

@@ -20,6 +20,15 @@ from services.console.screens.targets.check_fields import (
 from services.console.screens.targets.screen import SCREEN, address_of
 from services.console.screens.targets.trial import Trial, read_trial
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.status.targets import (
+    ADD_TARGET,
+    BEGIN_TRIAL,
+    CHANGE_TARGET,
+    GET_PROBING,
+    GET_TARGET,
+    LIST_TARGETS,
+    TargetDetailsResponse,
+)
 from shared.targets.address import check_of_address, read_target_address
 from shared.targets.check_options import MAX_QUERY_LENGTH
 from shared.targets.checks import TARGET, parse_check
@@ -46,16 +55,16 @@ def add(request: StaffRequest) -> Response:
 @SCREEN.get("/{target}/change")
 def edit(request: StaffRequest, target: str) -> Response:
     """The form as the target is configured now."""
-    return _render_form(request, request.status.get(address_of(target)), None)
+    return _render_form(request, request.status.call(GET_TARGET, target), None)
 
 
 @SCREEN.post("/{target}/change", Role.OPERATIONS)
 def change(request: StaffRequest, target: str) -> Response:
     """Changes how a target is probed, or only tries it."""
-    return _submit(request, request.status.get(address_of(target)))
+    return _submit(request, request.status.call(GET_TARGET, target))
 
 
-def _submit(request: RequestContext, before: dict[str, Any] | None) -> Response:
+def _submit(request: RequestContext, before: TargetDetailsResponse | None) -> Response:
     body, form = _read_settings(request, before), request.form
     if before is None and not form.errors:
         _check_is_new(request, body["name"])
@@ -64,30 +73,30 @@ def _submit(request: RequestContext, before: dict[str, Any] | None) -> Response:
     if form.values.get("then") == "try":
         with form.sending():
             tried = {name: body[name] for name in ("name", "host", "checks", "locations", "query")}
-            answer = request.status.post("/trials", tried)
+            answer = request.status.call(BEGIN_TRIAL, body=tried)
             checks = tuple(parse_check(one["check"]).name for one in body["checks"])
             timeout_s = max(one.get("options", {}).get("timeout_s", 0) for one in body["checks"])
-            trial = Trial(answer["trial"], request.now, checks, tuple(body["locations"]), round(timeout_s))
+            trial = Trial(answer.trial, request.now, checks, tuple(body["locations"]), round(timeout_s))
             return _render_form(request, before, trial)
         return _render_form(request, before, None)
     with form.sending():
         if before is None:
-            saved = request.status.post("/targets", body)
-            return request.redirect(address_of(saved["target"]), request.locale.text("added"))
-        saved = request.status.put(address_of(before["target"]), body)
-        return request.redirect(address_of(saved["target"]), request.locale.text("saved"))
+            saved = request.status.call(ADD_TARGET, body=body)
+            return request.redirect(address_of(saved.target), request.locale.text("added"))
+        saved = request.status.call(CHANGE_TARGET, before.target, body=body)
+        return request.redirect(address_of(saved.target), request.locale.text("saved"))
     return _render_form(request, before, None)
 
 
 def _check_is_new(request: RequestContext, name: str) -> None:
     """Says who has added a target of that name already."""
-    for one in request.status.get("/targets", q=name, limit=20):
-        if one["name"].casefold() == name.casefold() and one["configured_at"]:
-            who = request.who_and_when(one["author"], one["configured_at"])
+    for one in request.status.call(LIST_TARGETS, q=name, limit=20):
+        if one.name.casefold() == name.casefold() and one.configured_at:
+            who = request.who_and_when(one.author, one.configured_at)
             request.form.refuse("name", "done_already", **who)
 
 
-def _read_settings(request: RequestContext, before: dict[str, Any] | None) -> dict[str, Any]:
+def _read_settings(request: RequestContext, before: TargetDetailsResponse | None) -> dict[str, Any]:
     """What was typed. A field that was not sent stays as it was `before`."""
     form = request.form
     name, host = form.line("name", 200), _read_host(form)
@@ -107,7 +116,7 @@ def _read_settings(request: RequestContext, before: dict[str, Any] | None) -> di
         "page_group": values.get("group") or None,
         "confirm_down": form.number("confirm_down", 1, 100),
         "confirm_up": form.number("confirm_up", 1, 100),
-        "query": query if query or (before and before.get("query")) else None,
+        "query": query if query or (before and before.query) else None,
     }
 
 
@@ -118,7 +127,7 @@ def _read_id(form: Form) -> str | None:
     return id or None
 
 
-def _read_interval(form: Form, before: dict[str, Any] | None) -> int:
+def _read_interval(form: Form, before: TargetDetailsResponse | None) -> int:
     """The seconds that were typed among the options, else those that were chosen."""
     chosen = int(form.choice("interval", [str(one) for one in _list_intervals(before)]) or _INTERVALS[0])
     if (ms := form.duration("interval_s", SECOND, required=False)) is None:
@@ -129,9 +138,9 @@ def _read_interval(form: Form, before: dict[str, Any] | None) -> int:
     return ms // SECOND
 
 
-def _list_intervals(target: dict[str, Any] | None) -> list[int]:
+def _list_intervals(target: TargetDetailsResponse | None) -> list[int]:
     """The seconds between two probes that one can choose; the target's own are among them."""
-    own = target and target["interval_s"]
+    own = target.interval_s if target else None
     return sorted({*_INTERVALS, own or _INTERVALS[0]})
 
 
@@ -163,26 +172,28 @@ def _read_host(form: Form) -> str:
     return address.host
 
 
-def _render_form(request: RequestContext, target: dict[str, Any] | None, trial: Trial | None) -> Response:
-    probing, locale = request.status.get("/probing"), request.locale
+def _render_form(
+    request: RequestContext, target: TargetDetailsResponse | None, trial: Trial | None
+) -> Response:
+    probing, locale = request.status.call(GET_PROBING), request.locale
     present = [
-        one["location"]
-        for one in probing["locations"]
-        if parse_instant(one["reported_at"]) > request.now - _PRESENT_MS
+        one.location
+        for one in probing.locations
+        if parse_instant(one.reported_at) > request.now - _PRESENT_MS
     ]
-    locations = list(dict.fromkeys([*(target["locations"] if target else ()), *present]))
+    locations = list(dict.fromkeys([*(target.locations if target else ()), *present]))
     heading = locale.text("status_page")
-    groups = [(one["group"], one["name"][locale.language] or heading) for one in probing["groups"]]
+    groups = [(one.group, one.name[locale.language] or heading) for one in probing.groups]
     values = request.form.values
     was_sent = "sent" in values
-    chosen, start = target["locations"] if target else present, _first_values(target, groups)
+    chosen, start = target.locations if target else present, _first_values(target, groups)
     folds, wrong = list_folds(request.form, target), request.form.errors.keys()
     has_settings = any(values.get(one, start[one]) != usual for one, usual in _USUAL_SETTINGS.items())
     has_wrong_setting = not wrong.isdisjoint({*_USUAL_SETTINGS, "interval_s", "target"})
     return request.render(
         "form.html",
         target=target,
-        address=f"{address_of(target['target'])}/change" if target else "/targets/new",
+        address=f"{address_of(target.target)}/change" if target else "/targets/new",
         start=start,
         ticked={one: f"{_LOCATION}{one}" in values if was_sent else one in chosen for one in locations},
         ping="ping" in values if was_sent else start["ping"] != "",
@@ -198,18 +209,21 @@ def _render_form(request: RequestContext, target: dict[str, Any] | None, trial: 
     )
 
 
-def _first_values(target: dict[str, Any] | None, groups: list[tuple[str, str]]) -> dict[str, str]:
+def _first_values(target: TargetDetailsResponse | None, groups: list[tuple[str, str]]) -> dict[str, str]:
     """What stands in the fields at first."""
     values = first_values(target) | _first_settings(target)
     if target is None:
         return values | {"name": "", "host": "", "interval": str(_INTERVALS[0]), "group": groups[0][0]}
     return values | {
-        "name": target["name"],
-        "host": target["host"] or "",
-        "interval": str(target["interval_s"]),
-        "group": target["page_group"] or "",
+        "name": target.name,
+        "host": target.host or "",
+        "interval": str(target.interval_s),
+        "group": target.page_group or "",
     }
 
 
-def _first_settings(target: dict[str, Any] | None) -> dict[str, str]:
-    return {name: str((target or {}).get(name) or usual) for name, usual in _USUAL_SETTINGS.items()}
+def _first_settings(target: TargetDetailsResponse | None) -> dict[str, str]:
+    if target is None:
+        return _USUAL_SETTINGS
+    own = {"confirm_down": target.confirm_down, "confirm_up": target.confirm_up, "query": target.query}
+    return _USUAL_SETTINGS | {name: str(value) for name, value in own.items() if value}

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from services.console.screens.targets.screen import SCREEN, Finding, describe_result
 from services.console.staff.request import RequestContext, StaffRequest
-from shared.contracts.client import quote_path
+from shared.contracts.status.targets import GET_TRIAL
 from shared.time import SECOND
 
 _PATIENCE_MS = 30 * SECOND
@@ -38,9 +38,9 @@ def show(
 
 def read_trial(request: RequestContext, trial: Trial) -> dict[str, Any]:
     """What the template `trial.html` shows: a row for each check, a column for each location."""
-    answer = request.status.get(f"/trials/{quote_path(trial.trial)}")
+    answer = request.status.call(GET_TRIAL, trial.trial)
     found: dict[tuple[str, str], Finding] = {
-        (one["check"], one["location"]): describe_result(request.locale, one) for one in answer["results"]
+        (one.check, one.location): describe_result(request.locale, one) for one in answer.results
     }
     is_complete = len(found) >= len(trial.checks) * len(trial.locations)
     is_over = request.now > trial.began_at + _PATIENCE_MS + trial.timeout_s * SECOND

@@ -1,0 +1,17 @@
+"""The subscriptions that depend on targets, as billing knows them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from services.console.staff.request import RequestContext
+from shared.contracts.billing.subscriptions import LIST_DEPENDENTS, TargetDependentsResponse
+
+
+def read_dependents(
+    request: RequestContext, targets: list[str], **query: Any
+) -> dict[str, TargetDependentsResponse]:
+    """The dependents by target, with their customers' names read ahead. Empty where billing is away."""
+    found = request.start(lambda: request.billing.call(LIST_DEPENDENTS, target=targets, **query))() or []
+    request.customers.read_names(each.account for one in found for each in one.subscriptions)
+    return {one.target: one for one in found}
