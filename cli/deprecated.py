@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from cli.commands.invoice import print_invoice_or_draft
+from cli.local.demo.status_posts import call_as_olga
 from shared.contracts.billing.invoices import DraftResponse, InvoiceResponse
+from shared.contracts.endpoint import Endpoint
 from shared.contracts.reading import read
 
 Row = dict[str, Any]
@@ -15,3 +17,8 @@ def print_invoice(invoice: dict[str, Any], as_json: bool = False) -> None:
     """Prints the JSON of an invoice or a draft, line by line."""
     kind = InvoiceResponse if invoice and invoice.get("number") else DraftResponse
     print_invoice_or_draft(read(kind, invoice), as_json)
+
+
+def post_as_olga(path: str, body: dict[str, Any]) -> Any:
+    """Posts to a path of the status service for the demonstration, and returns the JSON of the answer."""
+    return call_as_olga(Endpoint("POST", path.replace("%", "%%"), dict[str, Any]), body=body)

@@ -10,7 +10,8 @@ import click
 from cli.commands.options import LANGUAGES, json_option
 from cli.commands.output import print_json
 from cli.commands.typed_values import MONTH
-from shared.contracts.client import BILLING, quote_path
+from shared.contracts.billing.statements import GET_STATEMENT, LIST_STATEMENTS
+from shared.contracts.client import BILLING
 
 
 @click.command()
@@ -31,8 +32,7 @@ def statement(
     It has uptime, outages, response times, the work that used the quota, and credits. That of a month which
     is not closed is marked as provisional. `garant customer emails` has statements emailed every month.
     """
-    path = f"/accounts/{quote_path(account)}/statements"
-    provisional = {one["month"]: one["provisional"] for one in BILLING.get(path)}
+    provisional = {one.month: one.provisional for one in BILLING.call(LIST_STATEMENTS, account)}
     month = month or next((one for one, is_open in provisional.items() if not is_open), None)
     if month is None:
         advice = (
@@ -40,8 +40,9 @@ def statement(
         )
         raise click.ClickException(f"no month of {account} is closed yet; {advice}")
     if as_json:
-        print_json(BILLING.get(f"{path}/{month}"))
+        print_json(BILLING.call(GET_STATEMENT, account, month))
     if output is not None or not as_json:
         output = output or Path(re.sub(r"[^\w.-]", "_", f"statement-{account}-{month}.pdf"))
-        output.write_bytes(BILLING.request("GET", f"{path}/{month}/pdf", query={"language": language}).body)
+        path = f"{GET_STATEMENT.path_to(account, month)}/pdf"
+        output.write_bytes(BILLING.request("GET", path, query={"language": language}).body)
         click.echo(f"written: {output}{' (provisional)' if provisional.get(month) else ''}", err=as_json)

@@ -12,6 +12,7 @@ from cli.commands.output import is_interactive, print_json, print_table
 from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitored
 from cli.commands.typed_values import AMOUNT, CURRENCY, DATE
 from shared.contracts.billing.imports import GET_WAITING_SUMMARY
+from shared.contracts.billing.seller import GET_CURRENCIES
 from shared.contracts.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
     CHANGE_SUBSCRIPTION,
@@ -104,14 +105,14 @@ def start_subscription(**subscription: Any) -> None:
 def _choose_currency(*, may_be_swiss: bool = True) -> str:
     """The installation's currency, or else the one that the person types. A script cannot be asked: it keeps
     the CHF that it has always got, unless that is evidently wrong."""
-    found = BILLING.get("/seller/currencies")
-    if found["currency"]:
-        return str(found["currency"])
+    found = BILLING.call(GET_CURRENCIES)
+    if found.currency:
+        return found.currency
     if is_interactive():
         return str(
             click.prompt("Currency (such as EUR; it cannot be changed later)", type=CURRENCY, err=True)
         )
-    if "CHF" in found["in_use"] or (may_be_swiss and not found["in_use"]):
+    if "CHF" in found.in_use or (may_be_swiss and not found.in_use):
         return "CHF"
     raise click.UsageError("Which currency are the prices in? Give --currency, such as --currency EUR.")
 

@@ -39,6 +39,7 @@ from cli.local.run_state import Run, lock_home, write_run
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program, Supervisor
 from shared.contracts.client import SUPPORT
+from shared.contracts.support.contacts import LIST_CONTACTS
 from shared.errors import OperatorError
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
@@ -266,7 +267,7 @@ def _list_notes(home: Path, *, is_empty: bool, demo_terms: bool, own_mail: bool)
 def _choose_contact(*, with_history: bool) -> str:
     """The address of the contact whose portal has most to show. An earlier start may have created her."""
     with suppress(OperatorError):
-        if with_history or SUPPORT.get("/contacts", account=_HISTORY_ACCOUNT):
+        if with_history or SUPPORT.call(LIST_CONTACTS, account=_HISTORY_ACCOUNT):
             return f"emily.ward@{_HISTORY_ACCOUNT}.example"
     return CUSTOMER
 

@@ -14,6 +14,7 @@ from shared.customer_import.findings import Finding
 from shared.events import SubscriptionEvent
 from shared.money import format_amount, parse_amount
 
+EmailKind = Literal["invoice", "terms", "quota"]
 InvoiceState = Literal["due", "waiting", "approval", "blocked", "later"]
 """due: issued automatically, within a day. waiting: its billing periods began before the import, so a person
 decides. approval: more than two are due at once. blocked: something is missing. later: the next regular
@@ -71,7 +72,7 @@ class PlannedEmail(Struct, frozen=True):
     """An email that follows from the import without anybody's doing. terms and quota are notifications that
     have been waiting for the account to have a contact, or a support hours warning that a change causes."""
 
-    kind: Literal["invoice", "terms", "quota"]
+    kind: EmailKind
     account: str
     to: str
     subscription: str | None = None

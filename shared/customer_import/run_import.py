@@ -8,14 +8,25 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple, TypeVar, cast
 
 from msgspec import convert
 
+from shared.contracts.billing.imports import (
+    APPLY_IMPORT,
+    CHECK_IMPORT,
+    FINISH_HANDOVER,
+    PREVIEW_IMPORT,
+    CheckedResponse,
+)
+from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS
 from shared.contracts.client import RequestRefused, ServiceAway, ServiceClient
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.status.targets import LIST_TARGETS
+from shared.contracts.support.contacts import IMPORT_CONTACTS
 from shared.customer_import.batches import ImportRow, prepare_row, refuse_disagreeing, split_into_batches
 from shared.customer_import.findings import Finding, finding
-from shared.customer_import.report import Change, PlannedEmail, PlannedInvoice, Report, RowResult
+from shared.customer_import.report import Change, EmailKind, PlannedEmail, PlannedInvoice, Report, RowResult
 from shared.customer_import.sheet import Sheet
 from shared.customer_import.targets import FoundTargets, find_targets
 from shared.errors import OperatorError
@@ -26,6 +37,8 @@ from shared.targets.names import TargetNames
 
 Progress = Callable[[int, int], None]
 """Gets how many steps are done, and of how many."""
+
+_Checked = TypeVar("_Checked", bound=CheckedResponse)
 
 _COUNTED = ("credits_may_follow", "country_assumed", "address_needed")
 """Warnings that most rows of a file would have, so that they are counted instead."""
@@ -96,9 +109,9 @@ class _Import:
         if not rows:
             return
         try:
-            listed = self._services.status.get_all("/targets")
-            names = {one["target"]: one["name"] for one in listed}
-            removed = {one["target"] for one in listed if not one.get("source", True)}
+            listed = self._services.status.read_all(LIST_TARGETS)
+            names = {one.target: one.name for one in listed}
+            removed = {one.target for one in listed if not one.source}
         except (RequestRefused, TokenMissing) as error:
             if must_be_known:
                 raise
@@ -123,8 +136,7 @@ class _Import:
         """A row need not name the account of a subscription that billing has."""
         if rows := [row for row in self._rows if row.is_wanted and not row.result.account]:
             known = {
-                one["subscription"]: one["account"]
-                for one in self._services.billing.get_all("/subscriptions")
+                one.subscription: one.account for one in self._services.billing.read_all(LIST_SUBSCRIPTIONS)
             }
             for row in rows:
                 row.result.account = known.get(row.result.subscription, "")
@@ -133,9 +145,12 @@ class _Import:
         invoices, events = dict[PlannedInvoice, None](), list[SubscriptionEvent]()
         for batch in self._batches:
             self._check_contacts([row for row in batch if row.contacts and row.result.account])
-            answer = self._send("/imports/preview" if with_documents else "/imports/check", batch)
-            invoices |= dict.fromkeys(convert(answer.get("invoices", []), list[PlannedInvoice]))
-            decoded = (decode_event(text.encode()) for text in answer.get("events", ()))
+            if not with_documents:
+                self._send(CHECK_IMPORT, batch)
+                continue
+            answer = self._send(PREVIEW_IMPORT, batch)
+            invoices |= dict.fromkeys(convert(answer.invoices, list[PlannedInvoice]))
+            decoded = (decode_event(text.encode()) for text in answer.events)
             events += [event for event in decoded if isinstance(event, SubscriptionEvent)]
         report = self._report()
         if with_documents:
@@ -157,21 +172,25 @@ class _Import:
         if not asked:
             return
         contacts = [{"account": row.result.account, **contact._asdict()} for row, contact in asked]
-        answer = self._services.support.post("/contact-imports", {"contacts": contacts, "dry_run": True})
-        for (row, contact), found in zip(asked, answer["contacts"], strict=True):
-            result, outcome, (name, address) = row.result, found["outcome"], contact
+        answer = self._services.support.call(IMPORT_CONTACTS, body={"contacts": contacts, "dry_run": True})
+        others = dict(answer.others)
+        for (row, contact), found in zip(asked, answer.contacts, strict=True):
+            result, outcome, (name, address) = row.result, found.outcome, contact
             if outcome == "taken":
                 result.problems.append(
-                    finding("contact_taken", "contacts", address=address, account=found["account"])
+                    finding("contact_taken", "contacts", address=address, account=found.account)
                 )
             elif outcome == "removed":
                 result.warnings.append(finding("contact_removed", "contacts", address=address))
             elif outcome != "unchanged":
                 row.body.setdefault("contacts", []).append(contact._asdict())
-                before = "" if outcome == "new" else _format_contact(found["name"], address)
+                before = "" if outcome == "new" else _format_contact(found.name, address)
                 row.contact_changes.append(Change("contacts", before, _format_contact(name, address)))
-                row.emails += [PlannedEmail(kind, result.account, address) for kind in found["notifications"]]
-            if count := answer["others"].pop(result.account, 0):
+                row.emails += [
+                    PlannedEmail(cast(EmailKind, kind), result.account, address)
+                    for kind in found.notifications
+                ]
+            if count := others.pop(result.account, 0):
                 result.warnings.append(
                     finding("contacts_kept", "contacts", account=result.account, count=count)
                 )
@@ -180,28 +199,30 @@ class _Import:
         is_support_away = False
         for batch in self._batches:
             try:
-                answer = self._send("/imports", batch)
+                answer = self._send(APPLY_IMPORT, batch)
             except ServiceAway as error:
                 advice = "Rows that were imported are complete. Import the file again for the others."
                 raise ServiceAway(f"{error} {advice}", error.service, error.status) from None
-            if answer["handover"] is not None and not is_support_away:
-                is_support_away = not self._pass_on_contacts(answer, batch)
+            if answer.handover is not None and not is_support_away:
+                is_support_away = not self._pass_on_contacts(answer.handover, answer.contacts, batch)
         if is_support_away:
             self._warnings.append(finding("contacts_follow"))
         report = self._report()
         report.is_applied = True
         return report
 
-    def _pass_on_contacts(self, imported: dict[str, Any], batch: Sequence[ImportRow]) -> bool:
+    def _pass_on_contacts(
+        self, handover: str, contacts: list[dict[str, str]], batch: Sequence[ImportRow]
+    ) -> bool:
         """Returns False where that is left to billing."""
         try:
-            answer = self._services.support.post("/contact-imports", {"contacts": imported["contacts"]})
-            self._services.billing.delete(f"/contact-handovers/{imported['handover']}")
+            answer = self._services.support.call(IMPORT_CONTACTS, body={"contacts": contacts})
+            self._services.billing.call(FINISH_HANDOVER, handover)
         except ServiceAway:
             return False
         # Somebody may have given an address to another account since the check.
-        pairs = zip(imported["contacts"], answer["contacts"], strict=True)
-        taken = {sent["address"]: found["account"] for sent, found in pairs if found["outcome"] == "taken"}
+        pairs = zip(contacts, answer.contacts, strict=True)
+        taken = {sent["address"]: found.account for sent, found in pairs if found.outcome == "taken"}
         for row in batch:
             for address in taken.keys() & {contact.address for contact in row.contacts}:
                 row.result.warnings.append(
@@ -209,11 +230,19 @@ class _Import:
                 )
         return True
 
-    def _send(self, path: str, batch: Sequence[ImportRow]) -> dict[str, Any]:
+    def _send(self, endpoint: Endpoint[_Checked], batch: Sequence[ImportRow]) -> _Checked:
         rows = [row for row in batch if row.is_wanted]
-        answer: dict[str, Any] = self._services.billing.post(path, {"rows": [row.body for row in rows]})
-        for row, result in zip(rows, answer["rows"], strict=True):
-            self._answers[row.result.line] = convert({"line": row.result.line, **result}, RowResult)
+        answer = self._services.billing.call(endpoint, body={"rows": [row.body for row in rows]})
+        for row, result in zip(rows, answer.rows, strict=True):
+            self._answers[row.result.line] = RowResult(
+                row.result.line,
+                result.subscription,
+                result.account,
+                result.is_new,
+                convert(result.changes, list[Change]),
+                convert(result.problems, list[Finding]),
+                convert(result.warnings, list[Finding]),
+            )
         self._done += len(batch)
         if self._progress is not None:
             self._progress(self._done, self._total)

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from msgspec import structs
 
 from shared.contracts.client import ServiceClient
+from shared.contracts.support.contacts import LIST_CONTACTS
 from shared.customer_import.findings import finding
 from shared.customer_import.report import PlannedEmail, Report
 from shared.events import QuotaWarned, SubscriptionCancelled
@@ -34,9 +35,9 @@ def add_sla_preview(
 
 def _list_recipients(report: Report, support: ServiceClient, account: str) -> Iterator[str]:
     """The account's contacts who get notifications, and those whom the import adds."""
-    for contact in support.get("/contacts", account=account):
-        if contact["notifications"]:
-            yield from contact["addresses"][:1]
+    for contact in support.call(LIST_CONTACTS, account=account):
+        if contact.notifications:
+            yield from contact.addresses[:1]
     for row in report.rows:
         for change in row.changes if row.account == account else ():
             if change.column == "contacts" and not change.before:

@@ -10,13 +10,16 @@ from datetime import date
 from msgspec.structs import replace
 
 from cli.local.demo.probe_history import Outage
-from cli.local.demo.status_posts import post_as_olga
+from cli.local.demo.status_posts import call_as_olga
 from cli.local.demo.subscription import EVERY_OUTAGE
 from cli.local.demo.wait import wait_until
 from cli.publish import publish_events
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
+from shared.contracts.billing.credits import LIST_SUBSCRIPTION_CREDITS
+from shared.contracts.billing.subscriptions import CHANGE_SUBSCRIPTION
 from shared.contracts.client import BILLING
+from shared.contracts.status.targets import CORRECT_DOWNTIME
 from shared.events import terms_event
 from shared.runtime.demonstration import DEMO_TERMS_WITH_CLAIMS
 from shared.settings import KafkaSettings
@@ -45,9 +48,13 @@ def publish_plan(kafka: KafkaSettings, outage: Outage) -> None:
 
 def earn_credit(outage: Outage, wait_s: float) -> None:
     """Moves the customer to the plan, states the outage, and waits for its credit. Raises DemoFailed."""
-    path, change = f"/subscriptions/{_SUBSCRIPTION}", {"effective_on": str(_day_of(outage)), "plan": _PLAN}
+    change = {"effective_on": str(_day_of(outage)), "plan": _PLAN}
     bruno = BILLING._replace(author="bruno")
-    wait_until(lambda: bruno.post(f"{path}/changes", change), "Billing does not know the plan", wait_s)
+    wait_until(
+        lambda: bruno.call(CHANGE_SUBSCRIPTION, _SUBSCRIPTION, body=change),
+        "Billing does not know the plan",
+        wait_s,
+    )
     time.sleep(max(0, outage.ends_at - wall_clock()) / SECOND)
     correction = {
         "starts_at": format_instant(Instant(outage.starts_at)),
@@ -55,8 +62,12 @@ def earn_credit(outage: Outage, wait_s: float) -> None:
         "state": "down",
         "reason": "The server answered the probes, but nobody could log in.",
     }
-    post_as_olga(f"/targets/{_TARGET}/corrections", correction)
-    wait_until(lambda: BILLING.get(f"{path}/credits"), "Billing has not booked the credit to claim", wait_s)
+    call_as_olga(CORRECT_DOWNTIME, _TARGET, body=correction)
+    wait_until(
+        lambda: BILLING.call(LIST_SUBSCRIPTION_CREDITS, _SUBSCRIPTION),
+        "Billing has not booked the credit to claim",
+        wait_s,
+    )
 
 
 def _day_of(outage: Outage) -> date:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import time
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -16,6 +15,7 @@ from cli.local.ports import HOST, accepts
 from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
 from shared.contracts.client import send_request
+from shared.contracts.sla import LIST_TARGET_STATES, TargetStateResponse
 from shared.security.private_files import home_folder, make_private_folder
 from shared.time import format_instant
 
@@ -138,7 +138,8 @@ def _change(*, broken: bool) -> None:
     def since() -> str | None:
         """When the target's state changed, once the SLA service has seen it."""
         target = _target(settings)
-        return target["since"] if target.get("state") == state and target["since"] >= began else None
+        changed_at = target.since if target and target.state == state else None
+        return changed_at if changed_at and changed_at >= began else None
 
     problem = f"The SLA service has not seen {TARGET} {state}"
     click.echo(f"{TARGET} has been {state} since {wait_until(since, problem, _CHANGE_S)}")
@@ -146,14 +147,14 @@ def _change(*, broken: bool) -> None:
     click.echo(f"See the public status page: {page}/")
 
 
-def _target(settings: DemoSettings) -> dict[str, Any]:
-    """Returns the demo application's state from the SLA service, empty if it has none yet. Raises
+def _target(settings: DemoSettings) -> TargetStateResponse | None:
+    """Returns the demo application's state from the SLA service, None if it has none yet. Raises
     DemoFailed."""
     url = settings.sla_url.rstrip("/") or f"http://{HOST}:{LocalSettings().sla_port}"
     try:
-        targets = send_request("GET", f"{url}/targets", timeout_s=5).json()
+        targets = send_request("GET", url + LIST_TARGET_STATES.path, timeout_s=5).json()
     except (OSError, ValueError):
         raise DemoFailed(
             f"The SLA service does not answer at {url}. Start Garant with `garant up`, then run this again."
         ) from None
-    return next((target for target in targets if target["target"] == TARGET), {})
+    return next((one for one in LIST_TARGET_STATES.read(targets) if one.target == TARGET), None)

@@ -25,7 +25,7 @@ from cli.local.demo.probe_history import (
     plan_near_miss,
     plan_outages,
 )
-from cli.local.demo.status_posts import post_as_olga
+from cli.local.demo.status_posts import call_as_olga
 from cli.local.demo.subscription import ACCOUNT, TARGET
 from cli.local.demo.ticket_history import create_tickets
 from cli.local.demo.wait import DemoFailed, wait_until
@@ -38,7 +38,15 @@ from services.support.backdate import open_database as open_support
 from services.support.settings import SupportSettings
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
+from shared.contracts.billing.credits import LIST_SUBSCRIPTION_CREDITS
+from shared.contracts.billing.customers import PUT_CUSTOMER
+from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS
 from shared.contracts.client import BILLING, STATUS, SUPPORT
+from shared.contracts.status.incidents import OPEN_INCIDENT, UPDATE_INCIDENT
+from shared.contracts.status.maintenance import PLAN_MAINTENANCE
+from shared.contracts.status.targets import CORRECT_DOWNTIME, GET_TARGET
+from shared.contracts.support.contacts import LIST_ACCOUNTS, PUT_CONTACT
+from shared.contracts.support.tickets import LIST_TICKETS
 from shared.events import TargetsObserved, TargetStateChanged
 from shared.events.codec import decode_entry, decode_event
 from shared.kafka.blocking_reader import open_reader, read_topic
@@ -56,7 +64,8 @@ _WAIT_S = 120.0
 
 def create_history(now_ms: int) -> None:
     """Creates the history where there is nothing but the demo application. Raises DemoFailed."""
-    if any(row["account"] != ACCOUNT for row in BILLING.get_all("/subscriptions")) or SUPPORT.get("/tickets"):
+    has_customers = any(row.account != ACCOUNT for row in BILLING.read_all(LIST_SUBSCRIPTIONS))
+    if has_customers or SUPPORT.call(LIST_TICKETS):
         raise DemoFailed("This installation has customers or tickets: a made-up history would mix with them.")
     customers, outages = read_customers(), plan_outages(now_ms)
     kafka, home, port = find_kafka(), home_folder(), LocalSettings().status_port
@@ -88,7 +97,7 @@ def create_history(now_ms: int) -> None:
     create_tickets(support, support_settings, people, outages, now_ms)
     credited = [one.account for one in customers if one.subscription.target in outages]
     wait_until(
-        lambda: all(BILLING.get(f"/subscriptions/{one}/credits") for one in credited),
+        lambda: all(BILLING.call(LIST_SUBSCRIPTION_CREDITS, one) for one in credited),
         "Billing has not booked the credits",
         _WAIT_S,
     )
@@ -100,15 +109,15 @@ def create_history(now_ms: int) -> None:
 def _add_names(customers: Sequence[Customer]) -> None:
     """Stores the companies with their addresses, and their people."""
     for customer in customers:
-        BILLING.put(f"/customers/{customer.account}", customer.address)
+        BILLING.call(PUT_CUSTOMER, customer.account, body=customer.address)
         for person, name in customer.people.items():
             contact = {"account": customer.account, "name": name, "language": customer.language}
-            SUPPORT.put(f"/contacts/{person}", {**contact, "addresses": [customer.email(person)]})
+            SUPPORT.call(PUT_CONTACT, person, body={**contact, "addresses": [customer.email(person)]})
 
 
 def _known_accounts() -> set[str]:
     """The accounts whose subscriptions support knows."""
-    return {row["account"] for row in SUPPORT.get_all("/accounts") if row["subscriptions"]}
+    return {row.account for row in SUPPORT.read_all(LIST_ACCOUNTS) if row.subscriptions}
 
 
 def _write_status_page(outages: dict[str, Outage], now_ms: int) -> None:
@@ -125,15 +134,15 @@ def _write_status_page(outages: dict[str, Outage], now_ms: int) -> None:
     components = [incident["down"]]
     opening = {"title": incident["title"], "impact": "critical", "components": components, **updates[0]}
     wait_until(_has_components, "The status page does not show the servers", _WAIT_S)
-    opened = post_as_olga("/incidents", opening)
+    opened = call_as_olga(OPEN_INCIDENT, body=opening)
     for update in updates[1:]:
-        post_as_olga(f"/incidents/{opened['incident']}/updates", update)
+        call_as_olga(UPDATE_INCIDENT, opened.incident, body=update)
     day = local_date(now_ms, BUILT_IN.zone) + timedelta(days=maintenance["in_days"])
     starts_at = day_start(day, BUILT_IN.zone) + maintenance["hour"] * HOUR
     ends_at = starts_at + maintenance["minutes"] * MINUTE
-    post_as_olga(
-        "/maintenance",
-        {
+    call_as_olga(
+        PLAN_MAINTENANCE,
+        body={
             "title": maintenance["title"],
             "text": maintenance["text"],
             "components": [maintenance["component"]],
@@ -150,14 +159,12 @@ def _correct_beginning(near_miss: NearMiss) -> None:
         "state": "down",
         "reason": "The load balancer's log shows that requests failed before the probes did.",
     }
-    post_as_olga(f"/targets/{near_miss.target}/corrections", correction)
+    call_as_olga(CORRECT_DOWNTIME, near_miss.target, body=correction)
 
 
 def _has_components() -> bool:
     """Whether the status page shows every server that is public."""
-    return all(
-        STATUS.get(f"/targets/{server.target}")["components"] for server in SERVERS if server.page_group
-    )
+    return all(STATUS.call(GET_TARGET, server.target).components for server in SERVERS if server.page_group)
 
 
 def _wait_for_journal(kafka: KafkaSettings, until: int) -> None:

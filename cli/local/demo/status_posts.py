@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, TypeVar
 
 from cli.local.demo.wait import wait_until
 from shared.contracts.client import STATUS, RequestRefused
+from shared.contracts.endpoint import Endpoint
+
+T = TypeVar("T")
 
 _WAIT_S = 120.0
 
 
-def post_as_olga(path: str, body: dict[str, Any]) -> Any:
+def call_as_olga(endpoint: Endpoint[T], *ids: str | int, body: dict[str, Any]) -> T:
     """Returns the answer. While 90 days of results keep Kafka busy, the service may ask for another try.
     Raises DemoFailed and RequestRefused."""
 
-    def post() -> list[Any]:
+    def post() -> list[T | RequestRefused]:
         try:
-            return [STATUS._replace(author="olga").post(path, body)]
+            return [STATUS._replace(author="olga").call(endpoint, *ids, body=body)]
         except RequestRefused as refusal:
             if refusal.status == 503:
                 raise

@@ -12,7 +12,11 @@ from cli.local.find_broker import find_kafka
 from cli.local.mail_server import CUSTOMER
 from cli.publish import publish_events
 from shared.calendar import local_date, month_of, next_month
+from shared.contracts.billing.customers import PUT_CUSTOMER
+from shared.contracts.billing.invoices import ISSUE_INVOICES
+from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS, START_SUBSCRIPTION
 from shared.contracts.client import BILLING, SUPPORT
+from shared.contracts.support.contacts import PUT_CONTACT
 from shared.events import TermsPublished
 from shared.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
@@ -41,17 +45,17 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
     today = local_date(now_ms, BUILT_IN.zone)
     if not has_subscription():
         month = month_of(today)
-        BILLING.put(f"/customers/{ACCOUNT}", ADDRESS)
+        BILLING.call(PUT_CUSTOMER, ACCOUNT, body=ADDRESS)
         invoice_from = month if invoice else next_month(month)
         _start_subscription(invoice_from=invoice_from.isoformat(), starts_on=month.isoformat())
         if invoice:
-            BILLING.post("/invoices", {"through": today.isoformat()})
+            BILLING.call(ISSUE_INVOICES, body={"through": today.isoformat()})
     kafka = find_kafka()
     if not are_terms_published(kafka):
         terms = TermsPublished(TERMS, today, major=False, terms=EVERY_OUTAGE)
         asyncio.run(publish_events(kafka, [terms], "/garant/demo"))
     anna = {"account": ACCOUNT, "addresses": [CUSTOMER], "name": "Anna Keller", "language": "en"}
-    SUPPORT.put("/contacts/anna", {**anna, "subscription": SUBSCRIPTION})
+    SUPPORT.call(PUT_CONTACT, "anna", body={**anna, "subscription": SUBSCRIPTION})
     return (
         f"Account {ACCOUNT} has subscription {SUBSCRIPTION} at CHF {PRICE} a month. By the terms of the "
         f"demonstration ({TERMS}) every outage earns a credit, not only those over 24 hours. {CUSTOMER} "
@@ -61,7 +65,7 @@ def set_up_demo(now_ms: int, *, invoice: bool = True) -> str:
 
 def has_subscription() -> bool:
     """Whether billing has the subscription of the demo application."""
-    return any(row["subscription"] == SUBSCRIPTION for row in BILLING.get_all("/subscriptions"))
+    return any(row.subscription == SUBSCRIPTION for row in BILLING.read_all(LIST_SUBSCRIPTIONS))
 
 
 def has_other_customers(kafka: KafkaSettings) -> bool:
@@ -74,7 +78,7 @@ def _start_subscription(**dates: str) -> None:
         **{"account": ACCOUNT, "subscription": SUBSCRIPTION, "targets": [TARGET], "deployment": "cloud"},
         **{"price": PRICE, "currency": "CHF", "term": "month", "language": "en"},
     }
-    BILLING.post("/subscriptions", {**subscription, **dates})
+    BILLING.call(START_SUBSCRIPTION, body={**subscription, **dates})
 
 
 def are_terms_published(kafka: KafkaSettings) -> bool:

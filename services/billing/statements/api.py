@@ -15,7 +15,7 @@ from services.billing.statements.pdf import render_statement
 from services.billing.statements.sources import Sources
 from services.billing.statements.statement import Statement, gather_statement
 from shared.calendar import local_date
-from shared.contracts.billing.statements import ListedStatement
+from shared.contracts.billing.statements import GET_STATEMENT, ListedStatement
 from shared.database import Clock, read_transaction
 from shared.locales.locale import Language
 from shared.web.api import AnyId
@@ -40,7 +40,7 @@ def statement_routes(engine: Engine, rules: InvoicingRules, sources: Sources, cl
             for one in known.until(today)
         ]
 
-    @routes.get("/{month}")
+    @routes.get("/{month}", response_model=GET_STATEMENT.answer)
     async def show_statement(account: AnyId, month: MonthName) -> Statement:
         """Shows the figures of a statement. The answer is 503 while it would be incomplete."""
         first_day = date.fromisoformat(f"{month}-01")

@@ -9,9 +9,10 @@ from urllib.parse import urlencode
 
 from pydantic import ValidationError
 
-from shared.contracts.client import quote_path, send_request
-from shared.contracts.status.account_month import AccountMonth
+from shared.contracts.client import send_request
+from shared.contracts.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
 from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.tickets import GET_TICKET_SUBJECTS
 from shared.errors import Unavailable
 from shared.security.tokens import TokenMissing
 
@@ -34,7 +35,7 @@ class Sources:
 
     async def fetch_figures(self, account: str, month: date) -> AccountMonth:
         """Raises StatusAway, and Unavailable where the service does not know the account."""
-        url = f"{self._url}/accounts/{quote_path(account)}/months/{month:%Y-%m}"
+        url = self._url + GET_ACCOUNT_MONTH.path_to(account, f"{month:%Y-%m}")
         try:
             headers = {"Authorization": f"Bearer {self._token()}"}
             answer = await asyncio.to_thread(send_request, "GET", url, None, headers, _TIMEOUT_S)
@@ -62,7 +63,7 @@ class Sources:
         subjects: dict[str, str] = {}
         for start in range(0, len(tickets), _TICKETS_AT_ONCE):
             query = urlencode({"ticket": tickets[start : start + _TICKETS_AT_ONCE]}, doseq=True)
-            path = f"/accounts/{quote_path(account)}/ticket-subjects?{query}"
+            path = f"{GET_TICKET_SUBJECTS.path_to(account)}?{query}"
             status, answer = await self.support.request("GET", path)
             subjects |= {} if status in REFUSED else answer
         return subjects

@@ -10,7 +10,7 @@ import asyncio
 from contextlib import suppress
 from datetime import date
 
-from pydantic import BaseModel, Field, ValidationError
+from pydantic import Field, ValidationError
 from sqlalchemy import Connection, Engine, select
 
 from services.billing.credits.holds.unpromised import find_hidden_credits
@@ -24,31 +24,19 @@ from services.billing.statements.months import AccountMonths, read_account_month
 from services.billing.statements.sources import Sources
 from services.billing.tables import quarantine
 from shared.calendar import local_date, month_of
+from shared.contracts.billing import statements
 from shared.contracts.billing.customers import Customer
 from shared.contracts.billing.seller import Seller
-from shared.contracts.billing.statements import StatementCredit
-from shared.contracts.fields import Time
-from shared.contracts.status.account_month import AccountMonth, FirstResponse, SubscriptionMonth
+from shared.contracts.status.account_month import AccountMonth
 from shared.contracts.support.client import SupportAway
 from shared.database import Clock, read_transaction
 from shared.errors import NotFound, Unavailable
 from shared.locales.locale import LANGUAGES, Language
 
 
-class Statement(BaseModel):
-    """A customer's month."""
+class Statement(statements.Statement):
+    """A customer's month, with the addresses that only its PDF and its email need."""
 
-    account: str
-    month: str
-    provisional: bool = Field(description="The month is not over, or not closed")
-    zone: str
-    as_of: Time
-    language: Language = Field(description="The customer's")
-    subscriptions: list[SubscriptionMonth]
-    responses: list[FirstResponse]
-    subjects: dict[str, str] | None = Field(description="By ticket; null where support did not answer")
-    credits: list[StatementCredit]
-    has_unbooked_credit: bool = Field(description="A credit for the month is in the quarantine")
     seller: Seller | None = Field(default=None, exclude=True)
     customer: Customer | None = Field(default=None, exclude=True)
 

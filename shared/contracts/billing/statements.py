@@ -5,9 +5,11 @@ from __future__ import annotations
 from datetime import date
 from typing import Any, Literal
 
+from shared.choices import Language
 from shared.contracts.answer import Answer, Field
 from shared.contracts.endpoint import Endpoint
-from shared.contracts.fields import Money
+from shared.contracts.fields import Money, Time
+from shared.contracts.status.account_month import FirstResponse, SubscriptionMonth
 
 Outcome = Literal[
     "deducted", "settled", "written-off", "open", "to-take-back", "under-review", "claimable", "expired"
@@ -47,10 +49,28 @@ class StatementCredit(Answer):
     calculation: dict[str, Any] = Field(default={}, exclude=True)
 
 
+class Statement(Answer):
+    """A customer's month."""
+
+    account: str
+    month: str
+    provisional: bool = Field(description="The month is not over, or not closed")
+    zone: str
+    as_of: Time
+    language: Language = Field(description="The customer's")
+    subscriptions: list[SubscriptionMonth]
+    responses: list[FirstResponse]
+    subjects: dict[str, str] | None = Field(description="By ticket; null where support did not answer")
+    credits: list[StatementCredit]
+    has_unbooked_credit: bool = Field(description="A credit for the month is in the quarantine")
+
+
 class ListedStatement(Answer):
     month: str
     provisional: bool = Field(description="The month is not over, or not closed")
 
 
 LIST_STATEMENTS = Endpoint("GET", "/accounts/{account}/statements", list[ListedStatement])
+GET_STATEMENT = Endpoint("GET", "/accounts/{account}/statements/{month}", Statement)
 LIST_OWN_STATEMENTS = Endpoint("GET", "/portal/accounts/{account}/statements", list[ListedStatement])
+GET_OWN_STATEMENT = Endpoint("GET", "/portal/accounts/{account}/statements/{month}", Statement)
