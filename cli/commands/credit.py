@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 import click
 
@@ -52,7 +52,7 @@ app = click.Group(help="View, claim, release and settle credits.")
 def list_credits(subscription: str | None, as_json: bool, status: str | None = None) -> None:
     """List credits and how much of each is open."""
     if subscription is None:
-        rows: Sequence[CreditResponse] = BILLING.read_all(LIST_CREDITS, status=status)
+        rows: list[CreditResponse] = [*BILLING.read_all(LIST_CREDITS, status=status)]
     else:
         every = BILLING.read_all(LIST_SUBSCRIPTION_CREDITS, subscription)
         rows = [row for row in every if status in (None, row.status)]

@@ -229,7 +229,7 @@ def test_a_connector_gets_a_quarter_once_it_is_claimed(billing, spreadsheet):  #
 def preview_plan(billing, http, story, plan):
     """Previews a backdated change of plan, and then makes it."""
     http.app.include_router(limit_preview_routes(billing.engine, billing.limits, billing.clock))
-    client = SimpleNamespace(post=lambda path, body: http.post(path, json=body).json())
+    client = SimpleNamespace(call=lambda route, body: route.read(http.post(route.path, json=body).json()))
     event = changed("2026-11-01", plan=plan)
     preview = mark_held(client, preview_partition(story.projection, [event], story.now))
     for one in preview.revisions:
@@ -351,7 +351,7 @@ def test_a_preview_holds_what_the_ledger_holds(billing, http):
         )
         for one in revisions
     ]
-    client = SimpleNamespace(post=lambda path, body: http.post(path, json=body).json())
+    client = SimpleNamespace(call=lambda route, body: route.read(http.post(route.path, json=body).json()))
     preview = mark_held(client, CreditPreview(changes, revisions))
     for one in revisions:
         billing.book(one)

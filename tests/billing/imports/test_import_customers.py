@@ -231,10 +231,10 @@ def test_a_batch_that_fails_in_billing_leaves_nothing(vendor, monkeypatch):
 @pytest.mark.parametrize("failure", [SystemExit(9), ServiceAway("away")], ids=["killed", "support away"])
 async def test_billing_completes_rows_whose_contacts_did_not_reach_support(vendor, failure):
     class FailingSupport(ServiceClient):
-        def post(self, path, body):
+        def call(self, endpoint, body):
             if not body.get("dry_run"):
                 raise failure
-            return super().post(path, body)
+            return super().call(endpoint, body=body)
 
     try:
         report = vendor.apply(*WITH_CONTACTS, services=SERVICES._replace(support=FailingSupport(*SUPPORT)))
