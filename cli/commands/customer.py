@@ -7,10 +7,13 @@ from typing import Any
 import click
 
 from cli.commands.options import LANGUAGES, author_option, json_option
-from cli.commands.output import print_fields, print_json, print_rows
+from cli.commands.output import print_fields, print_json, print_table
 from cli.commands.typed_values import ADDRESS, COUNTRY
 from services.billing.invoices.documents.printable import PRINTED_AS
-from shared.contracts.client import BILLING, SUPPORT, quote_path
+from shared.contracts.billing.customer_emails import GET_CUSTOMER_EMAILS, SWITCH_CUSTOMER_EMAILS
+from shared.contracts.billing.customers import DELETE_CUSTOMER, GET_CUSTOMER, LIST_CUSTOMERS, PUT_CUSTOMER
+from shared.contracts.client import BILLING, SUPPORT
+from shared.contracts.support.notifications import ERASE_INVOICE_EMAILS
 
 app = click.Group(help="Manage the billing details of your customers.")
 
@@ -29,10 +32,9 @@ app = click.Group(help="Manage the billing details of your customers.")
 @click.option("--email", type=ADDRESS, help="Billing email. Without it, invoices are not emailed.")
 def put_customer(account: str, **details: Any) -> None:
     """Add the billing details of an account, or replace them."""
-    stored = BILLING.put(f"/customers/{quote_path(account)}", details)
-    printed_as = stored.pop("printed_as", {})
-    print_fields(stored)
-    for name, printed in printed_as.items():
+    stored = BILLING.call(PUT_CUSTOMER, account, body=details)
+    print_fields(dict(stored, printed_as=None))
+    for name, printed in stored.printed_as.items():
         click.echo(f"Warning: {name}: {PRINTED_AS.format(printed=printed)}", err=True)
 
 
@@ -41,7 +43,8 @@ def put_customer(account: str, **details: Any) -> None:
 @json_option
 def list_customers(search: str | None, as_json: bool) -> None:
     """List the names of accounts that have billing details."""
-    print_rows(BILLING.get_all("/customers", search=search), ("account", "name"), as_json)
+    customers = BILLING.read_all(LIST_CUSTOMERS, search=search)
+    print_table(customers, as_json, account=lambda one: one.account, name=lambda one: one.name)
 
 
 @app.command("show")
@@ -49,11 +52,11 @@ def list_customers(search: str | None, as_json: bool) -> None:
 @json_option
 def show_customer(account: str, as_json: bool) -> None:
     """Show the billing details of an account."""
-    details = BILLING.get(f"/customers/{quote_path(account)}")
+    details = BILLING.call(GET_CUSTOMER, account)
     if as_json:
         print_json(details)
     else:
-        print_fields({name: value or None for name, value in details.items()})
+        print_fields({name: value or None for name, value in dict(details).items()})
 
 
 @app.command("emails")
@@ -73,13 +76,21 @@ def switch_emails(author: str, as_json: bool, **wanted: str | None) -> None:
     """
     changes = {kind: state == "on" for kind, state in wanted.items() if state is not None}
     billing = BILLING._replace(author=author)
-    switches = billing.put("/customer-emails", changes) if changes else billing.get("/customer-emails")
+    switches = (
+        billing.call(SWITCH_CUSTOMER_EMAILS, body=changes) if changes else billing.call(GET_CUSTOMER_EMAILS)
+    )
     if as_json:
         print_json(switches)
         return
-    rows = [{"email": kind, **switch} for kind, switch in switches.items()]
-    columns = ("email", "state", "waiting", "changed_at", "author")
-    print_rows(rows, columns, state=lambda row: "on" if row["on"] else "off")
+    by_kind = {"statements": switches.statements, "credits": switches.credits}
+    print_table(
+        by_kind,
+        email=str,
+        state=lambda kind: "on" if by_kind[kind].on else "off",
+        waiting=lambda kind: by_kind[kind].waiting,
+        changed_at=lambda kind: by_kind[kind].changed_at,
+        author=lambda kind: by_kind[kind].author,
+    )
 
 
 @app.command("forget")
@@ -90,6 +101,6 @@ def forget_customer(account: str) -> None:
     The emails with its invoices and statements are erased, too. Issued invoices keep the address that is on
     them, and the outbox says when each email was sent.
     """
-    BILLING.request("DELETE", f"/customers/{quote_path(account)}")
-    SUPPORT.delete(f"/accounts/{quote_path(account)}/invoice-emails")
+    BILLING.call(DELETE_CUSTOMER, account)
+    SUPPORT.call(ERASE_INVOICE_EMAILS, account)
     click.echo(f"forgotten: {account}")

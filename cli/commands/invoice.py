@@ -94,7 +94,7 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
     from services.billing.invoices.documents.pdf import render_pdf
     from shared.contracts.billing.seller import Seller
 
-    settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller()["seller"])
+    settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller().seller)
     currency = currency or ("CHF" if "CHF" in settings.accounts else next(iter(settings.accounts)))
     today = date.today()  # noqa: DTZ011 - the person's today
     try:

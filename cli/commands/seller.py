@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import click
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import print_fields, print_json
+from shared.contracts.billing.seller import GET_SELLER, PREVIEW_SELLER, PUT_SELLER, Seller, SellerResponse
 from shared.contracts.client import BILLING
 
 app = click.Group(help="Set and see who sends the invoices.")
@@ -57,16 +58,16 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
         raise click.UsageError(
             f"Also give {', '.join('--' + one.replace('_', '-') for one in missing)}.{hint}"
         )
-    follows = BILLING.post("/seller/preview", seller)
+    follows = BILLING.call(PREVIEW_SELLER, body=seller)
     if not dry_run:
-        BILLING._replace(author=author).put("/seller", seller)
+        BILLING._replace(author=author).call(PUT_SELLER, body=seller)
     click.echo("Dry run: nothing is stored." if dry_run else f"seller: {seller['name']}")
     print_fields(
         {
-            "invoices to issue": follows["invoices"],
-            "credit notes to issue": follows["credit_notes"],
-            "emails to send": follows["emails"],
-            "still blocked": follows["blocked"],
+            "invoices to issue": follows.invoices,
+            "credit notes to issue": follows.credit_notes,
+            "emails to send": follows.emails,
+            "still blocked": follows.blocked,
         }
     )
 
@@ -76,24 +77,26 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
 def show_seller(as_json: bool) -> None:
     """Show the seller, and where it is kept."""
     if as_json:
-        print_json(BILLING.get("/seller"))
+        print_json(BILLING.call(GET_SELLER))
     else:
         found = fetch_seller()
-        seller = found["seller"]
-        accounts = {f"iban {currency}": number for currency, number in seller.pop("accounts").items()}
-        rates = ", ".join(f"{one['percent']} % from {one['since']}" for one in seller.pop("vat_rates"))
-        fields = {name: None if value == "" else value for name, value in seller.items()}
-        origin = {name: found[name] for name in ("source", "changed_at", "author")}
-        print_fields(fields | accounts | {"vat_rates": rates if seller["vat_number"] else None} | origin)
+        seller = cast(Seller, found.seller)
+        fields = {
+            name: value
+            for name, value in dict(seller).items()
+            if value != "" and name not in ("accounts", "vat_rates")
+        }
+        accounts = {f"iban {currency}": number for currency, number in seller.accounts.items()}
+        rates = ", ".join(f"{one.percent} % from {one.since}" for one in seller.vat_rates)
+        origin = {"source": found.source, "changed_at": found.changed_at, "author": found.author}
+        print_fields(fields | accounts | {"vat_rates": rates if seller.vat_number else None} | origin)
 
 
-def fetch_seller() -> dict[str, Any]:
+def fetch_seller() -> SellerResponse:
     """What billing says of its seller. Raises ClickException where it has none that can be used."""
-    found: dict[str, Any] = BILLING.get("/seller")
-    if found["seller"] is None:
-        raise click.ClickException(
-            found["problem"] or "there is no seller yet; see `garant seller set --help`"
-        )
+    found = BILLING.call(GET_SELLER)
+    if found.seller is None:
+        raise click.ClickException(found.problem or "there is no seller yet; see `garant seller set --help`")
     return found
 
 
@@ -104,7 +107,7 @@ def _read_file(file: Path) -> dict[str, Any]:
 
 
 def _read_stored() -> dict[str, Any]:
-    return BILLING.get("/seller")["seller"] or {}
+    return dict(BILLING.call(GET_SELLER).seller or {})
 
 
 def _read_country(text: str) -> str:

@@ -13,6 +13,8 @@ from shared.contracts.billing.portal import GET_OWN_ACCOUNT, LIST_OWN_CREDITS, L
 from shared.contracts.client import ServiceClient
 from shared.contracts.endpoint import Endpoint
 
+Row = Mapping[str, Any]
+
 
 def list_used_options(fields: Mapping[str, str]) -> set[str]:
     """The names of the terms' form fields that have a value, and "credits" if any of that section has."""

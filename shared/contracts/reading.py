@@ -135,6 +135,10 @@ class _View(dict[str, Any]):
     def __reduce__(self) -> tuple[Any, ...]:
         return read, (self._answer, dict(self))
 
+    @property
+    def model_fields_set(self) -> set[str]:
+        return set(self)
+
     def __getattr__(self, name: str) -> Any:
         if name.startswith("model_"):
             return getattr(self._answer.model_validate(dict(self), extra="ignore"), name)

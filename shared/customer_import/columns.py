@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from shared.contracts.billing.customers import CUSTOMER_FIELDS
+
 
 def _words(text: str) -> tuple[str, ...]:
     """French writes a number as "n°" and as "no"."""
@@ -87,18 +89,8 @@ PLAN_COLUMN = {
 }
 """A column only where the terms have plans. Other vendors' files use these headers for something else."""
 
-ADDRESS_COLUMNS = (
-    "name",
-    "street",
-    "building_number",
-    "postal_code",
-    "town",
-    "country",
-    "vat_number",
-    "reference",
-    "email",
-)
-"""An account's billing details."""
+ADDRESS_COLUMNS = tuple(name for name in CUSTOMER_FIELDS if name != "language")
+"""An account's billing details. The column for the language belongs to the subscription."""
 
 TERMS = {
     "year": _words(

@@ -1,1 +1,1 @@
-"""Credits: the ledger, balances, limits, holds, claims, write-offs and settlements."""
+"""Credits: the ledger, balances, limits, holds, claims and write-offs."""

@@ -1,1 +1,1 @@
-"""Invoices and credit notes: drafts, their schedule, issuing, and emails."""
+"""Invoices and credit notes: drafts, their schedule, issuing, emails, and what no invoice settles."""

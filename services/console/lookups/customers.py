@@ -7,7 +7,9 @@ from collections.abc import Iterable
 from threading import Lock
 from typing import Any
 
+from shared.contracts.billing.customers import LIST_CUSTOMERS
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.support.contacts import LIST_ACCOUNTS, Account
 from shared.security.tokens import TokenMissing
 
 _NAMES_AT_ONCE = 100
@@ -37,32 +39,30 @@ class Customers:
             self._names |= {account: account for account in unknown}
             for start in range(0, len(unknown), _NAMES_AT_ONCE):
                 some = unknown[start : start + _NAMES_AT_ONCE]
-                self._call("/customers", account=some, limit=len(some))
+                self._call(account=some, limit=len(some))
 
-    def search(self, text: str, after: str = "", limit: int = 8) -> list[dict[str, Any]]:
+    def search(self, text: str, after: str = "", limit: int = 8) -> list[Account]:
         """The first `limit` customers after the account `after` that have `text` in their name, account,
-        subscriptions or people. They are rows of support's /accounts, whose names are then known."""
+        subscriptions or people. Their names are read, too."""
         found, _ = self.find_by_name(text)
-        rows: list[dict[str, Any]] = self._support.get(
-            "/accounts", search=text, also=found, after=after, limit=limit
-        )
-        self.read_names(row["account"] for row in rows)
+        rows = self._support.call(LIST_ACCOUNTS, search=text, also=found, after=after, limit=limit)
+        self.read_names(row.account for row in rows)
         return rows
 
     def find_by_name(self, text: str) -> tuple[list[str], bool]:
         """The accounts of the companies that billing finds by `text`, and whether there may be more."""
-        found = self._call("/customers", search=text, limit=_FOUND_MOST) if text else []
+        found = self._call(search=text, limit=_FOUND_MOST) if text else []
         return found, len(found) == _FOUND_MOST
 
     def find_account(self, typed: str) -> str | None:
         """The account that somebody typed, or that of the only customer whom `search` finds by it."""
-        accounts = [row["account"] for row in self.search(typed, limit=100)]
+        accounts = [row.account for row in self.search(typed, limit=100)]
         return typed if typed in accounts else accounts[0] if len(accounts) == 1 else None
 
-    def _call(self, path: str, **query: Any) -> list[str]:
+    def _call(self, **query: Any) -> list[str]:
         """Notes the names that billing answers with, and returns their accounts."""
         try:
-            found = {one["account"]: one["name"] for one in self._billing.get(path, **query)}
+            found = {one.account: one.name for one in self._billing.call(LIST_CUSTOMERS, **query)}
         except (RequestRefused, TokenMissing):
             found = {}  # a page with ids is better than none
         self._names |= found

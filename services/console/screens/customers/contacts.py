@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import hashlib
-from typing import Any
 
 from fastapi.responses import Response
 
 from services.console.access.people import Role
 from services.console.screens.customers.screen import LANGUAGE_CHOICES, SCREEN, address_of
 from services.console.staff.request import StaffRequest
-from shared.contracts.client import RequestRefused, quote_path
+from shared.contracts.client import RequestRefused
+from shared.contracts.support.contacts import ERASE_CONTACT, GET_CONTACT, PUT_CONTACT, REMOVE_CONTACT, Contact
 from shared.locales.locale import LANGUAGES
 
 _NEW = "new"
@@ -23,15 +23,9 @@ _MENTIONED_MOST = 20
 @SCREEN.get("/{account}/contacts/{contact}")
 def show_contact(request: StaffRequest, account: str, contact: str) -> Response:
     """The form for a person; `new` is one that does not exist yet."""
-    details: dict[str, Any] = {
-        "name": "",
-        "addresses": (),
-        "language": request.locale.language,
-        "notifications": True,
-        "subscription": None,
-    }
+    details = Contact(contact, account, addresses=(), name="", language=request.locale.language)
     if contact != _NEW:
-        details = request.support.get(_path(contact))
+        details = request.support.call(GET_CONTACT, contact)
     return request.render(
         "contact.html", account=account, contact=details, id=contact, language_choices=LANGUAGE_CHOICES
     )
@@ -55,7 +49,7 @@ def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
         id = _new_id(account, form.key) if contact == _NEW else contact
         with form.sending():
             try:
-                request.support.put(_path(id), body)
+                request.support.call(PUT_CONTACT, id, body=body)
                 request.announce("contacts", account)
                 return request.redirect(address_of(account), request.locale.text("contact_saved"))
             except RequestRefused as refusal:
@@ -68,7 +62,7 @@ def save_contact(request: StaffRequest, account: str, contact: str) -> Response:
 @SCREEN.post("/{account}/contacts/{contact}/remove", Role.SUPPORT, Role.BILLING)
 def remove_contact(request: StaffRequest, account: str, contact: str) -> Response:
     """Removes somebody who has left the customer."""
-    request.support.post(f"{_path(contact)}/remove")
+    request.support.call(REMOVE_CONTACT, contact)
     request.announce("contacts", account)
     return request.redirect(address_of(account), request.locale.text("contact_removed"))
 
@@ -76,22 +70,18 @@ def remove_contact(request: StaffRequest, account: str, contact: str) -> Respons
 @SCREEN.post("/{account}/contacts/{contact}/erase", Role.SUPPORT)
 def erase_contact(request: StaffRequest, account: str, contact: str) -> Response:
     """Erases everything that says who somebody is, for good."""
-    erased = request.support.delete(_path(contact), timeout_s=_ERASE_TIMEOUT_S)
+    erased = request.support.call(ERASE_CONTACT, contact, timeout_s=_ERASE_TIMEOUT_S)
     request.announce("contacts", account)
     notice, command = [request.locale.text("contact_erased")], f"garant contact erase {contact}"
-    mentioned = erased["mentioned"]
+    mentioned = erased.mentioned
     if len(mentioned) > _MENTIONED_MOST:
         text = request.locale.text("contact_mentioned_often", count=len(mentioned), command=command)
         notice.append(text)
     elif mentioned:
         notice.append(request.locale.text("contact_mentioned", emails=", ".join(map(str, mentioned))))
-    if erased["left_on_disk"]:
+    if erased.left_on_disk:
         notice.append(request.locale.text("contact_left_on_disk", command=command))
     return request.redirect(address_of(account), " ".join(notice))
-
-
-def _path(contact: str) -> str:
-    return f"/contacts/{quote_path(contact)}"
 
 
 def _new_id(account: str, key: str) -> str:

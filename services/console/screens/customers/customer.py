@@ -2,24 +2,44 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterator, Sequence
 from datetime import date, timedelta
-from functools import partial
-from itertools import dropwhile, pairwise
-from typing import Any
+from itertools import dropwhile
+from typing import TypeVar, cast
 
 from fastapi.responses import Response
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 from starlette.exceptions import HTTPException
 
-from services.console.lookups.budgets import BudgetWording, read_budgets
+from services.console.lookups.budgets import BudgetWording, fetch_budgets
 from services.console.screens.customers.address import describe_vat, read_address
-from services.console.screens.customers.screen import SCREEN
+from services.console.screens.customers.screen import SCREEN, unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import add_months, local_date, month_of
-from shared.contracts.client import RequestRefused, quote_path
-from shared.contracts.status.budgets import Budget
+from shared.contracts.billing.credits import LIST_CREDITS
+from shared.contracts.billing.invoices import LIST_DRAFTS, LIST_INVOICES, PendingInvoiceResponse
+from shared.contracts.billing.statements import LIST_STATEMENTS
+from shared.contracts.billing.subscriptions import (
+    LIST_MONTHS,
+    LIST_SUBSCRIPTION_EVENTS,
+    LIST_SUBSCRIPTIONS,
+    ComingChange,
+    MonthResponse,
+    QuarterResponse,
+    SubscriptionEventResponse,
+    SubscriptionResponse,
+)
+from shared.contracts.sla import LIST_TARGET_STATES, TargetStateResponse
+from shared.contracts.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
+from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, Measuring
+from shared.contracts.support.contacts import LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
+from shared.contracts.support.tickets import LIST_TICKETS
+from shared.events import SubscriptionCancelled, SubscriptionChanged, SubscriptionEvent, SubscriptionStarted
+from shared.events.codec import decode_event, encode
+from shared.money import Amount, format_amount
 from shared.user_input.countries import country_names, list_missing_parts
+
+T = TypeVar("T")
 
 _MONTHS = 12
 _SHOWN_MOST = 5
@@ -28,15 +48,13 @@ _HISTORY_MOST = 20
 _NAMED_MOST = 20
 """So many ids of targets fit into the address of a request."""
 
-Row = Mapping[str, Any]
-
 
 class Month(Struct, frozen=True):
     """A month of a subscription; `figures` are billing's, None where it is not closed."""
 
     name: str
     short_name: str
-    figures: Row | None
+    figures: MonthResponse | None
 
 
 class SubscriptionDetails(Struct, frozen=True):
@@ -44,17 +62,17 @@ class SubscriptionDetails(Struct, frozen=True):
     end; `next_invoice` is as it would be issued now."""
 
     id: str
-    values: Row
+    values: SubscriptionResponse
     state: str
-    cancellation: Row | None
-    next_invoice: Row | None
-    quota: Row | None
+    cancellation: SubscriptionEventResponse | None
+    next_invoice: PendingInvoiceResponse | None
+    quota: RemainingQuota | None
     months: list[Month]
     coming: list[str]
     """What will change, and when."""
     targets: list[tuple[str, str | None]]
     """Each with its state, if that is down."""
-    quarters: list[tuple[str, Row]] = []
+    quarters: list[tuple[str, QuarterResponse]] = []
     """Those that are judged as a whole, each with its name."""
 
 
@@ -67,117 +85,115 @@ class Entry(Struct, frozen=True):
     recorded_at: str
 
 
+class _Account(Struct, frozen=True):
+    """What the services have about all subscriptions of an account. The newest of the `events` is first."""
+
+    events: list[tuple[SubscriptionEventResponse, SubscriptionEvent]]
+    months: list[MonthResponse]
+    drafts: list[PendingInvoiceResponse]
+    quotas: list[RemainingQuota]
+    down: list[TargetStateResponse]
+
+
 @SCREEN.get("/{account}")
 def show(request: StaffRequest, account: str) -> Response:
     """The customer with everything that staff ask about."""
     billing, support, today = request.billing, request.support, local_date(request.now, request.zone)
     first_month = add_months(month_of(today), -_MONTHS)
-    found = request.call_all(
-        {
-            "subscriptions": _rows(billing.get_all, "/subscriptions", account=account),
-            "events": _rows(billing.get_all, "/subscription-events", account=account),
-            "months": _rows(billing.get, "/months", account=account, since=first_month),
-            "drafts": _rows(billing.get, "/drafts", account=account, through=today + timedelta(days=366)),
-            "credits": _rows(billing.get, "/credits", account=account, limit=_SHOWN_MOST),
-            "invoices": _rows(
-                billing.get, "/invoices", account=account, newest_first=True, limit=_SHOWN_MOST
-            ),
-            "statements": _rows(billing.get, f"/accounts/{quote_path(account)}/statements"),
-            "contacts": _rows(support.get, "/contacts", account=account),
-            "quotas": _rows(support.get, f"/accounts/{quote_path(account)}/quotas"),
-            "tickets": _rows(support.get, "/tickets", account=account, limit=_SHOWN_MOST),
-            "targets": _rows(request.sla.get, "/targets", state="down"),
-            "budgets": partial(
-                read_budgets, request.status, Budget, f"/accounts/{quote_path(account)}/budgets"
-            ),
-            "address": partial(read_address, request, account),
-        }
+
+    def start(call: Callable[[], list[T]]) -> Callable[[], list[T]]:
+        rows = request.start(lambda: unless_missing(call))
+        return lambda: rows() or []
+
+    sold = start(lambda: billing.read_all(LIST_SUBSCRIPTIONS, account=account))
+    recorded = start(lambda: billing.read_all(LIST_SUBSCRIPTION_EVENTS, account=account))
+    months = start(lambda: billing.call(LIST_MONTHS, account=account, since=first_month))
+    drafts = start(lambda: billing.call(LIST_DRAFTS, account=account, through=today + timedelta(days=366)))
+    credits = start(lambda: billing.call(LIST_CREDITS, account=account, limit=_SHOWN_MOST))
+    invoices = start(
+        lambda: billing.call(LIST_INVOICES, account=account, newest_first=True, limit=_SHOWN_MOST)
     )
-    rows = {name: part or [] for name, part in found.items()}
-    if not request.away and not any(rows[name] for name in ("subscriptions", "contacts", "tickets")):
+    statements = start(lambda: billing.call(LIST_STATEMENTS, account))
+    contacts = start(lambda: support.call(LIST_CONTACTS, account=account))
+    quotas = start(lambda: support.call(LIST_QUOTAS, account))
+    tickets = start(lambda: support.call(LIST_TICKETS, account=account, limit=_SHOWN_MOST))
+    down = start(lambda: request.sla.call(LIST_TARGET_STATES, state="down"))
+    wait_for_budgets = request.start(lambda: fetch_budgets(request.status, LIST_ACCOUNT_BUDGETS, account))
+    wait_for_address = request.start(lambda: read_address(request, account))
+
+    events = [(one, cast(SubscriptionEvent, decode_event(encode(one.event)))) for one in reversed(recorded())]
+    found = _Account(events, months(), drafts(), quotas(), down())
+    budgets, address = wait_for_budgets(), wait_for_address()
+    if not (sold() or contacts() or tickets() or request.away):
         raise HTTPException(404)
-    subscriptions = [
-        _details(request, subscription, rows, first_month, today) for subscription in rows["subscriptions"]
-    ]
-    started = [one["event"] for one in rows["events"] if one["event"]["type"] == "SubscriptionStarted"]
-    currencies = {event["subscription"]: event["currency"] for event in started}
-    has_address = not list_missing_parts(found["address"] or {})
-    country = found["address"]["country"] if has_address else ""
+    subscriptions = [_details(request, one, found, first_month, today) for one in sold()]
+    currencies = {one.subscription: one.currency for _, one in events if isinstance(one, SubscriptionStarted)}
+    country = address.country if address and not list_missing_parts(dict(address)) else ""
     return request.render(
         "customer.html",
         account=account,
-        address=found["address"],
-        has_address=has_address,
+        address=address,
+        has_address=bool(country),
         country=country_names(request.locale.language).get(country, country),
         vat=describe_vat(request, country),
         subscriptions=sorted(subscriptions, key=lambda one: one.state == "ended"),
         history=[
             Entry(
-                one["event"]["subscription"],
-                _describe(request, one["event"], currencies[one["event"]["subscription"]]),
-                one["author"],
-                one["recorded_at"],
+                event.subscription,
+                _describe(request, event, currencies[event.subscription]),
+                one.author,
+                one.recorded_at,
             )
-            for one in rows["events"][: -_HISTORY_MOST - 1 : -1]
+            for one, event in events[:_HISTORY_MOST]
         ],
-        budgets={one.subscription: one for one in rows["budgets"]},
-        lacks_budgets=found["budgets"] is None and any(one.targets for one in subscriptions),
+        budgets={one.subscription: one for one in budgets or ()},
+        lacks_budgets=budgets is None and any(one.targets for one in subscriptions),
         wording=BudgetWording(request.locale.language),
-        credits=rows["credits"],
-        invoices=rows["invoices"],
+        credits=credits(),
+        invoices=invoices(),
         statements=[
-            one | {"name": request.locale.month(date.fromisoformat(f"{one['month']}-01"))}
-            for one in rows["statements"][: _MONTHS + 1]
+            (request.locale.month(date.fromisoformat(f"{one.month}-01")), one)
+            for one in statements()[: _MONTHS + 1]
         ],
-        contacts=rows["contacts"],
-        tickets=rows["tickets"],
-        measuring=_read_measuring(request, subscriptions),
-        promised=_find_common_promise(request, rows),
+        contacts=contacts(),
+        tickets=tickets(),
+        measuring=_read_measuring(request, sold()),
+        promised=_find_common_promise(request, sold(), budgets or []),
     )
 
 
-def _read_measuring(request: RequestContext, subscriptions: Iterable[SubscriptionDetails]) -> Any:
-    """Whether their targets are measured. The answer for all targets is slow with thousands of them."""
-    names = sorted({target for one in subscriptions for target, _ in one.targets})
+def _read_measuring(request: RequestContext, sold: list[SubscriptionResponse]) -> dict[str, Measuring] | None:
+    """Whether the subscriptions' targets are measured. Asking for all is slow with thousands of targets."""
+    names = sorted({target for one in sold for target in one.targets})
     if not names:
         return {}
-    read = _rows(request.status.get, "/measuring", target=names if len(names) <= _NAMED_MOST else None)
-    return request.call_all({"measuring": read})["measuring"]
+    named = names if len(names) <= _NAMED_MOST else None
+    return request.start(lambda: unless_missing(lambda: request.status.call(GET_MEASURING, target=named)))()
 
 
-def _find_common_promise(request: RequestContext, rows: Mapping[str, list[Any]]) -> str | None:
+def _find_common_promise(
+    request: RequestContext, sold: list[SubscriptionResponse], budgets: list[Budget]
+) -> str | None:
     """The uptime promised to subscriptions of which billing names none. The list of targets is the last
     resort, because it is slow with thousands of them."""
-    without = {one["subscription"] for one in rows["subscriptions"] if "promised_percent" not in one}
-    promised = next((one.target_percent for one in rows["budgets"] if one.subscription in without), None)
+    without = {one.subscription for one in sold if "promised_percent" not in one.model_fields_set}
+    promised = next((one.target_percent for one in budgets if one.subscription in without), None)
     if promised is None and without:
-        targets = request.call_all({"targets": _rows(request.status.get, "/targets", limit=1)})["targets"]
-        promised = targets[0]["promised_percent"] if targets else None
+        targets = request.start(lambda: unless_missing(lambda: request.status.call(LIST_TARGETS, limit=1)))()
+        promised = targets[0].promised_percent if targets else None
     return promised
 
 
-def _rows(call: Callable[..., Any], path: str, **query: Any) -> Callable[[], Any]:
-    """Calls a service later. A service that does not know the account has no rows of it."""
-
-    def read() -> Any:
-        try:
-            return call(path, **query)
-        except RequestRefused as refusal:
-            if refusal.status == 404:
-                return []
-            raise
-
-    return read
-
-
 def _details(
-    request: RequestContext, subscription: Row, rows: Mapping[str, list[Row]], first_month: date, today: date
+    request: RequestContext,
+    subscription: SubscriptionResponse,
+    found: _Account,
+    first_month: date,
+    today: date,
 ) -> SubscriptionDetails:
-    id = subscription["subscription"]
-    of_this = partial(_first, id=id)
-    ends_on = subscription["ends_on"]
-    ended = ends_on is not None and ends_on <= today.isoformat()
-    figures = {one["month"]: one for one in rows["months"] if one["subscription"] == id}
+    id, ends_on = subscription.subscription, subscription.ends_on
+    ended = ends_on is not None and ends_on <= today
+    figures = {one.month: one for one in found.months if one.subscription == id}
     months = [
         Month(
             request.locale.month(month),
@@ -186,72 +202,82 @@ def _details(
         )
         for month in (add_months(first_month, number) for number in range(_MONTHS))
     ]
-    states = {target["target"]: target["state"] for target in rows["targets"]}
+    states = {one.target: one.state for one in found.down}
     cancellations = (
-        {"subscription": one["event"]["subscription"], **one}
-        for one in reversed(rows["events"])
-        if one["event"]["type"] == "SubscriptionCancelled"
+        one
+        for one, event in found.events
+        if isinstance(event, SubscriptionCancelled) and event.subscription == id
     )
     return SubscriptionDetails(
         id=id,
         values=subscription,
-        state="ended" if ended else "coming" if subscription["starts_on"] > today.isoformat() else "running",
-        cancellation=None if ends_on is None else of_this(cancellations),
-        next_invoice=of_this(rows["drafts"]),
-        quota=of_this(rows["quotas"]),
+        state="ended" if ended else "coming" if subscription.starts_on > today else "running",
+        cancellation=None if ends_on is None else next(cancellations, None),
+        next_invoice=next((one for one in found.drafts if one.subscription == id), None),
+        quota=next((one for one in found.quotas if one.subscription == id), None),
         months=list(dropwhile(lambda month: month.figures is None, months)),
         quarters=[
-            (request.locale.quarter(date.fromisoformat(f"{month}-01")), one["quarter"])
+            (request.locale.quarter(date.fromisoformat(f"{month}-01")), one.quarter)
             for month, one in figures.items()
-            if one.get("quarter")
+            if one.quarter
         ],
-        coming=[
-            _describe_change(request, subscription["currency"], one["effective_on"], different)
-            for before, one in pairwise([subscription, *subscription["coming"]])
-            if (different := _differences(before, one))
-        ],
-        targets=[(target, states.get(target)) for target in subscription["targets"]],
+        coming=list(_describe_coming(request, subscription)),
+        targets=[(target, states.get(target)) for target in subscription.targets],
     )
 
 
-def _differences(before: Row, after: Row) -> Row:
-    names = ("price", "deployment", "targets", "plan")
-    return {name: after.get(name) for name in names if after.get(name) != before.get(name)}
+def _describe_coming(request: RequestContext, subscription: SubscriptionResponse) -> Iterator[str]:
+    before: SubscriptionResponse | ComingChange = subscription
+    for after in subscription.coming:
+        changes = _list_changes(
+            request,
+            subscription.currency,
+            after.price if after.price != before.price else None,
+            after.deployment if after.deployment != before.deployment else None,
+            after.targets if after.targets != before.targets else None,
+            after.plan if after.plan != before.plan else UNSET,
+        )
+        if changes:
+            yield request.locale.text(
+                "did_change", day=request.locale.short_day(after.effective_on), changes=changes
+            )
+        before = after
 
 
-def _describe(request: RequestContext, event: Row, currency: str) -> str:
+def _describe(request: RequestContext, event: SubscriptionEvent, currency: str) -> str:
     locale = request.locale
-    if event["type"] == "SubscriptionStarted":
-        started = locale.text("did_start", day=_short_day(request, event["starts_on"]))
-        return f"{started} · {_name_plan(request, event['plan'])}" if event.get("plan") else started
-    if event["type"] == "SubscriptionChanged":
-        return _describe_change(request, currency, event["effective_on"], event)
-    if event["ends_on"] is None:
+    if isinstance(event, SubscriptionStarted):
+        started = locale.text("did_start", day=locale.short_day(event.starts_on))
+        return f"{started} · {_name_plan(request, event.plan)}" if event.plan else started
+    if isinstance(event, SubscriptionChanged):
+        price = format_amount(event.price) if isinstance(event.price, Amount) else None
+        changes = _list_changes(request, currency, price, event.deployment, event.targets, event.plan)
+        return locale.text("did_change", day=locale.short_day(event.effective_on), changes=changes)
+    if event.ends_on is None:
         return locale.text("did_resume")
-    return locale.text("did_cancel", day=_short_day(request, event["ends_on"]))
+    return locale.text("did_cancel", day=locale.short_day(event.ends_on))
 
 
-def _describe_change(request: RequestContext, currency: str, day: str, values: Row) -> str:
-    """ "From 1 Feb 2027: CHF 5,200.00"."""
+def _list_changes(
+    request: RequestContext,
+    currency: str,
+    price: str | None,
+    deployment: str | UnsetType | None,
+    targets: Sequence[str] | UnsetType | None,
+    plan: str | UnsetType | None,
+) -> str:
+    """New values in words: "CHF 5,200.00 · shop". Only for the `plan` is None a change: back to the base."""
     locale, changes = request.locale, []
-    if price := values.get("price"):
+    if price:
         changes.append(locale.money(price, currency))
-    if deployment := values.get("deployment"):
+    if isinstance(deployment, str):
         changes.append(locale.text(f"deployment_{deployment}"))
-    if (targets := values.get("targets")) is not None:
+    if isinstance(targets, Sequence):
         changes.append(", ".join(targets) or locale.text("no_targets"))
-    if "plan" in values:
-        changes.append(_name_plan(request, values["plan"]))
-    return locale.text("did_change", day=_short_day(request, day), changes=" · ".join(changes))
+    if plan is not UNSET:
+        changes.append(_name_plan(request, plan))
+    return " · ".join(changes)
 
 
 def _name_plan(request: RequestContext, plan: str | None) -> str:
     return request.locale.text("plan_named", plan=plan) if plan else request.locale.text("plan_none")
-
-
-def _short_day(request: RequestContext, day: str) -> str:
-    return request.locale.short_day(date.fromisoformat(day))
-
-
-def _first(rows: Iterable[Row], id: str) -> Row | None:
-    return next((row for row in rows if row["subscription"] == id), None)

@@ -22,7 +22,7 @@ def show(request: StaffRequest, q: str = "", after: str = "") -> Response:
     more = ""
     if len(accounts) > _SHOWN_MOST:
         accounts = accounts[:_SHOWN_MOST]
-        more = urlencode({"q": search, "after": accounts[-1]["account"]})
+        more = urlencode({"q": search, "after": accounts[-1].account})
     return request.render("list.html", accounts=accounts, search=search, more=more, is_first_page=not after)
 
 
@@ -30,5 +30,5 @@ def show(request: StaffRequest, q: str = "", after: str = "") -> Response:
 def find_customer(request: RequestContext, text: str) -> Iterator[Match]:
     """Customers by company, account, subscription, and the name or address of a person."""
     for one in request.customers.search(text):
-        name, people = request.customers.name(one["account"]), ", ".join(one["contacts"][:3])
-        yield Match(name, address_of(one["account"]), people or one["account"])
+        name, people = request.customers.name(one.account), ", ".join(one.contacts[:3])
+        yield Match(name, address_of(one.account), people or one.account)

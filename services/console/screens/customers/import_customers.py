@@ -21,6 +21,7 @@ from services.console.screens.customers.following_credits import describe_credit
 from services.console.screens.customers.import_report import describe_report
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.billing.seller import GET_CURRENCIES
 from shared.contracts.client import RequestRefused, ServiceAway
 from shared.customer_import.columns import COLUMNS, PLAN_COLUMN
 from shared.customer_import.currency import fill_currency, find_rows_without_currency
@@ -116,8 +117,7 @@ def _choose_currency(request: RequestContext) -> str | None:
     """The currency that was typed, or at first the installation's. None: the person has to be asked."""
     if "currency" in request.form.values:
         return request.form.read("currency", read_currency)
-    currency: str | None = request.billing.get("/seller/currencies")["currency"]
-    return currency
+    return request.billing.call(GET_CURRENCIES).currency
 
 
 def _describe_with_credits(request: RequestContext, report: Report) -> dict[str, Any]:

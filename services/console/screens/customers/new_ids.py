@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any
-
+from services.console.screens.customers.screen import unless_missing
 from services.console.staff.request import RequestContext
-from shared.contracts.client import RequestRefused
+from shared.contracts.billing.subscriptions import GET_TAKEN_IDS, TakenIdsResponse
+from shared.contracts.support.contacts import LIST_ACCOUNTS
 
 
 def check_ids(request: RequestContext, account: str, subscription: str, *, is_new_customer: bool) -> str:
@@ -13,14 +13,14 @@ def check_ids(request: RequestContext, account: str, subscription: str, *, is_ne
     where none has."""
     form = request.form
     ids = {"account": account, "subscription": subscription}
-    taken = _find_taken(request, {name: id for name, id in ids.items() if name not in form.errors})
-    if ids in taken["subscriptions"]:
+    taken = _find_taken(request, **{name: id for name, id in ids.items() if name not in form.errors})
+    if any((one.account, one.subscription) == (account, subscription) for one in taken.subscriptions):
         return ""  # perhaps the same form again, whose answer got lost: billing tells by its key
-    if taken["subscriptions"]:
+    if taken.subscriptions:
         form.refuse("subscription", "subscription_exists")
     if not is_new_customer or "account" in form.errors:
         return ""
-    owner = next(iter(taken["accounts"]), "") or _find_in_support(request, account)
+    owner = next(iter(taken.accounts), "") or _find_in_support(request, account)
     if owner:
         refuse_account(request, owner)
     return owner
@@ -31,17 +31,16 @@ def refuse_account(request: RequestContext, owner: str) -> None:
     request.form.refuse("account", "account_exists", name=request.customers.name(owner))
 
 
-def _find_taken(request: RequestContext, ids: dict[str, str]) -> dict[str, list[Any]]:
-    try:
-        taken: dict[str, list[Any]] = request.billing.get("/taken-ids", **ids)
-        return taken
-    except RequestRefused as refusal:
-        if refusal.status != 404:  # during an upgrade billing may not have this route yet
-            raise
-        return {"accounts": [], "subscriptions": []}
+def _find_taken(
+    request: RequestContext, account: str | None = None, subscription: str | None = None
+) -> TakenIdsResponse:
+    taken = unless_missing(
+        lambda: request.billing.call(GET_TAKEN_IDS, account=account, subscription=subscription)
+    )
+    return taken or TakenIdsResponse(accounts=[], subscriptions=[])
 
 
 def _find_in_support(request: RequestContext, account: str) -> str:
     """Support also knows customers that have only contacts."""
-    found = (one["account"] for one in request.support.get_all("/accounts", search=account))
+    found = (one.account for one in request.support.read_all(LIST_ACCOUNTS, search=account))
     return next((one for one in found if one.lower() == account.lower()), "")

@@ -6,12 +6,13 @@ from fastapi.responses import Response
 
 from services.console.screens.customers.screen import SCREEN
 from services.console.staff.request import StaffRequest
+from shared.contracts.support.worklist import GET_WORKLIST
 
 
 @SCREEN.get("/subscriptions/quotas")
 def list_quotas(request: StaffRequest) -> Response:
     """The quotas, the fullest first, and the tickets whose work counts once somebody classifies them."""
-    worklist = request.support.get("/worklist")
-    quotas, unclassified = worklist["quotas"], worklist["unclassified"]
-    request.customers.read_names(one["account"] for one in (*quotas, *unclassified))
+    worklist = request.support.call(GET_WORKLIST)
+    quotas, unclassified = worklist.quotas, worklist.unclassified
+    request.customers.read_names([one.account for one in quotas] + [one.account for one in unclassified])
     return request.render("quotas.html", quotas=quotas, unclassified=unclassified)

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TypeVar
+
 from services.console.pages.renderer import read_locale
 from services.console.staff.screen import Screen
-from shared.contracts.client import quote_path
+from shared.contracts.client import RequestRefused, quote_path
 from shared.locales.locale import LANGUAGES
+
+T = TypeVar("T")
 
 SCREEN = Screen("customers", position=2, shortcut="c")
 
@@ -16,3 +21,13 @@ LANGUAGE_CHOICES = [(language, read_locale(language, "layout").name) for languag
 def address_of(account: str) -> str:
     """The address of a customer's page."""
     return f"/customers/{quote_path(account)}"
+
+
+def unless_missing(call: Callable[[], T]) -> T | None:
+    """The result of a call; None where the service does not know the customer or, being older, the route."""
+    try:
+        return call()
+    except RequestRefused as refusal:
+        if refusal.status != 404:
+            raise
+        return None

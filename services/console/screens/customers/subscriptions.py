@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import date
 from functools import partial
 from typing import Any
 
@@ -17,7 +16,21 @@ from services.console.screens.customers.target_picker import TargetPicker
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.credit_preview import CreditPreview
 from shared.calendar import local_date
-from shared.contracts.client import RequestRefused, quote_path
+from shared.contracts.billing.invoices import GET_NEXT_INVOICE
+from shared.contracts.billing.seller import GET_CURRENCIES
+from shared.contracts.billing.subscriptions import (
+    CANCEL_SUBSCRIPTION,
+    CHANGE_SUBSCRIPTION,
+    CHECK_CHANGE,
+    GET_SUBSCRIPTION,
+    LIST_SUBSCRIPTION_EVENTS,
+    START_SUBSCRIPTION,
+    WITHDRAW_CANCELLATION,
+    SubscriptionEventResponse,
+    SubscriptionResponse,
+)
+from shared.contracts.client import RequestRefused
+from shared.contracts.endpoint import Endpoint
 from shared.events.codec import decode_event, encode
 from shared.locales.locale import LANGUAGES
 from shared.money import format_amount, parse_amount
@@ -42,8 +55,8 @@ def new(request: StaffRequest, account: str = "") -> Response:
 
 def _render_start(request: RequestContext, account: str, picker: TargetPicker, owner: str = "") -> Response:
     """`owner` is the customer who has the id that was typed for a new one."""
-    found = request.billing.get("/seller/currencies")
-    currencies = [(one, one) for one in dict.fromkeys((*found["in_use"], *_CURRENCIES))]
+    found = request.billing.call(GET_CURRENCIES)
+    currencies = [(one, one) for one in dict.fromkeys((*found.in_use, *_CURRENCIES))]
     return request.render(
         "start.html",
         account=account or request.form.values.get("account", ""),
@@ -51,8 +64,8 @@ def _render_start(request: RequestContext, account: str, picker: TargetPicker, o
         today=local_date(request.now, request.zone),
         deployments=_name_deployments(request),
         terms=[(one, request.locale.text(f"term_{one}")) for one in _TERMS],
-        currencies=currencies if found["currency"] else [("", "–"), *currencies],
-        currency=found["currency"] or "",
+        currencies=currencies if found.currency else [("", "–"), *currencies],
+        currency=found.currency or "",
         plans=_name_plans(request),
         language_choices=LANGUAGE_CHOICES,
         picker=picker,
@@ -84,7 +97,7 @@ def start(request: StaffRequest, account: str = "") -> Response:
     if not form.errors:
         with form.sending():
             try:
-                request.billing.post("/subscriptions", body, key=form.key)
+                request.billing.call(START_SUBSCRIPTION, body=body, key=form.key)
                 is_named = request.customers.name(body["account"]) != body["account"]
                 address = address_of(body["account"]) + ("" if is_named else "/address")
                 return request.redirect(address, request.locale.text("started"))
@@ -97,7 +110,8 @@ def start(request: StaffRequest, account: str = "") -> Response:
                 form.refuse("subscription", "subscription_exists")
                 if (
                     not account
-                    and request.billing.get(_path(body["subscription"]))["account"] == body["account"]
+                    and request.billing.call(GET_SUBSCRIPTION, body["subscription"]).account
+                    == body["account"]
                 ):
                     owner = body["account"]
                     refuse_account(request, owner)
@@ -108,13 +122,15 @@ def start(request: StaffRequest, account: str = "") -> Response:
 def show_change(request: StaffRequest, subscription: str) -> Response:
     """The form for another price, deployment, targets or plan."""
     details = _read_shown(request, subscription)
-    return _render_change(request, subscription, TargetPicker(request, details["targets"]))
+    return _render_change(request, subscription, TargetPicker(request, details.targets))
 
 
-def _read_shown(request: RequestContext, subscription: str) -> Any:
+def _read_shown(request: RequestContext, subscription: str) -> SubscriptionResponse:
     """The subscription as its form shows it: today, or on the date in the address. A correction of the past
     must not start from today's price and targets."""
-    return request.billing.get(_path(subscription), on=request.request.query_params.get("on") or None)
+    return request.billing.call(
+        GET_SUBSCRIPTION, subscription, on=request.request.query_params.get("on") or None
+    )
 
 
 def _render_change(
@@ -137,20 +153,20 @@ def change(request: StaffRequest, subscription: str) -> Response:
     """Changes from a date on what was typed differently from what the form showed. Where only the date was
     typed, what it showed applies from that date on. The button `preview` changes nothing, and shows
     the credits that would follow."""
-    form, before = request.form, _with_plan(_read_shown(request, subscription))
+    form, before = request.form, _read_shown(request, subscription)
     effective_on = _day_after_start(request, "effective_on", before)
-    picker, price = TargetPicker(request, before["targets"]), _price(request, before["currency"])
+    picker, price = TargetPicker(request, before.targets), _price(request, before.currency)
     typed = {"price": price, "deployment": form.choice("deployment", _DEPLOYMENTS), "targets": picker.read()}
     if "plan" in form.values:
         typed["plan"] = form.values["plan"]
     if price is not None and "preview" not in form.values:
         _question_price(request, before, price)
     if not form.errors:
-        on_that_day = _with_plan(request.billing.get(_path(subscription), on=effective_on))
-        differs = {name: value for name, value in typed.items() if value != on_that_day[name]}
-        body = {name: value for name, value in differs.items() if value != before[name]} or differs
+        on_that_day = request.billing.call(GET_SUBSCRIPTION, subscription, on=effective_on)
+        differs = _find_changes(on_that_day, typed)
+        body = _find_changes(before, differs) or differs
         if body.keys() & {"price", "plan"} and "preview" not in form.values:
-            _question_quota(request, on_that_day | body, effective_on)
+            _question_quota(request, dict(on_that_day) | body, effective_on)
         dated = {**body, "effective_on": effective_on}
         if not body:
             form.refuse("", "nothing_changed")
@@ -158,11 +174,11 @@ def change(request: StaffRequest, subscription: str) -> Response:
             return _render_change(request, subscription, picker, **_preview(request, subscription, dated))
         elif "plan" in body and effective_on < str(local_date(request.now, request.zone)):
             preview = _preview(request, subscription, dated)
-            _question_credits(request, preview.get("credits", CreditPreview()), before["currency"])
+            _question_credits(request, preview.get("credits", CreditPreview()), before.currency)
             if form.errors:
                 return _render_change(request, subscription, picker, **preview)
-        if not form.errors and _record(request, before, "changes", dated):
-            return request.redirect(address_of(before["account"]), request.locale.text("changed"))
+        if not form.errors and _record(request, before, CHANGE_SUBSCRIPTION, dated):
+            return request.redirect(address_of(before.account), request.locale.text("changed"))
     return _render_change(request, subscription, picker)
 
 
@@ -176,7 +192,7 @@ def _preview(request: RequestContext, subscription: str, body: dict[str, Any]) -
     """What the form shows of the credits that would follow from a change; nothing where it is refused."""
     with request.form.sending():
         try:
-            event = request.billing.post(f"{_path(subscription)}/changes/check", body)
+            event = request.billing.call(CHECK_CHANGE, subscription, body=body)
         except RequestRefused as refusal:
             if "plan" not in refusal.fields:
                 raise
@@ -195,35 +211,40 @@ def show_cancellation(request: StaffRequest, subscription: str) -> Response:
 @SCREEN.post("/subscriptions/{subscription}/cancel", Role.BILLING)
 def cancel(request: StaffRequest, subscription: str) -> Response:
     """Ends the subscription at the beginning of a day."""
-    before = request.billing.get(_path(subscription))
+    before = request.billing.call(GET_SUBSCRIPTION, subscription)
     ends_on = _day_after_start(request, "ends_on", before)
-    if not request.form.errors and _record(request, before, "cancellation", {"ends_on": ends_on}):
-        return request.redirect(address_of(before["account"]), request.locale.text("cancelled"))
+    if not request.form.errors and _record(request, before, CANCEL_SUBSCRIPTION, {"ends_on": ends_on}):
+        return request.redirect(address_of(before.account), request.locale.text("cancelled"))
     return show_cancellation(request, subscription)
 
 
 @SCREEN.post("/subscriptions/{subscription}/resume", Role.BILLING)
 def resume(request: StaffRequest, subscription: str) -> Response:
     """Withdraws the cancellation."""
-    before = request.billing.get(_path(subscription))
+    before = request.billing.call(GET_SUBSCRIPTION, subscription)
     message = request.locale.text("resumed")
-    if before["ends_on"] is None:
+    if before.ends_on is None:
         last = _last_event(request, before)
-        done = request.who_and_when(last["author"], last["recorded_at"])
+        done = request.who_and_when(last.author, last.recorded_at)
         message = request.locale.text("done_already", **done)
     else:
-        request.billing.delete(f"{_path(subscription)}/cancellation", key=request.form.key)
-    return request.redirect(address_of(before["account"]), message)
+        request.billing.call(WITHDRAW_CANCELLATION, subscription, key=request.form.key)
+    return request.redirect(address_of(before.account), message)
 
 
-def _record(request: RequestContext, before: Mapping[str, Any], part: str, body: dict[str, Any]) -> bool:
+def _record(
+    request: RequestContext,
+    before: SubscriptionResponse,
+    endpoint: Endpoint[SubscriptionResponse],
+    body: dict[str, Any],
+) -> bool:
     """Sends what changes. Where somebody else has changed the subscription since this person opened the form,
     the form says who, and nothing is changed."""
     form = request.form
     body["last_event"] = form.number("last_event", 1, 2**62)
     with form.sending():
         try:
-            request.billing.post(f"{_path(before['subscription'])}/{part}", body, key=form.key)
+            request.billing.call(endpoint, before.subscription, body=body, key=form.key)
         except RequestRefused as refusal:
             if "plan" in refusal.fields and "plan" in body:
                 form.refuse("plan", "plan_missing")
@@ -231,14 +252,14 @@ def _record(request: RequestContext, before: Mapping[str, Any], part: str, body:
             if refusal.status != 409 or form.key in str(refusal):
                 raise
             last = _last_event(request, before)
-            done = request.who_and_when(last["author"], last["recorded_at"])
+            done = request.who_and_when(last.author, last.recorded_at)
             form.refuse("", "changed_meanwhile", **done)
     return not form.errors
 
 
 def _render(request: RequestContext, template: str, subscription: str, **values: Any) -> Response:
     details = _read_shown(request, subscription)
-    last_event = _last_event(request, details)["sequence"]
+    last_event = _last_event(request, details).sequence
     next_term = _next_term(request, subscription)
     return request.render(
         template, subscription=details, last_event=last_event, next_term=next_term, **values
@@ -247,18 +268,16 @@ def _render(request: RequestContext, template: str, subscription: str, **values:
 
 def _next_term(request: RequestContext, subscription: str) -> str:
     """When the next term begins; today where none does."""
-    today = local_date(request.now, request.zone).isoformat()
-    draft = request.billing.get(f"{_path(subscription)}/next-invoice") or {}
-    return next((draft[name] for name in ("term_start", "term_end") if draft.get(name, "") > today), today)
+    today = local_date(request.now, request.zone)
+    draft = request.billing.call(GET_NEXT_INVOICE, subscription)
+    days = (draft.term_start, draft.term_end) if draft else ()
+    return next((day for day in days if day > today), today).isoformat()
 
 
-def _last_event(request: RequestContext, subscription: Mapping[str, Any]) -> dict[str, Any]:
-    query = {name: subscription[name] for name in ("account", "subscription")}
-    return request.billing.get_all("/subscription-events", **query)[-1]
-
-
-def _path(subscription: str) -> str:
-    return f"/subscriptions/{quote_path(subscription)}"
+def _last_event(request: RequestContext, details: SubscriptionResponse) -> SubscriptionEventResponse:
+    return request.billing.read_all(
+        LIST_SUBSCRIPTION_EVENTS, account=details.account, subscription=details.subscription
+    )[-1]
 
 
 def _price(request: RequestContext, currency: str | None) -> str | None:
@@ -269,11 +288,11 @@ def _price(request: RequestContext, currency: str | None) -> str | None:
     return price
 
 
-def _question_price(request: RequestContext, before: Mapping[str, Any], price: str) -> None:
+def _question_price(request: RequestContext, before: SubscriptionResponse, price: str) -> None:
     """Asks about a price that is far from the present one."""
-    old, new = parse_amount(before["price"]), parse_amount(price)
+    old, new = parse_amount(before.price), parse_amount(price)
     if old and max(old, new) >= _SUSPICIOUS_FACTOR * min(old, new):
-        shown = [request.locale.money(one, before["currency"]) for one in (before["price"], price)]
+        shown = [request.locale.money(one, before.currency) for one in (before.price, price)]
         request.form.ask("price", shown[1], "price_far_off", old=shown[0], new=shown[1])
 
 
@@ -281,22 +300,28 @@ def _question_quota(request: RequestContext, subscription: dict[str, Any], day: 
     """Asks about support hours that follow from a quota that seems meant for another currency."""
     if mismatch := fetch_quota_mismatch(request.billing, subscription, day):
         form = request.form
-        form.ask("quota", str(mismatch["hours"]), "finding_invalid_quota", **mismatch)
+        form.ask("quota", str(mismatch.hours), "finding_invalid_quota", **dict(mismatch))
         if "quota" in form.errors:  # the form has no such field
             form.errors.setdefault("", form.errors.pop("quota"))
 
 
-def _day_after_start(request: RequestContext, name: str, subscription: Mapping[str, Any]) -> str:
+def _day_after_start(request: RequestContext, name: str, subscription: SubscriptionResponse) -> str:
     """The date in a field, which must not be before the subscription's first day."""
-    day, first = request.form.day(name), date.fromisoformat(subscription["starts_on"])
+    day, first = request.form.day(name), subscription.starts_on
     if day is not None and day < first:
         request.form.refuse(name, "before_start", day=request.locale.short_day(first))
     return "" if day is None else day.isoformat()
 
 
-def _with_plan(subscription: Mapping[str, Any]) -> dict[str, Any]:
-    """With its plan as the form has it, and as billing is sent it: "" is the base of the terms."""
-    return {**subscription, "plan": subscription.get("plan") or ""}
+def _find_changes(known: SubscriptionResponse, typed: Mapping[str, object]) -> dict[str, object]:
+    """The typed values that differ from the subscription's. The plan "" is the base of the terms."""
+    values = {
+        "price": known.price,
+        "deployment": known.deployment,
+        "targets": known.targets,
+        "plan": known.plan or "",
+    }
+    return {name: value for name, value in typed.items() if value != values[name]}
 
 
 def _name_plans(request: RequestContext, current: str | None = None) -> list[tuple[str, str]]:

@@ -4,12 +4,12 @@ they are picked from a list; what is typed instead must name one, or be confirme
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 
 from msgspec import Struct
 
 from services.console.pages.forms import is_id
 from services.console.staff.request import RequestContext
+from shared.contracts.status.targets import LIST_TARGETS
 from shared.targets.names import TargetNames
 from shared.user_input.words import spellings
 
@@ -31,9 +31,9 @@ class TargetPicker:
 
     def __init__(self, request: RequestContext, present: Sequence[str] = ()) -> None:
         self._form, self._present = request.form, list(present)
-        rows = request.call_all({"all": partial(request.status.get_all, "/targets")})["all"]
+        rows = request.start(lambda: request.status.read_all(LIST_TARGETS))()
         self.is_away = rows is None
-        self._probed = {one["target"]: one["name"] for one in rows or () if one["source"]}
+        self._probed = {one.target: one.name for one in rows or () if one.source}
         self._nearest: str | None = None
 
     @property

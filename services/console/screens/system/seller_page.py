@@ -10,7 +10,16 @@ from typing import Any
 from fastapi.responses import Response
 
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.billing.seller import (
+    GET_SELLER,
+    PREVIEW_SELLER,
+    PUT_SELLER,
+    Seller,
+    SellerPreviewResponse,
+    SellerResponse,
+)
 from shared.contracts.client import RequestRefused
+from shared.contracts.reading import read
 from shared.user_input.countries import country_names
 
 _REQUIRED = ("name", "postal_code", "town")
@@ -22,22 +31,25 @@ _EXPLAINED = ("vat_number", "email", "invoice_prefix", "reference_prefix")
 """What has a text of its own for a value that billing refuses."""
 _CURRENCIES = ("CHF", "EUR")
 """Those that always have a field."""
-_NEW = dict.fromkeys((*_REQUIRED, *_OPTIONAL), "") | {"country": "CH", "payment_days": 30, "accounts": {}}
+_NEW = read(
+    Seller,
+    dict.fromkeys((*_REQUIRED, *_OPTIONAL), "") | {"country": "CH", "payment_days": 30, "accounts": {}},
+)
 
 
 def show_seller(request: StaffRequest) -> Response:
     """The form; only the values where a file has the seller."""
-    return _render(request, request.billing.get("/seller"))
+    return _render(request, request.billing.call(GET_SELLER))
 
 
 def save_seller(request: StaffRequest) -> Response:
     """Shows the invoices and emails that follow, and saves the seller once somebody has seen those."""
-    found, form = request.billing.get("/seller"), request.form
-    seller = _read_seller(request, found["seller"] or _NEW)
+    found, form = request.billing.call(GET_SELLER), request.form
+    seller = _read_seller(request, found.seller or _NEW)
     if not form.errors:
         with form.sending():
             try:
-                follows = request.billing.post("/seller/preview", seller)
+                follows = request.billing.call(PREVIEW_SELLER, body=seller)
             except RequestRefused as refusal:
                 if not refusal.fields:
                     raise
@@ -45,21 +57,21 @@ def save_seller(request: StaffRequest) -> Response:
                 return _render(request, found)
             seen = sha256(json.dumps([seller, follows], sort_keys=True).encode()).hexdigest()
             if form.values.get("seen") != seen:
-                return _render(request, found, follows | {"seen": seen, "has_vat": seller["vat_number"]})
-            request.billing.put("/seller", seller)
+                return _render(request, found, follows, seen=seen, has_vat=seller["vat_number"])
+            request.billing.call(PUT_SELLER, body=seller)
             request.announce("invoices")
             return request.redirect("/today", request.locale.text("seller_saved"))
     return _render(request, found)
 
 
-def _list_currencies(seller: dict[str, Any]) -> list[str]:
-    return list(dict.fromkeys([*_CURRENCIES, *seller["accounts"]]))
+def _list_currencies(seller: Seller) -> list[str]:
+    return list(dict.fromkeys([*_CURRENCIES, *seller.accounts]))
 
 
-def _read_seller(request: RequestContext, before: dict[str, Any]) -> dict[str, Any]:
+def _read_seller(request: RequestContext, before: Seller) -> dict[str, Any]:
     """What was typed. What the form has no field for, such as the rates of VAT, stays as it was `before`."""
     form = request.form
-    seller = before | {name: form.text(name) for name in _REQUIRED}
+    seller = dict(before) | {name: form.text(name) for name in _REQUIRED}
     seller |= {name: form.text(name, required=False) for name in _OPTIONAL}
     seller["country"] = form.choice("country", list(country_names(request.locale.language)))
     seller["payment_days"] = form.number("payment_days", 0, 365)
@@ -90,9 +102,12 @@ def _explain_refusal(request: RequestContext, refusal: RequestRefused) -> None:
 
 
 def _render(
-    request: RequestContext, found: dict[str, Any], follows: dict[str, Any] | None = None
+    request: RequestContext,
+    found: SellerResponse,
+    follows: SellerPreviewResponse | None = None,
+    **values: Any,
 ) -> Response:
-    seller = found["seller"] or _NEW
+    seller = found.seller or _NEW
     return request.render(
         "seller.html",
         found=found,
@@ -100,4 +115,5 @@ def _render(
         currencies=_list_currencies(seller),
         countries=country_names(request.locale.language),
         follows=follows,
+        **values,
     )
