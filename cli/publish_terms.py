@@ -11,6 +11,9 @@ import msgspec
 
 from cli.commands.terms_preview import format_warning
 from shared.contracts.client import STATUS, RequestRefused
+from shared.contracts.status.terms import (
+    CHECK_SUBSCRIPTIONS,
+)
 from shared.errors import OperatorError
 from shared.events import TermsPublished, TermsPublishedV2
 from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
@@ -48,7 +51,7 @@ def check_against_installation(drafts: Sequence[TermsPublished]) -> None:
     those that have no plans drop all that there are."""
     for index, draft in enumerate(drafts):
         try:
-            STATUS.post("/terms/check-subscriptions", request_body(draft))
+            STATUS.call(CHECK_SUBSCRIPTIONS, body=request_body(draft))
         except OperatorError as error:
             # A 503 may be a proxy's, and publishing TermsPublished must need nothing but Kafka.
             refusals = (422, 503) if isinstance(draft, TermsPublishedV2) else (422,)

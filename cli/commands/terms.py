@@ -5,13 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import date, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 import click
 
 from cli.commands.options import json_option
-from cli.commands.output import is_interactive, print_fields, print_json, print_rows
+from cli.commands.output import is_interactive, print_fields, print_json, print_table
 from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
+from shared.contracts.status.terms import (
+    LIST_TERMS,
+    PUBLISH_TERMS,
+    TermsResponse,
+)
 from shared.errors import OperatorError
 
 if TYPE_CHECKING:
@@ -103,16 +108,17 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
     from shared.user_input.terms_values import read_day
 
     first_day = _read_option("--effective-on", read_day, effective_on) if effective_on else None
-    versions = sorted(STATUS.get("/terms", rejected=True), key=lambda one: one["state"] == "rejected")
-    field, wanted = ("state", "in force") if version is None else ("version", version)
-    if (found := next((one for one in versions if one[field] == wanted), None)) is None:
+    versions = sorted(STATUS.call(LIST_TERMS, rejected=True), key=lambda one: one.state == "rejected")
+    wanted = (
+        one for one in versions if (one.state == "in force" if version is None else one.version == version)
+    )
+    if (found := next(wanted, None)) is None:
         raise OperatorError(
             f"No terms have the version {version!r}; `garant terms list` shows those that exist."
         )
-    terms = msgspec.convert(found["terms"], Terms)
+    terms = msgspec.convert(found.terms, Terms)
     if first_day is None:
-        published_for = date.fromisoformat(found["effective_on"] or str(date.min))
-        draft = terms_event(found["version"], published_for, found.get("major", False), terms)
+        draft = terms_event(found.version, found.first_day, found.major, terms)
     else:
         draft = _dated_draft(terms, first_day)
     _print_draft(draft, not as_json, {})
@@ -229,20 +235,27 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
     if dry_run:
         click.echo("This was a dry run. Nothing was published.")
         return
-    published = STATUS.post("/terms", request_body(draft))
-    print_fields({field: published.get(field) for field in ("version", "effective_on", "state", "verdict")})
-    if published["state"] == "rejected":
+    published = STATUS.call(PUBLISH_TERMS, body=request_body(draft))
+    print_fields(
+        {
+            "version": published.version,
+            "effective_on": published.effective_on,
+            "state": published.state,
+            "verdict": published.verdict,
+        }
+    )
+    if published.state == "rejected":
         raise OperatorError(
             f"These terms were {_describe_verdict(published)}. Correct the file, and publish it again under "
             "another version."
         )
-    if published.get("verdict") == "not judged yet":
+    if published.verdict == "not judged yet":
         click.echo("They count once the SLA service has accepted them: see `garant terms list`.")
 
 
 def _ask_about_built_in_terms() -> bool | None:
     """Whether the built-in terms applied; None where earlier terms have answered that."""
-    if any(one["effective_on"] for one in STATUS.get("/terms")):
+    if any(one.effective_on for one in STATUS.call(LIST_TERMS)):
         return None
     click.echo("Until your first terms begin, the built-in ones are in force: see `garant terms show`.")
     return click.confirm("Did you promise those to your customers? The answer is final", default=None)
@@ -252,15 +265,21 @@ def _ask_about_built_in_terms() -> bool | None:
 @json_option
 def list_terms(as_json: bool) -> None:
     """List the versions of the terms, with the journal's verdict."""
-    columns = ("version", "effective_on", "state", "verdict")
-    print_rows(STATUS.get("/terms", rejected=True), columns, as_json, verdict=_describe_verdict)
+    print_table(
+        STATUS.call(LIST_TERMS, rejected=True),
+        as_json,
+        version=lambda one: one.version,
+        effective_on=lambda one: one.effective_on,
+        state=lambda one: one.state,
+        verdict=_describe_verdict,
+    )
 
 
-def _describe_verdict(terms: dict[str, Any]) -> str:
-    verdict = str(terms.get("verdict", ""))
+def _describe_verdict(terms: TermsResponse) -> str:
+    verdict: str = terms.verdict
     if verdict == "partly rejected":
-        verdict += f" (in partitions {', '.join(map(str, terms['rejected_in']))})"
-    return f"{verdict}, because {terms['reason']}" if terms.get("reason") else verdict
+        verdict += f" (in partitions {', '.join(map(str, terms.rejected_in))})"
+    return f"{verdict}, because {terms.reason}" if terms.reason else verdict
 
 
 def read_terms(file: Path, **defaults: object) -> TermsPublished:

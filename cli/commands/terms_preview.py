@@ -43,7 +43,7 @@ def format_warning(warning: Finding, place: str) -> str:
 
 
 def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
-    rows = [(" ", "", f"old ({preview.old['version']})", f"new ({draft.version})")]
+    rows = [(" ", "", f"old ({preview.old.version})", f"new ({draft.version})")]
     rows += [
         (
             "*" if row.is_changed else " ",
@@ -104,9 +104,9 @@ def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
             yield "  A month or subscription year that began before these has no uptime target or quota,"
             yield "  also for customers whom you add later. An earlier `effective_on` covers it."
     if preview.replaces_old:
-        yield f"They replace version {preview.old['version']}, which was published for the same date."
+        yield f"They replace version {preview.old.version}, which was published for the same date."
     if following := preview.following:
-        yield f"They apply only until version {following['version']} begins on {following['effective_on']}."
+        yield f"They apply only until version {following.version} begins on {following.effective_on}."
     if preview.is_retroactive:
         yield "Outages since then are judged by these terms, so credits may change: see `garant what-if`."
     if years := preview.years_without_holidays:

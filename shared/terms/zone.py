@@ -5,6 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 
 from shared.contracts.client import STATUS, SUPPORT, RequestRefused
+from shared.contracts.status.terms import (
+    LIST_TERMS,
+)
+from shared.contracts.support.setup import GET_SETUP
 from shared.security.tokens import TokenMissing
 
 _TIMEOUT_S = 3.0
@@ -14,12 +18,8 @@ def ask_zone() -> str | None:
     """The zone, as the status service knows it, or support while that is away. None where no terms were
     accepted yet, or neither says so."""
     with suppress(RequestRefused, TokenMissing):
-        versions = STATUS._replace(timeout_s=_TIMEOUT_S).get("/terms")
-        published = (one for one in versions if one["effective_on"] is not None)
-        return next(
-            (one["terms"]["zone"] for one in published if one.get("verdict", "accepted") == "accepted"), None
-        )
+        versions = STATUS.call(LIST_TERMS, timeout_s=_TIMEOUT_S)
+        return next((one.zone for one in versions if one.effective_on and one.verdict == "accepted"), None)
     with suppress(RequestRefused, TokenMissing):
-        zone: str | None = SUPPORT._replace(timeout_s=_TIMEOUT_S).get("/setup").get("terms_zone")
-        return zone
+        return SUPPORT.call(GET_SETUP, timeout_s=_TIMEOUT_S).terms_zone
     return None

@@ -38,6 +38,15 @@ class TermsResponse(Answer):
     accepted_in: list[int] = Field(default=[], description="The journal partitions that have accepted them")
     rejected_in: list[int] = Field(default=[], description="The journal partitions that have rejected them")
 
+    @property
+    def zone(self) -> str:
+        return str(self.terms["zone"])
+
+    @property
+    def first_day(self) -> date:
+        """`effective_on`, or the earliest date for terms that apply from the beginning."""
+        return self.effective_on or date.min
+
 
 class TermsWarning(Answer):
     """Something that valid terms do, and their author may not expect."""

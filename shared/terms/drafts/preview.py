@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import date
 from typing import Any
 
 import msgspec
-from msgspec import UNSET, Struct
+from msgspec import UNSET, Struct, structs
 
+from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTIONS, SubscriptionResponse
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.reading import read
+from shared.contracts.status.terms import (
+    CHECK_TERMS,
+    LIST_TERMS,
+    TermsResponse,
+)
+from shared.contracts.support.contacts import LIST_CONTACTS
 from shared.errors import OperatorError
 from shared.events import TermsPublished
 from shared.terms.drafts.findings import Finding
@@ -74,8 +82,8 @@ class Preview(Struct, frozen=True):
     terms' first day without them, and the next one that is published already. `customers` are those who are
     emailed; None where billing or support could not tell."""
 
-    old: dict[str, Any]
-    following: dict[str, Any] | None
+    old: TermsResponse
+    following: TermsResponse | None
     replaces_old: bool
     is_retroactive: bool
     rows: list[Row]
@@ -85,6 +93,11 @@ class Preview(Struct, frozen=True):
     customers: list[Customer] | None
     warnings: list[Finding] = []
     is_first: bool = False
+
+    def __post_init__(self) -> None:
+        # Other programs pass the versions as plain JSON.
+        structs.force_setattr(self, "old", read(TermsResponse, self.old))
+        structs.force_setattr(self, "following", read(TermsResponse, self.following))
 
     @property
     def changes(self) -> int:
@@ -101,24 +114,22 @@ def preview_terms(
     draft: TermsPublished, today: date, status: ServiceClient, billing: ServiceClient, support: ServiceClient
 ) -> Preview:
     """Compares a draft with the published terms. Raises RequestRefused where the status service is away."""
-    day = str(draft.effective_on)
-    versions = [one for one in status.get("/terms") if one["state"] != "replaced"]  # the latest first
-    built_in = {"version": "built-in", "effective_on": None, "terms": msgspec.to_builtins(BUILT_IN)}
-    old = next((one for one in versions if (one["effective_on"] or "") <= day), built_in)
-    is_first = all(one["effective_on"] is None for one in versions)
+    day = draft.effective_on
+    versions = [one for one in status.call(LIST_TERMS) if one.state != "replaced"]  # the latest first
+    old = find_version_on(versions, day) or _unpublished("built-in", BUILT_IN)
+    is_first = all(one.effective_on is None for one in versions)
     if is_first and not draft.built_in_applied:
         nothing = no_terms(draft.terms.zone)
-        old = old | {"version": nothing.version, "terms": msgspec.to_builtins(nothing.terms)}
-    old_terms = msgspec.convert(old["terms"], Terms)
-    rows, holidays = compare_terms(old_terms, draft.terms)
+        old = _unpublished(nothing.version, nothing.terms)
+    rows, holidays = compare_terms(terms_in(old), draft.terms)
     has_quota = any(one.quota for one in draft.terms.of_all_plans())
     subscriptions = _list_subscriptions(billing) if draft.major or is_first or has_quota else None
-    since = min([today, *(date.fromisoformat(one["starts_on"]) for one in subscriptions or ())])
+    since = min([today, *(one.starts_on for one in subscriptions or ())])
     years = range(max(draft.effective_on.year, today.year - 10), max(draft.effective_on, today).year + 1)
     return Preview(
         old=old,
-        following=next((one for one in versions[::-1] if (one["effective_on"] or "") > day), None),
-        replaces_old=old["effective_on"] == day,
+        following=next((one for one in versions[::-1] if one.first_day > day), None),
+        replaces_old=old.effective_on == day,
         is_retroactive=draft.effective_on <= today,
         rows=rows,
         holidays=holidays,
@@ -131,6 +142,21 @@ def preview_terms(
         ),
         is_first=is_first,
     )
+
+
+def find_version_on(versions: Iterable[TermsResponse], day: date) -> TermsResponse | None:
+    """The version that applies on `day`, among `versions` in the order of the status API."""
+    return next((one for one in versions if one.state != "replaced" and one.first_day <= day), None)
+
+
+def terms_in(version: TermsResponse) -> Terms:
+    """The terms of a version that the status API lists."""
+    return msgspec.convert(version.terms, Terms)
+
+
+def _unpublished(version: str, terms: Terms) -> TermsResponse:
+    fields = {"version": version, "state": "in force", "terms": msgspec.to_builtins(terms)}
+    return read(TermsResponse, fields | dict.fromkeys(("effective_on", "published_at", "author")))
 
 
 def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange]]:
@@ -153,7 +179,7 @@ def compare_terms(old: Terms, new: Terms) -> tuple[list[Row], list[HolidayChange
 def check_terms(draft: TermsPublished, status: ServiceClient) -> None:
     """Raises RequestRefused with the reason for which the status service would refuse to publish a draft."""
     try:
-        status.post("/terms/check", request_body(draft))
+        status.call(CHECK_TERMS, body=request_body(draft))
     except RequestRefused as refusal:
         if refusal.status not in (404, 405):  # an older service checks only when it publishes
             raise
@@ -203,28 +229,26 @@ def _years_without_holidays(terms: Terms, years: range) -> list[int]:
     return sorted(missing)
 
 
-def _list_subscriptions(billing: ServiceClient) -> list[dict[str, Any]] | None:
+def _list_subscriptions(billing: ServiceClient) -> list[SubscriptionResponse] | None:
     try:
-        return billing._replace(timeout_s=_TIMEOUT_S).get_all("/subscriptions")
+        return billing._replace(timeout_s=_TIMEOUT_S).read_all(LIST_SUBSCRIPTIONS)
     except OperatorError:  # publishing needs neither billing nor support, nor their tokens
         return None
 
 
 def _find_customers(
-    today: date, subscriptions: list[dict[str, Any]] | None, support: ServiceClient
+    today: date, subscriptions: list[SubscriptionResponse] | None, support: ServiceClient
 ) -> list[Customer] | None:
     if subscriptions is None:
         return None
     try:
-        contacts = support._replace(timeout_s=_TIMEOUT_S).get("/contacts")
+        contacts = support.call(LIST_CONTACTS, timeout_s=_TIMEOUT_S)
     except OperatorError:
         return None
     addresses: dict[str, list[str]] = {
-        one["account"]: []
-        for one in subscriptions
-        if one["starts_on"] <= str(today) < (one["ends_on"] or "9")
+        one.account: [] for one in subscriptions if one.starts_on <= today < (one.ends_on or date.max)
     }
     for contact in contacts:
-        if contact["account"] in addresses and contact["notifications"]:
-            addresses[contact["account"]] += contact["addresses"][:1]
+        if contact.account in addresses and contact.notifications:
+            addresses[contact.account] += contact.addresses[:1]
     return [Customer(account, tuple(addresses[account])) for account in sorted(addresses)]

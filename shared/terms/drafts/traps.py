@@ -8,12 +8,13 @@ from datetime import date, datetime
 from decimal import Decimal
 from fractions import Fraction
 from itertools import pairwise
-from typing import Any
 
 from msgspec import UNSET
 from msgspec.structs import asdict, replace
 
 from shared import calendar
+from shared.contracts.billing.subscriptions import SubscriptionResponse
+from shared.contracts.reading import takes_json
 from shared.terms.drafts import example_credits as example
 from shared.terms.drafts.contradictions import find_same_thresholds
 from shared.terms.drafts.findings import Finding, find_in_all_plans
@@ -48,22 +49,23 @@ def find_traps(terms: Terms) -> list[Finding]:
     return [*find_in_all_plans(terms, _check_sections), *_check_unused(terms), *_check_plans(terms)]
 
 
-def find_currency_traps(terms: Terms, day: date, subscriptions: Iterable[dict[str, Any]]) -> list[Finding]:
+@takes_json
+def find_currency_traps(
+    terms: Terms, day: date, subscriptions: Iterable[SubscriptionResponse]
+) -> list[Finding]:
     """One warning for each quota and each currency that it does not suit. `subscriptions` are as billing
     lists them, and count with the price and plan that they have on `day`."""
     found: dict[tuple[str | None, str], Finding] = {}
-    for listed in subscriptions:
-        if listed["ends_on"] and listed["ends_on"] <= str(day):
+    for one in subscriptions:
+        if one.ends_on and one.ends_on <= day:
             continue
-        one = listed | next((each for each in listed["coming"][::-1] if each["effective_on"] <= str(day)), {})
-        plan = one.get("plan")
+        then = next((change for change in one.coming[::-1] if change.effective_on <= day), None) or one
+        plan = then.plan
         if plan not in terms.plans or terms.plans[plan].quota is UNSET:
             plan = None
-        if mismatch := find_quota_mismatch(
-            terms.for_plan(plan).quota, one["price"], one["currency"], one["term"]
-        ):
+        if mismatch := find_quota_mismatch(terms.for_plan(plan).quota, then.price, one.currency, one.term):
             path = (*(("plans", plan) if plan else ()), "quota", "chf_per_hour")
-            values = {**asdict(mismatch), "subscription": one["subscription"], "count": 0}
+            values = {**asdict(mismatch), "subscription": one.subscription, "count": 0}
             first = found.setdefault(
                 (plan, mismatch.currency), Finding("quota_in_other_currency", path, values, plan)
             )

@@ -21,11 +21,9 @@ from services.console.screens.terms.holiday_picker import add_public_holidays, s
 from services.console.screens.terms.plan_switch import go_to_other_part, wants_other_part
 from services.console.screens.terms.review import describe_rows, fingerprint
 from services.console.screens.terms.screen import SCREEN
-from services.console.screens.terms.section_fields import SEVERITIES, TIERS_LIMIT
+from services.console.screens.terms.section_fields import SEVERITIES, TIERS_LIMIT, count_tiers
 from services.console.screens.terms.subscription_checks import is_plan_in_use, is_zone_fixed
 from services.console.screens.terms.terms_fields import (
-    WEEKDAYS,
-    count_tiers,
     find_open_plan,
     list_hidden_fields,
     name_open_plan,
@@ -38,15 +36,19 @@ from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.terms_comparison import Comparison
 from shared.calendar import add_months, local_date, month_of
 from shared.contracts.client import RequestRefused
+from shared.contracts.status.terms import (
+    LIST_TERMS,
+    PUBLISH_TERMS,
+    TermsResponse,
+)
 from shared.events import TermsPublished
 from shared.money import format_amount
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES
 from shared.terms.drafts.zones import list_zones
-from shared.terms.model import BUILT_IN_VERSION
+from shared.terms.model import BUILT_IN_VERSION, WEEKDAYS
 from shared.terms.versions import no_terms
-from shared.time import format_instant
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.terms_values import read_day
 
@@ -95,9 +97,9 @@ def submit(request: StaffRequest) -> Response:
 
 def _check_draft(request: RequestContext, then: str) -> Response | None:
     """What becomes of the whole form; None where it has errors."""
-    form, every = request.form, request.status.get("/terms", rejected=True)
-    versions = [one for one in every if one["state"] != "rejected"]
-    zone = versions[0]["terms"]["zone"]
+    form, every = request.form, request.status.call(LIST_TERMS, rejected=True)
+    versions = [one for one in every if one.state != "rejected"]
+    zone = versions[0].zone
     if _is_first(versions) and "zone" in form.values:
         zone = read_field(form, "zone", ZONE)
     effective_on, typed = form.read("effective_on", read_day), read_terms(form, zone)
@@ -129,7 +131,7 @@ def _check_draft(request: RequestContext, then: str) -> Response | None:
     today = local_date(request.now, zone)
     preview = preview_terms(terms, today, request.status, request.billing, request.support)
     if then == "publish" and form.values.get("shown") == fingerprint(terms, preview):
-        return _publish(request, request_body(terms))
+        return _publish(request, terms)
     return _render_review(request, draft, preview)
 
 
@@ -141,12 +143,12 @@ def show_comparison(request: StaffRequest) -> Response:
     return request.render("comparison.html", 200, **_comparison_values(draft, task, plan))
 
 
-def _publish(request: RequestContext, body: dict[str, Any]) -> Response:
-    published = request.status.post("/terms", body, key=request.form.key)
-    if published["state"] == "rejected":
-        return request.redirect(f"/terms/versions/{body['version']}?rejected=true")
-    day = request.locale.day(date.fromisoformat(body["effective_on"]))
-    notice = "published_not_judged" if published.get("verdict") == "not judged yet" else "published"
+def _publish(request: RequestContext, terms: TermsPublished) -> Response:
+    published = request.status.call(PUBLISH_TERMS, body=request_body(terms), key=request.form.key)
+    if published.state == "rejected":
+        return request.redirect(f"/terms/versions/{terms.version}?rejected=true")
+    day = request.locale.day(terms.effective_on)
+    notice = "published_not_judged" if published.verdict == "not judged yet" else "published"
     return request.redirect("/terms", request.locale.text(notice, day=day))
 
 
@@ -157,11 +159,11 @@ def _render(
     comparison: dict[str, Any] | None = None,
     added: tuple[str, int] | None = None,
 ) -> Response:
-    versions: list[dict[str, Any]] = request.status.get("/terms")
-    in_force = next(one for one in versions if one["state"] == "in force")
-    if in_force["version"] == no_terms(request.zone).version:
+    versions = request.status.call(LIST_TERMS)
+    in_force = next(one for one in versions if one.state == "in force")
+    if in_force.version == no_terms(request.zone).version:
         in_force = versions[0]  # the first terms are still to come, and are the better start
-    start = next((one for one in versions if one["version"] == like), in_force)["terms"]
+    start = next((one for one in versions if one.version == like), in_force).terms
     if shape in SHAPES:
         start = msgspec.to_builtins(SHAPES[shape])
     fields = request.form.values or write_fields(start)
@@ -178,7 +180,7 @@ def _render(
         is_first=is_first,
         shapes=list(SHAPES) if is_first else [],
         shape=shape,
-        zone=versions[0]["terms"]["zone"],
+        zone=versions[0].zone,
         zones=list_zones(),
         can_choose_zone=is_first and ("zone" in fields or not is_zone_fixed(request.status)),
         plan=plan,
@@ -209,11 +211,8 @@ def _render_review(request: RequestContext, draft: str, preview: Preview) -> Res
         warnings=describe_warnings(preview.warnings, request.locale),
         customers=named,
         waiting=sum(not one.addresses for one in customers),
-        replaced=request.who_and_when(
-            old.get("author"), old.get("published_at") or format_instant(request.now)
-        ),
-        following_day=preview.following
-        and request.locale.day(date.fromisoformat(preview.following["effective_on"])),
+        replaced=request.who_and_when(old.author, old.published_at or request.now),
+        following_day=preview.following and request.locale.day(preview.following.first_day),
         typed={name: value for name, value in request.form.values.items() if name not in _NOT_TYPED},
         fingerprint=fingerprint(terms, preview),
         is_outdated="shown" in request.form.values,
@@ -222,9 +221,9 @@ def _render_review(request: RequestContext, draft: str, preview: Preview) -> Res
     )
 
 
-def _is_first(versions: list[dict[str, Any]]) -> bool:
+def _is_first(versions: list[TermsResponse]) -> bool:
     """Whether only the built-in terms exist: the first that are published may begin today or earlier."""
-    return all(one["effective_on"] is None for one in versions)
+    return all(one.effective_on is None for one in versions)
 
 
 def _next_quarter(today: date) -> date:
@@ -233,9 +232,9 @@ def _next_quarter(today: date) -> date:
     return add_months(first, (1 - first.month) % 3)
 
 
-def _name_version(versions: list[dict[str, Any]], day: str) -> str:
+def _name_version(versions: list[TermsResponse], day: str) -> str:
     """The date of the terms; with a number where there are terms for that date already."""
-    names = {BUILT_IN_VERSION, *(one["version"] for one in versions)}
+    names = {BUILT_IN_VERSION, *(one.version for one in versions)}
     candidates = (day if number == 1 else f"{day}-{number}" for number in count(1))
     return next(name for name in candidates if name not in names)
 

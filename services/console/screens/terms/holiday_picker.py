@@ -8,7 +8,7 @@ from datetime import date
 import msgspec
 
 from services.console.pages.forms import Form
-from services.console.screens.terms.terms_fields import read_week
+from services.console.screens.terms.section_fields import read_week
 from shared.terms.model import Week
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import date_and_hours, find_order, format_holiday, read_holiday

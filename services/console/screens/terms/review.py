@@ -37,7 +37,7 @@ class ReviewRow(Struct, frozen=True):
 
 def fingerprint(draft: TermsPublished, preview: Preview) -> str:
     """Stands for all that the review shows: where it differs at publishing, something else was shown."""
-    versions = [one and one["version"] for one in (preview.old, preview.following)]
+    versions = [one and one.version for one in (preview.old, preview.following)]
     return sha256(
         msgspec.json.encode([draft, versions, preview.is_retroactive, preview.customers])
     ).hexdigest()

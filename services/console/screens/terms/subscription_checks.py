@@ -7,6 +7,12 @@ from datetime import date
 from typing import Any
 
 from shared.contracts.client import RequestRefused, ServiceClient
+from shared.contracts.reading import takes_json
+from shared.contracts.status.terms import (
+    CHECK_SUBSCRIPTIONS,
+    TermsResponse,
+)
+from shared.terms.drafts.preview import find_version_on, terms_in
 
 _NO_PROMISES = dict.fromkeys(("uptime", "outage", "support", "quota"))
 
@@ -16,22 +22,20 @@ def is_zone_fixed(status: ServiceClient) -> bool:
     return _is_refused(status, date.min, {"zone": "UTC"}, "zone")
 
 
-def is_plan_in_use(status: ServiceClient, versions: list[dict[str, Any]], plan: str, day: date) -> bool:
+@takes_json
+def is_plan_in_use(status: ServiceClient, versions: list[TermsResponse], plan: str, day: date) -> bool:
     """Whether terms that begin on `day` must keep `plan`, and its name."""
-    earlier = (
-        one for one in versions if one["state"] != "replaced" and (one["effective_on"] or "") <= str(day)
-    )
-    old: dict[str, Any] = next((one["terms"] for one in earlier), {})
-    if plan not in old.get("plans", {}):
+    version = find_version_on(versions, day)
+    if version is None or plan not in (old := terms_in(version)).plans:
         return False
-    others: dict[str, Any] = {name: {} for name in old["plans"] if name != plan}
-    return _is_refused(status, day, {"zone": old["zone"], "plans": others}, "plans")
+    others: dict[str, Any] = {name: {} for name in old.plans if name != plan}
+    return _is_refused(status, day, {"zone": old.zone, "plans": others}, "plans")
 
 
 def _is_refused(status: ServiceClient, day: date, terms: dict[str, Any], field: str) -> bool:
     draft = {"version": "check", "effective_on": str(day), "major": False, "terms": _NO_PROMISES | terms}
     try:
-        status.post("/terms/check-subscriptions", draft)
+        status.call(CHECK_SUBSCRIPTIONS, body=draft)
     except RequestRefused as refusal:
         return field in refusal.fields
     return False

@@ -16,35 +16,14 @@ from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field, write_field
 from services.console.screens.terms.section_fields import (
     SECTIONS,
-    TIERS_MOST,
-    count_tiers,
     read_section,
-    read_week,
     write_section,
 )
 from shared.contracts.client import RequestRefused
 from shared.terms.fields.lookup import (
     field_at,
 )
-from shared.terms.model import BUILT_IN, WEEKDAYS, Plan
-from shared.user_input.terms_values import format_hours
-
-__all__ = [
-    "PLANS_MOST",
-    "TIERS_MOST",
-    "WEEKDAYS",
-    "Hours",
-    "count_tiers",
-    "find_open_plan",
-    "format_hours",
-    "list_hidden_fields",
-    "name_open_plan",
-    "read_base",
-    "read_plans",
-    "read_terms",
-    "read_week",
-    "write_fields",
-]
+from shared.terms.model import BUILT_IN, Plan
 
 PLANS_MOST = field_at("plans").max_length
 _HIDDEN = re.compile(r"base|open_plan|plan-\d+|.*_exact")

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from datetime import date, timedelta
 from functools import partial
-from typing import Any
 
-import msgspec
 from fastapi.responses import Response
 from msgspec import Struct
 
 from services.console.screens.terms.screen import SCREEN
-from services.console.screens.terms.section_fields import SEVERITIES
 from services.console.screens.terms.wording import (
     HEADINGS,
     describe_differences,
@@ -20,10 +17,14 @@ from services.console.screens.terms.wording import (
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import local_date
+from shared.contracts.status.terms import (
+    LIST_TERMS,
+    TermsResponse,
+)
+from shared.terms.drafts.preview import terms_in
 from shared.terms.fields.kinds import describe_hours
 from shared.terms.model import BUILT_IN, WEEKDAYS, HolidayHours, Terms, Week
-
-__all__ = ["SEVERITIES", "OpenDays", "show", "show_all"]
+from shared.user_input.holiday_lines import date_and_hours
 
 _HOLIDAYS_NOTICE = timedelta(days=90)
 
@@ -38,23 +39,21 @@ class OpenDays(Struct, frozen=True):
 @SCREEN.get()
 def show_all(request: StaffRequest) -> Response:
     """The terms in force, and the names of the others."""
-    versions = request.status.get("/terms", rejected=True)
-    return _render(request, versions, next(one for one in versions if one["state"] == "in force"))
+    versions = request.status.call(LIST_TERMS, rejected=True)
+    return _render(request, versions, next(one for one in versions if one.state == "in force"))
 
 
 @SCREEN.get("/versions/{version}")
 def show(request: StaffRequest, version: str, rejected: bool = False) -> Response:
     """One version."""
-    versions = request.status.get("/terms", rejected=True)
+    versions = request.status.call(LIST_TERMS, rejected=True)
     # The name of rejected terms may have been given to others since.
-    named = [one for one in versions if one["version"] == version]
-    found = next(
-        (one for one in named if (one["state"] == "rejected") == rejected), named[0] if named else None
-    )
+    named = [one for one in versions if one.version == version]
+    found = next((one for one in named if (one.state == "rejected") == rejected), named[0] if named else None)
     return _render(request, versions, found) if found else request.redirect("/terms")
 
 
-def _render(request: RequestContext, versions: list[dict[str, Any]], shown: dict[str, Any]) -> Response:
+def _render(request: RequestContext, versions: list[TermsResponse], shown: TermsResponse) -> Response:
     names = ("not judged yet", "coming", "in force", "past", "rejected")
     groups = {name: [one for one in versions if _group_of(one) == name] for name in names}
     return request.render(
@@ -62,8 +61,8 @@ def _render(request: RequestContext, versions: list[dict[str, Any]], shown: dict
         groups=groups,
         shown=shown,
         shown_group=_group_of(shown),
-        terms=msgspec.convert(shown["terms"], Terms),
-        has_built_in_zone=shown["terms"]["zone"] == BUILT_IN.zone,
+        terms=terms_in(shown),
+        has_built_in_zone=shown.zone == BUILT_IN.zone,
         headings=HEADINGS,
         describe=partial(describe_value, locale=request.locale),
         options=partial(describe_options, locale=request.locale),
@@ -71,48 +70,41 @@ def _render(request: RequestContext, versions: list[dict[str, Any]], shown: dict
         week=partial(_describe_week, request),
         holiday=partial(_describe_holiday, request),
         holidays_end=_describe_holidays_end(request, shown, groups["coming"]),
-        severities=SEVERITIES,
-        day=lambda text: request.locale.day(date.fromisoformat(text)),
+        day=request.locale.day,
     )
 
 
 def _describe_holidays_end(
-    request: RequestContext, shown: dict[str, Any], coming: list[dict[str, Any]]
+    request: RequestContext, shown: TermsResponse, coming: list[TermsResponse]
 ) -> dict[str | None, tuple[str, bool]]:
     """For the base, and each plan that has support of its own: until when holidays are listed, and whether it
     is time to publish more. A list counts until the end of its last year."""
     soon = local_date(request.now, request.zone) + _HOLIDAYS_NOTICE
+    terms, next_terms = terms_in(shown), [(one.first_day, terms_in(one)) for one in coming]
 
     def describe(plan: str | None) -> tuple[str, bool]:
-        if (last := _find_last_holiday(shown, plan)) is None:
+        if (last := _find_last_holiday(terms, plan)) is None:
             return request.locale.text("no_holidays"), False
         is_continued = any(
-            one["effective_on"] <= f"{last.year + 1}-01-01"
-            and (not _find_support(one, plan) or (_find_last_holiday(one, plan) or last).year >= soon.year)
-            for one in coming
+            (first_day - date(last.year, 12, 31)).days <= 1
+            and (not one.for_plan(plan).support or (_find_last_holiday(one, plan) or last).year >= soon.year)
+            for first_day, one in next_terms
         )
-        is_due = shown["state"] == "in force" and last.year < soon.year and not is_continued
+        is_due = shown.state == "in force" and last.year < soon.year and not is_continued
         text = "holidays_run_out" if is_due else "holidays_until"
         return request.locale.text(text, day=request.locale.day(last)), is_due
 
-    parts = {None: shown["terms"], **shown["terms"].get("plans", {})}
-    return {plan: describe(plan) for plan, sections in parts.items() if sections.get("support")}
+    supports = {None: terms.support} | {name: plan.support for name, plan in terms.plans.items()}
+    return {plan: describe(plan) for plan, support in supports.items() if support}
 
 
-def _find_support(version: dict[str, Any], plan: str | None) -> dict[str, Any]:
-    terms = version["terms"]
-    return (terms | terms.get("plans", {}).get(plan, {}))["support"] or {}
+def _find_last_holiday(terms: Terms, plan: str | None) -> date | None:
+    holidays = support.holidays if (support := terms.for_plan(plan).support) else ()
+    return max((date_and_hours(one)[0] for one in holidays), default=None)
 
 
-def _find_last_holiday(version: dict[str, Any], plan: str | None) -> date | None:
-    holidays = _find_support(version, plan).get("holidays", ())
-    return max(
-        (date.fromisoformat(one if isinstance(one, str) else one["date"]) for one in holidays), default=None
-    )
-
-
-def _group_of(version: dict[str, Any]) -> str:
-    return "not judged yet" if version.get("verdict") == "not judged yet" else str(version["state"])
+def _group_of(version: TermsResponse) -> str:
+    return "not judged yet" if version.verdict == "not judged yet" else version.state
 
 
 def _describe_week(request: RequestContext, week: Week) -> list[OpenDays]:

@@ -46,7 +46,7 @@ def test_the_review_of_terms_counts_the_subscriptions_that_a_quota_does_not_suit
         {"plan": "japan"},
         {"plan": "japan", "currency": "USD"},
         {"ends_on": "2027-01-01"},
-        {"coming": [{"effective_on": "2027-01-01", "plan": "japan"}]},
+        {"coming": [{"effective_on": "2027-01-01", "plan": "japan", "price": sold["price"]}]},
     ]
     listed = [
         {**sold, "subscription": f"S-{n}", "ends_on": None, "coming": [], **one}
