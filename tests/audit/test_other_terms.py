@@ -182,6 +182,6 @@ def test_previews_and_comparisons_pay_by_the_built_in_terms_only_if_they_applied
     assert list(figures.values()) == ([Figures(4110, 1)] if applied else [])
     longer = corrected("2026-11-20 00:00", "2026-11-20 20:00", "down")
     preview = preview_partition(story.projection, [longer], instant(story.now))
-    client = SimpleNamespace(call=lambda route, body: route.read({"held": []}))
+    client = SimpleNamespace(call=lambda route, **_: route.read({"held": []}))
     (change,) = mark_held(client, preview).changes
     assert (change.difference, change.pays_more, change.held) == (4109, applied, not applied)

@@ -1,11 +1,10 @@
-"""The part of billing's HTTP API that is about customers: their billing details, the PDFs that they get, and
-credit notes."""
+"""The routes for customers: their billing details and their rate of VAT."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Annotated, Any
+from typing import Annotated
 
 from fastapi import APIRouter, Path, Query, Response
 from pydantic import ValidationError
@@ -15,11 +14,9 @@ from services.billing.customers.parties import InvoicingRules, rates_for
 from services.billing.customers.seller.store import current_seller, has_seller
 from services.billing.customers.store import delete_customer, list_names, put_customer, read_customer
 from services.billing.customers.vat import rate_on
-from services.billing.invoices.credit_notes import list_credit_notes
-from services.billing.invoices.documents.pdf import render_pdf
+from services.billing.invoices.api import document_routes
 from services.billing.invoices.documents.printable import find_transliterated
 from services.billing.invoices.emails import cancel_emails
-from services.billing.invoices.store import read_document
 from shared.calendar import local_date
 from shared.contracts.billing.customers import (
     Customer,
@@ -28,9 +25,7 @@ from shared.contracts.billing.customers import (
     StoredCustomer,
     VatRateResponse,
 )
-from shared.contracts.billing.invoices import CreditNoteResponse
 from shared.contracts.billing.requests.customers import CustomerQuery, PutCustomer
-from shared.contracts.billing.requests.invoices import CreditNoteQuery
 from shared.contracts.fields import Id
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import InvalidRequest, NotFound
@@ -84,24 +79,7 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
             cancel_emails(connection, account)
         return Response(status_code=204)
 
-    @routes.get("/credit-notes", responses=PAGED, response_model=list[CreditNoteResponse])
-    def credit_notes(page: Annotated[CreditNoteQuery, Query()], cut: CutPage) -> Sequence[Row[Any]]:
-        """Lists credit notes by number: for voided invoices, and for what was left of credits at the end of a
-        subscription."""
-        with read_transaction(engine) as connection:
-            found = list_credit_notes(
-                connection, page.account, page.after, page.limit + 1, newest_first=page.newest_first
-            )
-        return cut(found, page, lambda one: one.number)
-
-    @routes.get("/invoices/{number}/pdf", response_class=Response)
-    def pdf(number: AnyId) -> Response:
-        """Shows an invoice or credit note as the customer gets it: PDF/A-3 with Factur-X inside."""
-        with read_transaction(engine) as connection:
-            document = read_document(connection, number)
-        headers = {"Content-Disposition": f'inline; filename="{document.number}.pdf"'}
-        return Response(render_pdf(document), media_type="application/pdf", headers=headers)
-
+    routes.include_router(document_routes(engine))
     return routes
 
 

@@ -1,4 +1,4 @@
-"""The routes for invoices and their emails."""
+"""The routes for invoices, credit notes, and their PDFs and emails."""
 
 from __future__ import annotations
 
@@ -7,13 +7,15 @@ from datetime import date
 from threading import Lock
 from typing import Annotated, Any
 
-from fastapi import APIRouter, Query
+from fastapi import APIRouter, Query, Response
 from msgspec import structs
 from sqlalchemy import Connection, Engine, Row
 
 from services.billing import metrics
 from services.billing.credits.balances import LedgerEntry
 from services.billing.customers.parties import InvoicingRules
+from services.billing.invoices.credit_notes import list_credit_notes
+from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.draft import InvoiceDraft
 from services.billing.invoices.final_invoices import find_final_invoice
 from services.billing.invoices.issue import issue_final_invoice, issue_through, void_invoice
@@ -27,13 +29,14 @@ from services.billing.invoices.schedule import (
     next_term,
     scan_pending_invoices,
 )
-from services.billing.invoices.store import Invoice, list_invoices, read_invoice
+from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
 from services.billing.invoices.undelivered import list_undelivered, resend_document
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import check_account, check_subscription, read_subscription
 from shared.calendar import add_months, local_date
 from shared.contracts.billing.credits import LedgerEntryResponse
 from shared.contracts.billing.invoices import (
+    CreditNoteResponse,
     DraftResponse,
     InvoiceResponse,
     IssuedResponse,
@@ -44,6 +47,7 @@ from shared.contracts.billing.invoices import (
     WaivedResponse,
 )
 from shared.contracts.billing.requests.invoices import (
+    CreditNoteQuery,
     DraftQuery,
     InvoiceQuery,
     IssueInvoices,
@@ -196,6 +200,31 @@ def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) ->
         """Lists what was waived of price settlements, by whom and why, oldest first."""
         with read_transaction(engine) as connection:
             return list_waivers(connection, subscription)
+
+    return routes
+
+
+def document_routes(engine: Engine) -> APIRouter:
+    """Lists credit notes and shows PDFs. `customer_routes` includes these routes, under its tag."""
+    routes = APIRouter()
+
+    @routes.get("/credit-notes", responses=PAGED, response_model=list[CreditNoteResponse])
+    def credit_notes(page: Annotated[CreditNoteQuery, Query()], cut: CutPage) -> Sequence[Row[Any]]:
+        """Lists credit notes by number: for voided invoices, and for what was left of credits at the end of a
+        subscription."""
+        with read_transaction(engine) as connection:
+            found = list_credit_notes(
+                connection, page.account, page.after, page.limit + 1, newest_first=page.newest_first
+            )
+        return cut(found, page, lambda one: one.number)
+
+    @routes.get("/invoices/{number}/pdf", response_class=Response)
+    def pdf(number: AnyId) -> Response:
+        """Shows an invoice or credit note as the customer gets it: PDF/A-3 with Factur-X inside."""
+        with read_transaction(engine) as connection:
+            document = read_document(connection, number)
+        headers = {"Content-Disposition": f'inline; filename="{document.number}.pdf"'}
+        return Response(render_pdf(document), media_type="application/pdf", headers=headers)
 
     return routes
 
