@@ -5,15 +5,16 @@ import inspect
 import re
 import subprocess
 import sys
+from collections.abc import Sequence
 from functools import cache
 from importlib import import_module
 from types import NoneType
+from typing import get_args
 from unittest.mock import MagicMock
 
 import pytest
 from fastapi.routing import iter_route_contexts
 
-from services.status import app as status_app
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.reading import find_reader
 from shared.web.api import PORTAL_PREFIX
@@ -24,6 +25,7 @@ from tests.upgrade.surface import api_routes, gather
 pytestmark = pytest.mark.slow  # `make check` runs these, too
 
 FOR_OUTSIDERS = {"POST /zammad"}
+ALSO_FOR_PORTAL = ("account_routes", "account_budget_routes", "statement_routes")
 
 
 def name_route(method, path):
@@ -32,13 +34,13 @@ def name_route(method, path):
 
 @cache
 def build_api(service):
+    """With the routes that the service's process adds."""
     api = APIS[service](MagicMock())
-    if service == "status":  # its process adds the routes that need a projection
-        for name, build in vars(status_app).items():
-            if name.endswith("_routes") and build.__module__.startswith("services."):
-                routes = build(*(MagicMock() for _ in inspect.signature(build).parameters))
-                for prefix in ("", PORTAL_PREFIX) if name.startswith("account_") else ("",):
-                    api.include_router(routes, prefix=prefix)
+    for name, build in vars(import_module(f"services.{service}.app")).items():
+        if name.endswith("_routes") and build.__module__.startswith("services."):
+            routes = build(*(MagicMock() for _ in inspect.signature(build).parameters))
+            for prefix in ("", PORTAL_PREFIX) if name in ALSO_FOR_PORTAL else ("",):
+                api.include_router(routes, prefix=prefix)
     return api
 
 
@@ -63,7 +65,7 @@ def test_each_json_route_has_an_endpoint_with_its_answer(service):
     declared = {name_route(one.method, one.path): one.answer for one in find_endpoints(service).values()}
     assert {name for name, kind in answers.items() if kind is not NoneType} - FOR_OUTSIDERS <= declared.keys()
     for name, kind in declared.items():
-        assert answers[name] in (kind, kind | None), name
+        assert answers[name] in (kind, kind | None, *(Sequence[one] for one in get_args(kind))), name
         find_reader(kind)  # raises for a type that a client would misread
 
 
