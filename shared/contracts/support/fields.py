@@ -4,12 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any
 
-from shared.contracts.answer import (
-    AfterValidator,
-    BeforeValidator,
-    StringConstraints,
-    WithJsonSchema,
-)
+from shared.contracts.answer import AfterValidator, BeforeValidator, StringConstraints, WithJsonSchema
 from shared.time import parse_instant
 
 StaffId = Annotated[str, StringConstraints(min_length=1, max_length=200, pattern=r"^[^\x00-\x1f\x7f]+$")]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from fastapi import APIRouter
 from fastapi.responses import Response
@@ -12,6 +11,7 @@ from services.console.portal.customer_request import CustomerContext, CustomerRe
 from services.console.portal.pages.lists import PAGE_LENGTH, After
 from services.console.screens.tickets.timeline import split_quote
 from shared.contracts.client import quote_path
+from shared.contracts.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OwnTicket
 
 ROUTES = APIRouter(prefix="/tickets")
 
@@ -20,15 +20,15 @@ _NAMED_MOST = 200
 
 @ROUTES.get("")
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
-    found = request.support.get(request.own("tickets"), limit=PAGE_LENGTH, after=after)
-    return request.render("tickets.html", is_first_page=not after, **found)
+    found = request.support.call(LIST_OWN_TICKETS, request.account, limit=PAGE_LENGTH, after=after)
+    return request.render("tickets.html", is_first_page=not after, found=found)
 
 
 @ROUTES.get("/{ticket}")
 def show(request: CustomerRequest, ticket: str) -> Response:
-    found = request.support.get(request.own("tickets", ticket))
-    if found["ticket"] != ticket:  # it was merged into that one
-        return request.redirect(f"/tickets/{quote_path(found['ticket'])}")
+    found = request.support.call(GET_OWN_TICKET, *request.own_ids(ticket))
+    if found.ticket != ticket:  # it was merged into that one
+        return request.redirect(f"/tickets/{quote_path(found.ticket)}")
     return request.render("ticket.html", ticket=found, split_quote=split_quote)
 
 
@@ -41,10 +41,13 @@ def download(request: CustomerRequest, ticket: str, email: str, number: int) -> 
     return Response(file.body, media_type="application/octet-stream", headers=headers)
 
 
-def read_tickets(request: CustomerContext, ids: Sequence[str]) -> dict[str, Any]:
+def read_tickets(request: CustomerContext, ids: Sequence[str]) -> dict[str, OwnTicket]:
     """The first of these tickets, by id; none while support is away."""
     if not ids:
         return {}
-    query = {"ticket": ids[:_NAMED_MOST], "limit": _NAMED_MOST}
-    found = request.call_all({"own": lambda: request.support.get(request.own("tickets"), **query)})["own"]
-    return {one["ticket"]: one for one in found["tickets"]} if found else {}
+    found = request.start(
+        lambda: request.support.call(
+            LIST_OWN_TICKETS, request.account, ticket=ids[:_NAMED_MOST], limit=_NAMED_MOST
+        )
+    )()
+    return {one.ticket: one for one in found.tickets} if found else {}

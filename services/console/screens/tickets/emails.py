@@ -11,7 +11,8 @@ from services.console.access.people import Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, name_choices
 from services.console.staff.request import StaffRequest
-from shared.contracts.client import quote_path
+from shared.contracts.support.inbox import LIST_MESSAGES
+from shared.contracts.support.outbox import GET_SENT_EMAIL, GIVE_UP_EMAIL, RESEND_EMAIL
 
 _SHOWN_MOST = 50
 _STATES = (
@@ -32,12 +33,11 @@ _STATES = (
 def list_received(request: StaffRequest, state: str = "", before: int | None = None) -> Response:
     """The emails that came in, or those of them with one outcome, the newest first."""
     state = state if state in _STATES else ""
-    query = {"state": state or None, "before": before, "limit": _SHOWN_MOST + 1}
-    emails = request.support.get("/messages", **query)
+    emails = request.support.call(LIST_MESSAGES, state=state or None, before=before, limit=_SHOWN_MOST + 1)
     more = ""
     if len(emails) > _SHOWN_MOST:
         emails = emails[:_SHOWN_MOST]
-        more = urlencode({"state": state, "before": emails[-1]["message"]})
+        more = urlencode({"state": state, "before": emails[-1].message})
     states = name_choices(request.locale, "became", _STATES)
     return request.render("emails.html", emails=emails, states=states, state=state, more=more, before=before)
 
@@ -45,7 +45,7 @@ def list_received(request: StaffRequest, state: str = "", before: int | None = N
 @SCREEN.get("/emails/sent/{email:path}")
 def show_sent(request: StaffRequest, email: str) -> Response:
     """One of our emails, and why it did not arrive."""
-    details = request.support.get(f"/outbox/{quote_path(email)}")
+    details = request.support.call(GET_SENT_EMAIL, email)
     return request.render("sent.html", email=details, pictures=PICTURES)
 
 
@@ -53,7 +53,7 @@ def show_sent(request: StaffRequest, email: str) -> Response:
 def decide(request: StaffRequest, email: str, decision: Literal["resend", "give-up"]) -> Response:
     """Sends the email again, or notes that nobody has to look at it any more."""
     with request.form.sending():
-        request.support.post(f"/outbox/{quote_path(email)}/{decision}")
+        request.support.call(RESEND_EMAIL if decision == "resend" else GIVE_UP_EMAIL, email)
         request.announce("emails")
         return request.redirect(
             "/today", request.locale.text("sent_again" if decision == "resend" else "given_up")

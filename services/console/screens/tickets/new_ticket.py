@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 from fastapi.responses import Response
 
@@ -12,6 +11,8 @@ from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, n
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from shared.contracts.client import quote_path
+from shared.contracts.support.contacts import LIST_CONTACTS, Contact
+from shared.contracts.support.tickets import GET_LIMITS, LIST_TICKETS, OPEN_TICKET, RESPOND
 from shared.time import Instant, format_instant
 from shared.user_input.words import matches
 
@@ -25,18 +26,22 @@ _OPEN_MOST = 5
 def show(request: StaffRequest, account: str = "", q: str = "") -> Response:
     """The form. Customers are found as one types (`q`); with an `account` one is chosen."""
     text, account = q.strip()[:100], request.form.values.get("account", account)
-    people = request.support.get("/contacts", account=account) if account else []
-    is_open = {"status": "open", "limit": _OPEN_MOST}
+    people = request.support.call(LIST_CONTACTS, account=account) if account else []
+    open_tickets = (
+        request.support.call(LIST_TICKETS, account=account, status="open", limit=_OPEN_MOST)
+        if account
+        else []
+    )
     return request.render(
         "new_ticket.html",
         account=account,
         found=request.customers.search(text, limit=_FOUND_MOST) if text and not account else [],
         people=people,
         likely_caller=_guess_caller(people, request.form.values.get("q", "")),
-        open_tickets=request.support.get("/tickets", account=account, **is_open) if account else [],
+        open_tickets=open_tickets,
         severities=name_choices(request.locale, "severity", SEVERITIES),
         kinds=name_choices(request.locale, "kind", KINDS),
-        limits=request.support.get("/limits"),
+        limits=request.support.call(GET_LIMITS),
     )
 
 
@@ -65,11 +70,11 @@ def open_ticket(request: StaffRequest) -> Response:
     }
     if not form.errors:
         with form.sending():
-            opened = request.support.post("/tickets", ticket, key=form.key)
-            address = f"/tickets/{quote_path(opened['ticket'])}"
+            opened = request.support.call(OPEN_TICKET, body=ticket, key=form.key)
+            address = f"/tickets/{quote_path(opened.ticket)}"
             if "answered" in form.values:
-                answer = {"at": opened["received_at"]}
-                request.support.post(f"{address}/response", answer, key=f"{form.key}.answered")
+                answer = {"at": format_instant(opened.received_at)}
+                request.support.call(RESPOND, opened.ticket, body=answer, key=f"{form.key}.answered")
             return request.redirect(address, request.locale.text("ticket_opened"))
     return show(request)
 
@@ -92,14 +97,10 @@ def _choose_customer(request: RequestContext) -> str | None:
     found = request.customers.search(text, limit=1) if text else []
     if text and not found:
         form.refuse("q", "no_such_customer")
-    return found[0]["account"] if found else None
+    return found[0].account if found else None
 
 
-def _guess_caller(people: list[dict[str, Any]], typed: str) -> str:
+def _guess_caller(people: list[Contact], typed: str) -> str:
     """The contact whose name or address was typed to find the customer, else the only one."""
-    named = [
-        one["contact"]
-        for one in people
-        if typed and matches(typed, " ".join((one["name"], *one["addresses"])))
-    ]
-    return next(iter(named), people[0]["contact"] if len(people) == 1 else "")
+    named = [one.contact for one in people if typed and matches(typed, " ".join((one.name, *one.addresses)))]
+    return next(iter(named), people[0].contact if len(people) == 1 else "")

@@ -11,6 +11,16 @@ from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import SCREEN, SEVERITIES, name_choices, read_customer
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.contracts.client import quote_path
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.support.contacts import LIST_CONTACTS
+from shared.contracts.support.inbox import (
+    DISCARD_EMAIL,
+    DISCARD_SENDER,
+    GET_MESSAGE,
+    LIST_QUARANTINE,
+    RELEASE_EMAIL,
+    MessageWithText,
+)
 
 _ADDRESS = "/tickets/quarantine"
 _REASONS = {
@@ -29,21 +39,21 @@ _REASONS = {
 @SCREEN.get("/quarantine")
 def list_quarantine(request: StaffRequest) -> Response:
     """Every email that waits, what people wrote first."""
-    emails = request.support.get("/quarantine")
+    emails = request.support.call(LIST_QUARANTINE)
     return request.render("quarantine.html", emails=emails, explain=partial(_explain, request))
 
 
 @SCREEN.get("/quarantine/{message}")
 def show_email(request: StaffRequest, message: int) -> Response:
     """One email, with the forms by which it becomes a ticket, joins one, or is discarded."""
-    email = request.support.get(f"/messages/{message}")
-    sender = email.get("forwarded_sender") or email["sender"]
-    senders = request.support.get("/contacts", address=sender) if sender else []
+    email = request.support.call(GET_MESSAGE, message)
+    sender = email.forwarded_sender or email.sender
+    senders = request.support.call(LIST_CONTACTS, address=sender) if sender else []
     return request.render(
         "email.html",
         email=email,
         claimed=next(iter(senders), None),
-        why=_explain(request, email["reason"]),
+        why=_explain(request, email.reason),
         pictures=PICTURES,
         severities=name_choices(request.locale, "severity", SEVERITIES),
     )
@@ -55,7 +65,7 @@ def accept_email(request: StaffRequest, message: int) -> Response:
     account = read_customer(request, required=False)
     severity = request.form.choice("severity", SEVERITIES)
     if not request.form.errors:
-        return _decide(request, message, "release", {"account": account, "severity": severity})
+        return _decide(request, message, RELEASE_EMAIL, {"account": account, "severity": severity})
     return show_email(request, message)
 
 
@@ -63,7 +73,7 @@ def accept_email(request: StaffRequest, message: int) -> Response:
 def join_ticket(request: StaffRequest, message: int) -> Response:
     """Adds the email to a ticket that exists."""
     if ticket := request.form.line("ticket", 100):
-        return _decide(request, message, "release", {"ticket": ticket})
+        return _decide(request, message, RELEASE_EMAIL, {"ticket": ticket})
     return show_email(request, message)
 
 
@@ -72,25 +82,27 @@ def discard_email(request: StaffRequest, message: int) -> Response:
     """Notes why nobody answers the email, or any from its sender that waits. They are kept."""
     reason = request.form.line("reason")
     if reason and "everything" in request.form.values:
-        sender = request.support.get(f"/messages/{message}")["sender"]
-        request.support.post("/quarantine/discard", {"sender": sender, "reason": reason})
+        sender = request.support.call(GET_MESSAGE, message).sender
+        request.support.call(DISCARD_SENDER, body={"sender": sender, "reason": reason})
         request.announce("emails")
         return request.redirect(_ADDRESS, request.locale.text("email_discarded"))
     if reason:
-        return _decide(request, message, "discard", {"reason": reason})
+        return _decide(request, message, DISCARD_EMAIL, {"reason": reason})
     return show_email(request, message)
 
 
-def _decide(request: RequestContext, message: int, decision: str, body: dict[str, str | None]) -> Response:
+def _decide(
+    request: RequestContext, message: int, decision: Endpoint[MessageWithText], body: dict[str, str | None]
+) -> Response:
     """Sends the decision to support. Where a colleague was quicker, the page says who and when."""
-    email = request.support.get(f"/messages/{message}")
-    if email["state"] != request.form.values.get("state"):
-        who = request.who_and_when(email["decided_by"], email["decided_at"] or email["received_at"])
+    email = request.support.call(GET_MESSAGE, message)
+    if email.state != request.form.values.get("state"):
+        who = request.who_and_when(email.decided_by, email.decided_at or email.received_at)
         return request.redirect(f"{_ADDRESS}/{message}", request.locale.text("done_already", **who))
     with request.form.sending():
-        decided = request.support.post(f"/quarantine/{message}/{decision}", body)
+        decided = request.support.call(decision, message, body=body)
         request.announce("emails")
-        if ticket := decided["ticket"]:
+        if ticket := decided.ticket:
             return request.redirect(f"/tickets/{quote_path(ticket)}", request.locale.text("email_accepted"))
         return request.redirect(_ADDRESS, request.locale.text("email_discarded"))
     return show_email(request, message)

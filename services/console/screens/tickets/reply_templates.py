@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from hashlib import sha256
-from typing import Any
 
 from fastapi.responses import Response
 
 from services.console.access.people import Role
 from services.console.screens.tickets.screen import SCREEN
 from services.console.staff.request import StaffRequest
-from shared.contracts.client import quote_path
+from shared.contracts.support.staff import DELETE_REPLY_TEMPLATE, LIST_REPLY_TEMPLATES, PUT_REPLY_TEMPLATE
 from shared.locales.locale import LANGUAGES
 
 _ADDRESS = "/tickets/templates"
@@ -19,14 +18,14 @@ _ADDRESS = "/tickets/templates"
 @SCREEN.get("/templates")
 def list_templates(request: StaffRequest) -> Response:
     """Every template, by its title in the person's own language."""
-    return request.render("templates.html", templates=request.support.get("/reply-templates"))
+    return request.render("templates.html", templates=request.support.call(LIST_REPLY_TEMPLATES))
 
 
 @SCREEN.get("/templates/{template}")
 def edit_template(request: StaffRequest, template: str) -> Response:
     """One template in each language; `new` is one that does not exist yet."""
-    known = request.support.get("/reply-templates")
-    texts: dict[str, Any] = next((one["texts"] for one in known if one["template"] == template), {})
+    known = request.support.call(LIST_REPLY_TEMPLATES)
+    texts = next((one.texts for one in known if one.template == template), {})
     return request.render("template.html", id=template, texts=texts)
 
 
@@ -49,7 +48,7 @@ def save_template(request: StaffRequest, template: str) -> Response:
         if id == "new":  # drafts in two windows have the same key, and each becomes a template
             id = f"t-{form.key}-{sha256(repr(texts).encode()).hexdigest()[:16]}"
         with form.sending():
-            request.support.put(f"/reply-templates/{quote_path(id)}", {"texts": texts})
+            request.support.call(PUT_REPLY_TEMPLATE, id, body={"texts": texts})
             return request.redirect(_ADDRESS, request.locale.text("template_saved"))
     return edit_template(request, template)
 
@@ -57,5 +56,5 @@ def save_template(request: StaffRequest, template: str) -> Response:
 @SCREEN.post("/templates/{template}/delete", Role.SUPPORT)
 def delete_template(request: StaffRequest, template: str) -> Response:
     """Deletes the template in all languages."""
-    request.support.delete(f"/reply-templates/{quote_path(template)}")
+    request.support.call(DELETE_REPLY_TEMPLATE, template)
     return request.redirect(_ADDRESS, request.locale.text("template_deleted"))

@@ -21,7 +21,27 @@ from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
 from shared.contracts.client import quote_path
-from shared.time import HOUR, MINUTE, Instant, format_instant, parse_instant
+from shared.contracts.support.staff import LIST_REPLY_TEMPLATES, ReplyTemplate
+from shared.contracts.support.tickets import (
+    ADD_NOTE,
+    ASSIGN_TICKET,
+    CHANGE_SEVERITY,
+    CHANGE_STATUS,
+    CHOOSE_PARTICIPANT,
+    CLASSIFY_TICKET,
+    CORRECT_WORK,
+    GET_LIMITS,
+    GET_TICKET,
+    LIST_TICKETS,
+    LOG_WORK,
+    MERGE_TICKETS,
+    REASSIGN_TICKET,
+    REPORT_VIEWER,
+    RESPOND,
+    Ticket,
+    TicketDetails,
+)
+from shared.time import HOUR, MINUTE, Instant, format_instant
 
 _MINUTES_MOST = 1_440
 _MERGEABLE_MOST = 10
@@ -35,14 +55,14 @@ _EVENTS = {
     "severity": "SeverityChanged",
     "kind": "TicketClassified",
 }
-"""What tells who has done an action already."""
+"""The event that each action records, by the last part of its path."""
 
 
 @SCREEN.get("/{ticket}")
 def show(request: StaffRequest, ticket: str) -> Response:
     """The ticket with its emails, and all that staff can do."""
-    details = request.support.get(_api_address(ticket))
-    if (moved_to := details["moved_to"]) is not None:
+    details = request.support.call(GET_TICKET, ticket)
+    if (moved_to := details.moved_to) is not None:
         if request.form.errors:
             return show(request, moved_to)  # with what was typed
         return request.redirect(_address(moved_to), request.locale.text("merged", ticket=ticket))
@@ -52,17 +72,17 @@ def show(request: StaffRequest, ticket: str) -> Response:
         address=_address(ticket),
         timeline=read_timeline(details),
         pictures=PICTURES,
-        templates=list(_fill_templates(details, request.support.get("/reply-templates"))),
-        limits=request.support.get("/limits"),
+        templates=list(_fill_templates(details, request.support.call(LIST_REPLY_TEMPLATES))),
+        limits=request.support.call(GET_LIMITS),
         replies=_count_replies(details),
         copies_chosen=_read_copies(request) if "replies" in request.form.values else None,
-        viewers=details["viewers"],
+        viewers=details.viewers,
         severities=name_choices(request.locale, "severity", SEVERITIES),
         kinds=name_choices(request.locale, "kind", KINDS),
         people=_list_people(request),
         today=local_date(request.now, request.zone),
         mergeable=_list_mergeable(request, details),
-        worked=sum(entry["minutes"] for entry in details["work"]),
+        worked=sum(entry.minutes for entry in details.work),
     )
 
 
@@ -70,10 +90,10 @@ def show(request: StaffRequest, ticket: str) -> Response:
 def report_presence(request: StaffRequest, ticket: str) -> Response:
     """An open page says that somebody is still there, and gets who else is."""
     body = {"is_typing": "typing" in request.form.values}
-    response = request.support.request("POST", f"{_api_address(ticket)}/viewers", body)
+    response = request.support.request("POST", REPORT_VIEWER.path_to(ticket), body)
     if response.status == 201:  # news to colleagues
         request.announce("presence", ticket)
-    return request.render("presence.html", viewers=response.json())
+    return request.render("presence.html", viewers=REPORT_VIEWER.read(response.json()))
 
 
 @SCREEN.post("/{ticket}/reply", Role.SUPPORT)
@@ -82,13 +102,12 @@ def reply(request: StaffRequest, ticket: str) -> Response:
     text = request.form.text("text", 100_000)
     if text and not _has_changed_meanwhile(request, ticket):
         with request.form.sending():
-            address = _api_address(ticket)
             copies_to = _read_copies(request)
             answer = {"text": text, "attachments": request.read_files("files"), "copies_to": copies_to}
-            request.support.post(f"{address}/response", answer, key=request.form.key)
+            request.support.call(RESPOND, ticket, body=answer, key=request.form.key)
             _remember_copies(request, ticket, copies_to)
             if request.form.values.get("then") == "close":
-                request.support.post(f"{address}/close", {})
+                request.support.call(CHANGE_STATUS, ticket, "close", body={})
             request.announce("tickets", ticket)
             return request.redirect(_address(ticket), request.locale.text("reply_sent"))
     return show(request, ticket)
@@ -97,28 +116,42 @@ def reply(request: StaffRequest, ticket: str) -> Response:
 @SCREEN.post("/{ticket}/severity", Role.SUPPORT)
 def set_severity(request: StaffRequest, ticket: str) -> Response:
     """Changes the severity, and with it the deadline."""
-    return _act(request, ticket, "severity", {"severity": request.form.choice("severity", SEVERITIES)})
+    return _act(
+        request,
+        ticket,
+        CHANGE_SEVERITY.path_to(ticket),
+        {"severity": request.form.choice("severity", SEVERITIES)},
+    )
 
 
 @SCREEN.post("/{ticket}/kind", Role.SUPPORT)
 def set_kind(request: StaffRequest, ticket: str) -> Response:
     """Changes the kind: only work on tickets of the kind `account` uses up the quota."""
-    return _act(request, ticket, "kind", {"kind": request.form.choice("kind", KINDS)})
+    return _act(
+        request, ticket, CLASSIFY_TICKET.path_to(ticket), {"kind": request.form.choice("kind", KINDS)}
+    )
 
 
 @SCREEN.post("/{ticket}/response", Role.SUPPORT)
 def record_response(request: StaffRequest, ticket: str) -> Response:
     """Notes that somebody answered in another way, such as by phone."""
     at = read_past_moment(request, "answered_at")
-    if at is not None and at < parse_instant(request.support.get(_api_address(ticket))["received_at"]):
+    if at is not None and at < request.support.call(GET_TICKET, ticket).received_at:
         request.form.refuse("answered_at", "answered_before_request")
-    return _act(request, ticket, "response", {"at": None if at is None else format_instant(Instant(at))})
+    return _act(
+        request, ticket, RESPOND.path_to(ticket), {"at": None if at is None else format_instant(Instant(at))}
+    )
 
 
 @SCREEN.post("/{ticket}/assignee", Role.SUPPORT)
 def assign(request: StaffRequest, ticket: str) -> Response:
     """Says who takes care of the ticket; nobody where the field is empty."""
-    return _act(request, ticket, "assignee", {"assignee": request.form.values.get("assignee") or None})
+    return _act(
+        request,
+        ticket,
+        ASSIGN_TICKET.path_to(ticket),
+        {"assignee": request.form.values.get("assignee") or None},
+    )
 
 
 @SCREEN.post("/{ticket}/account", Role.SUPPORT)
@@ -126,9 +159,9 @@ def move_to_account(request: StaffRequest, ticket: str) -> Response:
     """Gives the ticket to the customer that it belongs to; there it has another number."""
     if account := read_customer(request):
         with request.form.sending():
-            moved = request.support.post(f"{_api_address(ticket)}/assign", {"account": account})
+            moved = request.support.call(REASSIGN_TICKET, ticket, body={"account": account})
             text = request.locale.text("merged", ticket=ticket)
-            return request.redirect(_address(moved["ticket"]), text)
+            return request.redirect(_address(moved.ticket), text)
     return show(request, ticket)
 
 
@@ -137,7 +170,7 @@ def merge(request: StaffRequest, ticket: str) -> Response:
     """Makes one ticket of this one and another of the same customer."""
     if other := request.form.text("ticket", 200):
         with request.form.sending():
-            stays = request.support.post(f"{_api_address(ticket)}/merge", {"ticket": other})["ticket"]
+            stays = request.support.call(MERGE_TICKETS, ticket, body={"ticket": other}).ticket
             request.announce("tickets", ticket, other)
             gone = other if stays == ticket else ticket
             return request.redirect(_address(stays), request.locale.text("merged", ticket=gone))
@@ -149,23 +182,23 @@ def add_note(request: StaffRequest, ticket: str) -> Response:
     """Writes something down that the customer does not see, with files."""
     files = request.read_files("files")
     text = request.form.text("note", 100_000, required=not files)
-    return _act(request, ticket, "notes", {"text": text or None, "attachments": files})
+    return _act(request, ticket, ADD_NOTE.path_to(ticket), {"text": text or None, "attachments": files})
 
 
 @SCREEN.post("/{ticket}/work", Role.SUPPORT)
 def log_work(request: StaffRequest, ticket: str) -> Response:
     """Logs minutes of work, done today or on another day."""
-    return _act(request, ticket, "work", _read_work(request, least=1), "work_logged")
+    return _act(request, ticket, LOG_WORK.path_to(ticket), _read_work(request, least=1), "work_logged")
 
 
 @SCREEN.get("/{ticket}/work/{entry}")
 def show_work(request: StaffRequest, ticket: str, entry: str) -> Response:
     """One entry of work, to correct it."""
-    details = request.support.get(_api_address(ticket))
-    work = next((one for one in details["work"] if one["entry"] == entry), None)
+    details = request.support.call(GET_TICKET, ticket)
+    work = next((one for one in details.work if one.entry == entry), None)
     if work is None:
         return request.redirect(_address(ticket))
-    day = local_date(parse_instant(work["at"]), request.zone)
+    day = local_date(work.at, request.zone)
     return request.render("work.html", ticket=details, address=_address(ticket), work=work, day=day)
 
 
@@ -173,7 +206,7 @@ def show_work(request: StaffRequest, ticket: str, entry: str) -> Response:
 def correct_work(request: StaffRequest, ticket: str, entry: str) -> Response:
     """Replaces minutes and day of an entry; 0 minutes take it back."""
     work = {"entry": entry, **_read_work(request, least=0)}
-    response = _act(request, ticket, "work/corrections", work, "work_corrected")
+    response = _act(request, ticket, CORRECT_WORK.path_to(ticket), work, "work_corrected")
     return show_work(request, ticket, entry) if request.form.errors else response
 
 
@@ -182,54 +215,49 @@ def change_status(
     request: StaffRequest, ticket: str, change: Literal["close", "reopen", "withdraw"]
 ) -> Response:
     """Closes the ticket, opens it again, or withdraws it, which ends the wait for a response for good."""
-    return _act(request, ticket, change, {})
+    return _act(request, ticket, CHANGE_STATUS.path_to(ticket, change), {})
 
 
 def _address(ticket: str) -> str:
     return f"/tickets/{quote_path(ticket)}"
 
 
-_api_address = _address
-"""Support's API has tickets under the same addresses as the console."""
-
-
-def _act(request: RequestContext, ticket: str, action: str, body: dict[str, Any], done: str = "") -> Response:
-    """Does something to a ticket, and says `done` (a translation). Where a colleague has done it already, the
-    page says who and when."""
+def _act(request: RequestContext, ticket: str, path: str, body: dict[str, Any], done: str = "") -> Response:
+    """Posts a change of the ticket to `path` of support's API, and shows the translation `done`. If a
+    colleague has made the change already, the page says who and when."""
     if not request.form.errors:
         with request.form.sending():
-            address = f"{_api_address(ticket)}/{action}"
-            response = request.support.request("POST", address, body, key=request.form.key)
+            response = request.support.request("POST", path, body, key=request.form.key)
             request.announce("tickets", ticket)
             notice = request.locale.text(done) if done else ""
             if response.status == 200:
-                notice = _explain_no_change(request, ticket, action)
+                notice = _explain_no_change(request, ticket, path.rpartition("/")[2])
             return request.redirect(_address(ticket), notice)
     return show(request, ticket)
 
 
 def _explain_no_change(request: RequestContext, ticket: str, action: str) -> str:
     """Who has done it before, and when; empty for what leaves no event."""
-    recorded = request.support.get(_api_address(ticket))["events"]
-    done = [one for one in recorded if one["event"]["type"] == _EVENTS.get(action)]
+    recorded = request.support.call(GET_TICKET, ticket).events
+    done = [one for one in recorded if one.event["type"] == _EVENTS.get(action)]
     if not done:
         return ""
-    who = request.who_and_when(done[-1]["author"], done[-1]["recorded_at"])
+    who = request.who_and_when(done[-1].author, done[-1].recorded_at)
     return request.locale.text("done_already", **who)
 
 
 def _has_changed_meanwhile(request: RequestContext, ticket: str) -> bool:
     """Whether a colleague has answered since the person opened the page, or moved the ticket. The text then
     stays, to be read again beside what else is there."""
-    details = request.support.get(_api_address(ticket))
-    if details["moved_to"] is not None:
+    details = request.support.call(GET_TICKET, ticket)
+    if details.moved_to is not None:
         request.form.refuse("text", "merged", ticket=ticket)
         return True
-    replies = [email for email in details["emails"] if email["purpose"] == "reply"]
+    replies = [email for email in details.emails if email.purpose == "reply"]
     seen = request.form.values.get("replies", "")
-    if not seen.isdecimal() or len(replies) <= int(seen) or replies[-1]["author"] == request.person.id:
+    if not seen.isdecimal() or len(replies) <= int(seen) or replies[-1].author == request.person.id:
         return False
-    who = request.who_and_when(replies[-1]["author"], replies[-1]["created_at"])
+    who = request.who_and_when(replies[-1].author, replies[-1].created_at)
     request.form.refuse("text", "answered_meanwhile", **who)
     return True
 
@@ -241,21 +269,21 @@ def _read_copies(request: RequestContext) -> list[str]:
 def _remember_copies(request: RequestContext, ticket: str, copies_to: list[str]) -> None:
     """Keeps for later replies which boxes were ticked or cleared. Those who came in while the page was open
     had no box."""
-    values, details = request.form.values, request.support.get(_api_address(ticket))
+    values, details = request.form.values, request.support.call(GET_TICKET, ticket)
     before = {value for name, value in values.items() if name.startswith("ticked-")}
-    for address in before.symmetric_difference(copies_to).intersection(details["others"]):
-        if "copies_to" in details:  # an older support service keeps no choices
+    for address in before.symmetric_difference(copies_to).intersection(details.others):
+        if "copies_to" in dict(details):  # an older support service keeps no choices
             choice = {"address": address, "gets_replies": address in copies_to}
-            request.support.post(f"{_api_address(ticket)}/participants", choice)
+            request.support.call(CHOOSE_PARTICIPANT, ticket, body=choice)
 
 
-def _list_mergeable(request: RequestContext, details: dict[str, Any]) -> list[dict[str, Any]]:
+def _list_mergeable(request: RequestContext, details: TicketDetails) -> list[Ticket]:
     """The customer's newest other tickets; none where the customer is not known."""
-    is_mergeable = details["status"] != "withdrawn" and details["account"] != _UNKNOWN
+    is_mergeable = details.status != "withdrawn" and details.account != _UNKNOWN
     if not is_mergeable or not request.person.has(Role.SUPPORT):
         return []
-    newest = request.support.get("/tickets", account=details["account"], limit=_MERGEABLE_MOST + 1)
-    others = [one for one in newest if one["ticket"] != details["ticket"] and one["status"] != "withdrawn"]
+    newest = request.support.call(LIST_TICKETS, account=details.account, limit=_MERGEABLE_MOST + 1)
+    others = [one for one in newest if one.ticket != details.ticket and one.status != "withdrawn"]
     return others[:_MERGEABLE_MOST]
 
 
@@ -270,21 +298,19 @@ def _list_people(request: RequestContext) -> list[tuple[str, str]]:
     ]
 
 
-def _count_replies(details: dict[str, Any]) -> int:
-    return sum(email["purpose"] == "reply" for email in details["emails"])
+def _count_replies(details: TicketDetails) -> int:
+    return sum(email.purpose == "reply" for email in details.emails)
 
 
-def _fill_templates(
-    details: dict[str, Any], templates: list[dict[str, Any]]
-) -> Iterator[tuple[str, str, str]]:
+def _fill_templates(details: TicketDetails, templates: list[ReplyTemplate]) -> Iterator[tuple[str, str, str]]:
     """Language, title and text of each template, those in the customer's language first."""
-    name = details["recipient"]["name"] if details["recipient"] else ""
+    name = details.recipient.name if details.recipient else ""
     filled = [
-        (language, text["title"], _fill(text["text"], name, details["ticket"]))
+        (language, text.title, _fill(text.text, name, details.ticket))
         for template in templates
-        for language, text in template["texts"].items()
+        for language, text in template.texts.items()
     ]
-    yield from sorted(filled, key=lambda one: (one[0] != details["language"], one[0], one[1]))
+    yield from sorted(filled, key=lambda one: (one[0] != details.language, one[0], one[1]))
 
 
 def _fill(text: str, name: str, ticket: str) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
@@ -13,6 +12,7 @@ from services.console.screens.tickets.screen import KINDS, SCREEN, SEVERITIES, n
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
 from shared.contracts.client import quote_path
+from shared.contracts.support.tickets import COUNT_TICKETS, LIST_TICKETS
 
 _SHOWN_MOST = 50
 _CUSTOMERS_MOST = 3
@@ -48,26 +48,22 @@ def show(
         query["assignee"] = request.person.id
     if before:
         query["before"] = before
-    found = request.call_all(
-        {
-            "tickets": partial(request.support.get, "/tickets", **query),
-            "counts": partial(request.support.get, "/ticket-counts"),
-            "customers": lambda: _find_customers(request, typed),
-        }
-    )
-    tickets = found["tickets"] or []
-    request.customers.read_names(ticket["account"] for ticket in tickets)
+    listed = request.start(lambda: request.support.call(LIST_TICKETS, **query))
+    counts = request.start(lambda: _count_tickets(request))
+    customers = request.start(lambda: _find_customers(request, typed))
+    tickets = listed() or []
+    request.customers.read_names(ticket.account for ticket in tickets)
     more = ""
     if len(tickets) > _SHOWN_MOST:
         tickets = tickets[:_SHOWN_MOST]
-        more = "?" + urlencode({"view": view, **filters, "before": tickets[-1]["ticket"]})
+        more = "?" + urlencode({"view": view, **filters, "before": tickets[-1].ticket})
     return request.render(
         "list.html",
         tickets=tickets,
-        counts=found["counts"] or {},
-        views=[(name, "?" + urlencode({"view": name, **filters})) for name in VIEWS],
+        counts=counts() or {},
+        views={name: "?" + urlencode({"view": name, **filters}) for name in VIEWS},
         view=view,
-        customers=found["customers"] or [],
+        customers=customers() or [],
         filters=typed,
         is_filtered=bool(filters),
         severities=name_choices(request.locale, "severity", SEVERITIES),
@@ -77,17 +73,30 @@ def show(
     )
 
 
+def _count_tickets(request: RequestContext) -> dict[str, int]:
+    """The numbers beside the names of the views, and beside the link to the quarantine."""
+    counts = request.support.call(COUNT_TICKETS)
+    return {
+        "open": counts.open,
+        "mine": counts.mine,
+        "unassigned": counts.unassigned,
+        "overdue": counts.overdue,
+        "waiting_for_customer": counts.waiting_for_customer,
+        "quarantined": counts.quarantined,
+    }
+
+
 def _find_customers(request: RequestContext, typed: dict[str, str]) -> list[str]:
     """The accounts that may be meant by what was typed: tickets do not hold the names of companies."""
     if not typed["q"] or typed["account"]:
         return []
-    return [one["account"] for one in request.customers.search(typed["q"], limit=_CUSTOMERS_MOST)]
+    return [one.account for one in request.customers.search(typed["q"], limit=_CUSTOMERS_MOST)]
 
 
 @SCREEN.search
 def find_ticket(request: RequestContext, text: str) -> Iterator[Match]:
     """Tickets by number, and by the words of their emails and notes and of those who wrote them."""
-    for ticket in request.support.get("/tickets", q=text, limit=8):
-        title = ticket["subject"] or ticket["ticket"]
-        status = request.locale.text(f"ticket_{ticket['status']}")
-        yield Match(title, f"/tickets/{quote_path(ticket['ticket'])}", f"{ticket['ticket']} · {status}")
+    for ticket in request.support.call(LIST_TICKETS, q=text, limit=8):
+        title = ticket.subject or ticket.ticket
+        status = request.locale.text(f"ticket_{ticket.status}")
+        yield Match(title, f"/tickets/{quote_path(ticket.ticket)}", f"{ticket.ticket} · {status}")

@@ -5,11 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Any, Literal
+from typing import Literal
 
 from msgspec import Struct
 
-from shared.time import parse_instant
+from shared.contracts.reading import takes_json
+from shared.contracts.support.inbox import Attachment
+from shared.contracts.support.tickets import TicketDetails
 
 _FOOTER = "\n\n--\n"
 """What support writes below every answer."""
@@ -50,7 +52,7 @@ class Entry(Struct, frozen=True):
     quoted: str = ""
     source: str = ""
     id: str = ""
-    files: Sequence[dict[str, Any]] = ()
+    files: Sequence[Attachment] = ()
     name: str = ""
     to: str = ""
     value: str | int = ""
@@ -58,34 +60,34 @@ class Entry(Struct, frozen=True):
     is_note: bool = False
 
 
-def read_timeline(ticket: dict[str, Any]) -> list[Entry]:
+@takes_json
+def read_timeline(ticket: TicketDetails) -> list[Entry]:
     """The entries of a ticket as support's API gives it, the oldest first."""
     entries = [*_received(ticket), *_sent(ticket), *_notes(ticket), *_changes(ticket)]
     return sorted(entries, key=lambda entry: (entry.at, entry.name == "copy"))  # copies below their reply
 
 
-def _received(ticket: dict[str, Any]) -> Iterator[Entry]:
-    shown = {one for email in ticket["emails"] for one in _list_phrases(email["text"] or "")}
-    for email in ticket["messages"]:
-        if email["state"] in _HIDDEN:
+def _received(ticket: TicketDetails) -> Iterator[Entry]:
+    shown = {one for email in ticket.emails for one in _list_phrases(email.text or "")}
+    for email in ticket.messages:
+        if email.state in _HIDDEN:
             continue
-        is_note = email.get("is_note", False)  # an older support service does not say
-        kind = "staff" if is_note else _KINDS.get(email["state"], "received")
-        text, quoted = split_quote(email["text"] or "")
-        is_history = email is ticket["messages"][0] and _is_attribution(quoted.partition("\n")[0])
+        kind = "staff" if email.is_note else _KINDS.get(email.state, "received")
+        text, quoted = split_quote(email.text or "")
+        is_history = email is ticket.messages[0] and _is_attribution(quoted.partition("\n")[0])
         if kind == "automatic" or not (is_history or _is_repeated(quoted, shown)):
-            text, quoted = (email["text"] or "").rstrip(), ""
-        shown.update(_list_phrases(email["text"] or ""))
+            text, quoted = (email.text or "").rstrip(), ""
+        shown.update(_list_phrases(email.text or ""))
         yield Entry(
             kind,
-            parse_instant(email["received_at"]),
-            email["sender_name"] or email["sender"] or "",
+            email.received_at,
+            email.sender_name or email.sender or "",
             text,
             quoted,
             "messages",
-            str(email["message"]),
-            email["attachments"],
-            is_note=is_note,
+            str(email.message),
+            email.attachments,
+            is_note=email.is_note,
         )
 
 
@@ -106,52 +108,50 @@ def _is_attribution(line: str) -> bool:
     return line.rstrip().endswith(":") and bool(_ATTRIBUTION.search(line))
 
 
-def _sent(ticket: dict[str, Any]) -> Iterator[Entry]:
-    for email in ticket["emails"]:
-        is_reply = email["purpose"] == "reply"
+def _sent(ticket: TicketDetails) -> Iterator[Entry]:
+    for email in ticket.emails:
+        is_reply = email.purpose == "reply"
         yield Entry(
             "sent" if is_reply else "automatic",
-            parse_instant(email["created_at"]),
-            email["author"] or "",
-            (email["text"] or "").rsplit(_FOOTER, 1)[0].strip("\n"),
+            email.created_at,
+            email.author or "",
+            (email.text or "").rsplit(_FOOTER, 1)[0].strip("\n"),
             source="outbox",
-            id=email["id"],
-            files=email["attachments"],
-            name=email["purpose"],
-            to=email["recipient"] or "?",
-            value=email["state"],
-            problem=(email["reason"] or "") if email["state"] in ("refused", "bounced", "cancelled") else "",
+            id=email.id,
+            files=email.attachments,
+            name=email.purpose,
+            to=email.recipient or "?",
+            value=email.state,
+            problem=(email.reason or "") if email.state in ("refused", "bounced", "cancelled") else "",
         )
 
 
-def _notes(ticket: dict[str, Any]) -> Iterator[Entry]:
-    for note in ticket["notes"]:
+def _notes(ticket: TicketDetails) -> Iterator[Entry]:
+    for note in ticket.notes:
         yield Entry(
             "note",
-            parse_instant(note["at"]),
-            note["author"] or "",
-            note["text"] or "",
+            note.at,
+            note.author or "",
+            note.text or "",
             source="notes",
-            id=note["note"],
-            files=note["attachments"],
+            id=note.note,
+            files=note.attachments,
         )
 
 
-def _changes(ticket: dict[str, Any]) -> Iterator[Entry]:
-    for recorded in ticket["events"]:
-        event, author = recorded["event"], recorded["author"] or ""
+def _changes(ticket: TicketDetails) -> Iterator[Entry]:
+    for recorded in ticket.events:
+        event, author = recorded.event, recorded.author or ""
         if event["type"] in _CHANGES:
             value = event.get(_CHANGES[event["type"]], "")
-            yield Entry(
-                "change", parse_instant(recorded["recorded_at"]), author, name=event["type"], value=value
-            )
-    if ticket["assigned_at"]:
+            yield Entry("change", recorded.recorded_at, author, name=event["type"], value=value)
+    if ticket.assigned_at:
         yield Entry(
             "change",
-            parse_instant(ticket["assigned_at"]),
-            ticket["assigned_by"] or "",
+            ticket.assigned_at,
+            ticket.assigned_by or "",
             name="Assigned",
-            value=ticket["assignee"] or "",
+            value=ticket.assignee or "",
         )
 
 
