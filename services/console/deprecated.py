@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, cast
 
+from services.console.lookups.budgets import Shape, fetch_budgets
 from services.console.portal.customer_request import CustomerContext
 from services.console.portal.pages.lists import read_list, read_with_account
 from services.console.screens.terms.controls import CONTROLS
@@ -41,3 +42,9 @@ def read_page(request: CustomerContext, name: str, after: int | str) -> dict[str
 
 def _untyped(path: str) -> Endpoint[Any]:
     return Endpoint("GET", path.replace("%", "%%"), cast(Any, Any))
+
+
+def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: Any) -> list[Shape] | None:
+    """Like `fetch_budgets`, for the budgets or causes at `path`."""
+    rows = fetch_budgets(status, Endpoint("GET", path.replace("%", "%%"), list[Any]), **query)
+    return None if rows is None else [shape.model_validate(row) for row in rows]

@@ -5,13 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Sequence
 from datetime import date
-from urllib.parse import urlencode
 
 from pydantic import ValidationError
 
 from shared.contracts.client import send_request
 from shared.contracts.status.account_month import GET_ACCOUNT_MONTH, AccountMonth
-from shared.contracts.support.client import REFUSED, SupportClient
+from shared.contracts.support.client import Refusal, SupportClient
 from shared.contracts.support.tickets import GET_TICKET_SUBJECTS
 from shared.errors import Unavailable
 from shared.security.tokens import TokenMissing
@@ -62,8 +61,7 @@ class Sources:
         """The subjects of those of the account's `tickets` that have one. Raises SupportAway."""
         subjects: dict[str, str] = {}
         for start in range(0, len(tickets), _TICKETS_AT_ONCE):
-            query = urlencode({"ticket": tickets[start : start + _TICKETS_AT_ONCE]}, doseq=True)
-            path = f"{GET_TICKET_SUBJECTS.path_to(account)}?{query}"
-            status, answer = await self.support.request("GET", path)
-            subjects |= {} if status in REFUSED else answer
+            batch = tickets[start : start + _TICKETS_AT_ONCE]
+            answer = await self.support.call(GET_TICKET_SUBJECTS, account, ticket=batch)
+            subjects |= {} if isinstance(answer, Refusal) else answer
         return subjects

@@ -23,12 +23,6 @@ _NEARLY_GONE_PERCENT = 90
 Shape = TypeVar("Shape", Budget, BudgetCause)
 
 
-def read_budgets(status: ServiceClient, shape: type[Shape], path: str, **query: Any) -> list[Shape] | None:
-    """Deprecated: use `fetch_budgets`."""
-    rows = fetch_budgets(status, Endpoint("GET", path.replace("%", "%%"), list[Any]), **query)
-    return None if rows is None else [shape.model_validate(row) for row in rows]
-
-
 def fetch_budgets(
     status: ServiceClient, endpoint: Endpoint[list[Shape]], *ids: str, **query: Any
 ) -> list[Shape] | None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from fastapi.responses import Response
 
-from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, read_budgets
+from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, fetch_budgets
 from services.console.lookups.service_health import SERVICES, ServiceHealth, read_health
 from services.console.screens.status_page.screen import pick
 from services.console.screens.system.system import certificate_tasks
@@ -29,7 +29,7 @@ from shared.contracts.billing.overview import GET_OVERVIEW
 from shared.contracts.billing.seller import GET_SELLER
 from shared.contracts.billing.transfers import LIST_TRANSFERS, TransferResponse
 from shared.contracts.client import quote_path
-from shared.contracts.status.budgets import BudgetCause
+from shared.contracts.status.budgets import LIST_BUDGET_CAUSES, BudgetCause
 from shared.contracts.status.incidents import LIST_INCIDENTS, IncidentResponse
 from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, TargetResponse
 from shared.contracts.status.terms import LIST_TERMS
@@ -61,9 +61,7 @@ def show(request: StaffRequest) -> Response:
     transfer_problems = start(lambda: _read_transfer_problems(request))
     final_invoices = start(lambda: _read_final_invoices(request))
     targets_down = start(lambda: _read_targets_down(request))
-    budget_causes = start(
-        lambda: read_budgets(status, BudgetCause, "/budget-causes", **TIGHT, limit=_SHOWN_MOST)
-    )
+    budget_causes = start(lambda: fetch_budgets(status, LIST_BUDGET_CAUSES, **TIGHT, limit=_SHOWN_MOST))
     open_incidents = start(lambda: status.call(LIST_INCIDENTS, open=True))
     open_rejections = start(lambda: read_rejections(request, _REJECTIONS_MOST + 1))
     service_health = start(lambda: [read_health(service) for service in SERVICES])
