@@ -97,7 +97,7 @@ def show(request: StaffRequest) -> Response:
     late.sort(key=lambda ticket: ticket.severity != "down")
     in_time = [ticket for ticket in tickets if ticket.sla_status != "overdue"]
     coming = [ticket for ticket in in_time if ticket.severity != "down"]
-    urgent = [_ticket(request, ticket, "down") for ticket in in_time if ticket.severity == "down"]
+    urgent = [ticket for ticket in in_time if ticket.severity == "down"]
     troubles = [
         *_open_incidents(request, open_incidents() or ()),
         *_services_not_well(request, health),
@@ -109,16 +109,20 @@ def show(request: StaffRequest) -> Response:
     causes = {one.target: one for one in budgets or ()}
     down_names = {target.target for target in down}
     groups = {
-        "late": [_ticket(request, ticket, "down") for ticket in late],
-        "now": [*urgent, *_targets_down(request, down, causes, wording), *troubles],
+        "late": [_ticket(request, ticket, "down") for ticket in late[:_SHOWN_MOST]],
+        "now": [
+            *(_ticket(request, ticket, "down") for ticket in urgent[:_SHOWN_MOST]),
+            *_targets_down(request, down, causes, wording),
+            *troubles,
+        ],
         "budgets": [_budget(one, wording) for one in causes.values() if one.target not in down_names],
         "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
         "next": [
             *(
                 _ticket(request, ticket, "warn" if ticket.sla_status == "at-risk" else "")
-                for ticket in coming
+                for ticket in coming[:_SHOWN_MOST]
             ),
-            *(_ticket(request, ticket, "blue") for ticket in written),
+            *(_ticket(request, ticket, "blue") for ticket in written[:_SHOWN_MOST]),
         ],
         "decide": [
             *imported_tasks(request, overview.imported if overview else None),
@@ -136,6 +140,7 @@ def show(request: StaffRequest) -> Response:
         "today.html",
         groups=groups,
         counts={name: len(tasks) for name, tasks in groups.items()}
+        | {"late": len(late), "next": len(coming) + len(written)}
         | {"now": len(urgent) + down_count + len(troubles), "unmeasured": len(unmeasured)},
         steps=steps,
         may_skip=request.person.has(*SKIPPING_ROLES),
