@@ -163,7 +163,7 @@ invoices = Table(
 )
 """`edition` counts the invoices of one term: 2 is the replacement of a voided first one. `held` is the credit
 that was held when the invoice was issued, so that it could not be deducted. `document` is what the customer
-reads, as JSON (see `invoice_document.py`); like `due_on` it is NULL where there was no seller's file. The
+reads, as JSON (see `document.py`); like `due_on` it is NULL where there was no seller's file. The
 term of a final invoice is empty (see `final_invoices.py`)."""
 
 credit_notes = Table(

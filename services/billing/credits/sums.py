@@ -1,4 +1,4 @@
-"""The balances of `credit_balances.py` in SQL, to find the few credits that matter in a long ledger."""
+"""The balances of `balances.py` in SQL, to find the few credits that matter in a long ledger."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 An email is queued in the transaction that issues the document. Then the support service, which sends all of
 our emails, is asked until it has it. It knows each by its number, so that nobody gets one twice.
-`undelivered_invoices.py` has those that did not arrive.
+`undelivered.py` has those that did not arrive.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ it is a draft. Where that takes longer than `issue_after_hours` after the term b
 them. More than two terms of a subscription at once need approval, because then a clock is wrong, or another
 system invoiced the customer before. A final invoice waits for the subscription's last month, and for the days
 in which it can be waived. Terms that began before their subscription was imported are left out until a
-person has decided on them (see `imports/waiting_terms.py`).
+person has decided on them (see `waiting_terms.py`).
 """
 
 from __future__ import annotations

@@ -75,16 +75,15 @@ def _csv_file() -> ConnectorParts:
     return ConnectorParts(connector.CsvSettings, connector.CsvConnector, diagnosis.diagnose)
 
 
-if TYPE_CHECKING:
-    InvoicedBy = str
-else:
-    InvoicedBy = Literal["garant", "api", *CONNECTORS]
+InvoicedBy = str
 """Who issues the invoices:
 
 - garant: this service.
 - api: another system, which reads credits from the API or from billing.credits, and settles them there.
 - the others: another system, which gets the credits from a connector.
 """
+if not TYPE_CHECKING:  # mypy cannot read a computed Literal
+    InvoicedBy = Literal["garant", "api", *CONNECTORS]
 
 READABLE = tuple(name for name, entry in CONNECTORS.items() if entry.is_readable)
 ANSWERING = tuple(name for name in READABLE if not CONNECTORS[name].if_missing)
