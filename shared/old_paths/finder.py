@@ -12,6 +12,13 @@ from typing import Any
 
 from shared.old_paths.table import METHODS, MODULES, NAMES
 
+_IN_MOVED_PACKAGES = {
+    f"{MODULES[package]}.{name}": MODULES[f"{package}.{name}"]
+    for package, _, name in (old.rpartition(".") for old in MODULES)
+    if package in MODULES and MODULES[f"{package}.{name}"] != f"{MODULES[package]}.{name}"
+}
+"""Python looks for `from old_package import module` under the package's new name."""
+
 
 def install() -> None:
     # Ahead of Python's own finder, which would load the modules of a moved package a second time.
@@ -20,7 +27,7 @@ def install() -> None:
 
 class _Finder:
     def find_spec(self, name: str, path: Sequence[str] | None, _target: object = None) -> ModuleSpec | None:
-        if name in MODULES:
+        if name in MODULES or (name in _IN_MOVED_PACKAGES and not PathFinder.find_spec(name, path)):
             return ModuleSpec(name, _Alias(name, ""))
         if name not in NAMES and name not in METHODS:
             return None
@@ -33,7 +40,7 @@ class _Alias(SourceFileLoader):
     """Loads a module under its old name. Both names give the same object, so patches reach it, too."""
 
     def exec_module(self, _module: ModuleType) -> None:
-        sys.modules[self.name] = import_module(MODULES[self.name])
+        sys.modules[self.name] = import_module(MODULES.get(self.name) or _IN_MOVED_PACKAGES[self.name])
 
 
 class _WithOldNames(SourceFileLoader):

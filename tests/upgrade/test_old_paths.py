@@ -62,3 +62,9 @@ def test_every_entry_leads_somewhere_and_hides_nothing():
     for path, methods in METHODS.items():
         for owner, name in (one.split(".") for one in methods):
             assert callable(getattr(getattr(importlib.import_module(path), owner), name))
+
+
+def test_a_moved_package_still_offers_a_module_that_has_left_it():
+    from services.billing.seller import preview
+
+    assert preview.__name__ == "services.billing.invoices.seller_preview"
