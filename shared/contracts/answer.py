@@ -58,11 +58,11 @@ _building = RLock()
 
 
 def pydantic_model(answer: type) -> Any:
-    """The subclass of an `Answer` that is a `BaseModel`."""
+    """The subclass of an `Answer` that is a `BaseModel`. Calling it is quicker than calling the answer."""
     if (model := _models.get(answer)) is not None:
         return model
     base = import_module("pydantic").BaseModel
-    namespace = {"__module__": answer.__module__, "__doc__": answer.__doc__}
+    namespace = {"__module__": answer.__module__, "__doc__": answer.__doc__, "__new__": object.__new__}
     with _building:
         if issubclass(answer, base):
             _models[answer] = answer

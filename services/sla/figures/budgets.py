@@ -29,10 +29,16 @@ from services.sla.projections.periods import has_window, month_name, period_boun
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets, is_active
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, add_correction, spans_between
 from shared import calendar
+from shared.contracts.answer import pydantic_model
 from shared.contracts.status.budgets import Budget, NextCredit, OngoingOutage, TargetDowntime
 from shared.errors import NotFound
 from shared.events import DowntimeCorrected
 from shared.time import HOUR, Instant
+
+# A page has up to a thousand budgets, so these skip the lookup of their models.
+_Budget: type[Budget] = pydantic_model(Budget)
+_TargetDowntime: type[TargetDowntime] = pydantic_model(TargetDowntime)
+_NextCredit: type[NextCredit] = pydantic_model(NextCredit)
 
 _LONG_AGO = date(1970, 1, 1)
 
@@ -139,7 +145,7 @@ class BudgetGroup:
                 earns_credit_at=time_budget.earns_credit_at,
                 credit=payer.total(own) if own else None,
             )
-        return Budget(
+        return _Budget(
             account=payer.account,
             subscription=payer.subscription,
             plan=time_budget.plan,
@@ -154,7 +160,7 @@ class BudgetGroup:
             is_missed=time_budget.is_missed,
             longest_outage_ms=time_budget.longest_outage_ms,
             targets=list(self.states),
-            used_by=[TargetDowntime(target=name, down_ms=down_ms) for name, down_ms in self.used_by],
+            used_by=[_TargetDowntime(target=name, down_ms=down_ms) for name, down_ms in self.used_by],
             down_targets=self.down_targets,
             unmeasured_targets=list(self.unmeasured_targets),
             is_in_maintenance=self.is_in_maintenance,
@@ -162,7 +168,7 @@ class BudgetGroup:
             currency=payer.currency,
             expected_credit=expected,
             breach_credit=breach if time_budget.breach else None,
-            next_credit=NextCredit(after_ms=time_budget.next_step_ms, credit=further)
+            next_credit=_NextCredit(after_ms=time_budget.next_step_ms, credit=further)
             if further > breach
             else None,
             outage=outage,

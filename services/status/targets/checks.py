@@ -71,11 +71,10 @@ def describe_checks(checks: Iterable[Check], options: Iterable[CheckOptions]) ->
     by_name = {one.check: one for one in options}
     described = []
     for check in checks:
-        own = by_name.get(check.check) or CheckOptions(check.check)
+        own = by_name.get(check.check)
+        path, given = (own.path, _options_of(own)) if own else (None, None)
         described.append(
-            ProbeCheck.model_construct(
-                check=check.check, required=check.required, path=own.path, options=_options_of(own)
-            )
+            ProbeCheck.model_construct(check=check.check, required=check.required, path=path, options=given)
         )
     return described
 
