@@ -16,7 +16,7 @@ from shared.money import format_amount
 from shared.terms.credit_periods import is_quarter, period_dates
 from shared.time import MINUTE
 
-TIGHT = {"used_percent": 50, "or_down": True}
+TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""
 _NEARLY_GONE_PERCENT = 90
 

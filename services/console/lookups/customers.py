@@ -29,6 +29,9 @@ class Customers:
 
     def name(self, account: str) -> str:
         """The company behind an account; the account itself where billing has no name or is away."""
+        with self._reads:
+            if account in self._names:
+                return self._names[account]
         self.read_names([account])
         return self._names[account]
 

@@ -13,6 +13,7 @@ from typing import Any, Protocol
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 
 from services.console.pages.forms import Form
+from shared.contracts.answer import Answer
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.time import format_instant, parse_instant
@@ -77,9 +78,16 @@ def render_page(template: str, context: PageRequest, values: dict[str, Any]) -> 
     return _environment().get_template(template).render({**shared, **values})
 
 
+class _Environment(Environment):
+    def getitem(self, obj: Any, argument: Any) -> Any:
+        """Filters such as `map` and `selectattr` try a key before an attribute. In an answer, that would
+        find the raw JSON: the text of a date, not the date."""
+        return self.getattr(obj, argument) if isinstance(obj, Answer) else super().getitem(obj, argument)
+
+
 @cache
 def _environment() -> Environment:
-    environment = Environment(
+    environment = _Environment(
         loader=PackageLoader(_PACKAGE),
         autoescape=select_autoescape(default=True),
         undefined=StrictUndefined,
