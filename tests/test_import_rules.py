@@ -351,6 +351,16 @@ RULES = {
     "fields and options are read by shared.user_input": Rule(
         find_parsed_fields, (), ("Decimal(request.form.text('price'))", "click.option('--price', type=float)")
     ),
+    "services are called through their contracts": Rule(
+        lambda source: (
+            ast.unparse(node)
+            for node in source.nodes(ast.Call)
+            if getattr(node.func, "attr", "") in ("get", "get_all", "get_pages", "post", "put", "delete")
+            and re.match(r"([\w.]+\.)?_?(billing|support|status|sla|client)\.\w+\(f?['\"][/{]", ast.unparse(node), re.I)
+        ),
+        ("services/billing/transfers/connectors/",),  # they call other people's systems
+        ("request.billing.get(f'/invoices/{number}')", "SUPPORT.post('/tickets', body)"),
+    ),
     "commands open databases only to read": Rule(
         uses(
             r"shared\.database.*\.(open_engine|migrate|apply_migrations|write_transaction"

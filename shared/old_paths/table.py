@@ -7,19 +7,19 @@ MODULES = {
     "services.billing.claims": "services.billing.credits.claims",
     "services.billing.claims.api": "services.billing.credits.claims.api",
     "services.billing.claims.coverage": "services.billing.credits.claims.coverage",
-    "services.billing.claims.record": "services.billing.credits.claims.record",
+    "services.billing.claims.record": "services.billing.credits.claims.store",
     "services.billing.closed_months": "services.billing.subscriptions.closed_months",
     "services.billing.connectors": "services.billing.transfers.connectors",
     "services.billing.connectors.connector": "services.billing.transfers.connectors.connector",
     "services.billing.connectors.csv_file": "services.billing.transfers.connectors.csv_file",
-    "services.billing.connectors.diagnose_csv": "services.billing.transfers.connectors.diagnose_csv",
-    "services.billing.connectors.diagnose_stripe": "services.billing.transfers.connectors.diagnose_stripe",
-    "services.billing.connectors.diagnose_tryton": "services.billing.transfers.connectors.diagnose_tryton",
-    "services.billing.connectors.diagnose_webhook": "services.billing.transfers.connectors.diagnose_webhook",
-    "services.billing.connectors.spreadsheet": "services.billing.transfers.connectors.spreadsheet",
+    "services.billing.connectors.diagnose_csv": "services.billing.transfers.connectors.csv_file.diagnosis",
+    "services.billing.connectors.diagnose_stripe": "services.billing.transfers.connectors.stripe.diagnosis",
+    "services.billing.connectors.diagnose_tryton": "services.billing.transfers.connectors.tryton.diagnosis",
+    "services.billing.connectors.diagnose_webhook": "services.billing.transfers.connectors.webhook.diagnosis",
+    "services.billing.connectors.spreadsheet": "services.billing.transfers.connectors.csv_file.spreadsheet",
     "services.billing.connectors.stripe": "services.billing.transfers.connectors.stripe",
     "services.billing.connectors.stripe.amounts": "services.billing.transfers.connectors.stripe.amounts",
-    "services.billing.connectors.stripe.api": "services.billing.transfers.connectors.stripe.api",
+    "services.billing.connectors.stripe.api": "services.billing.transfers.connectors.stripe.client",
     "services.billing.connectors.stripe.connector": "services.billing.transfers.connectors.stripe.connector",
     "services.billing.connectors.stripe.credit_notes": (
         "services.billing.transfers.connectors.stripe.credit_notes"
@@ -32,8 +32,8 @@ MODULES = {
     "services.billing.connectors.stripe.settings": "services.billing.transfers.connectors.stripe.settings",
     "services.billing.connectors.stripe.taxes": "services.billing.transfers.connectors.stripe.taxes",
     "services.billing.connectors.tryton": "services.billing.transfers.connectors.tryton",
-    "services.billing.connectors.tryton_charge": "services.billing.transfers.connectors.tryton_charge",
-    "services.billing.connectors.tryton_client": "services.billing.transfers.connectors.tryton_client",
+    "services.billing.connectors.tryton_charge": "services.billing.transfers.connectors.tryton.charge",
+    "services.billing.connectors.tryton_client": "services.billing.transfers.connectors.tryton.client",
     "services.billing.connectors.webhook": "services.billing.transfers.connectors.webhook",
     "services.billing.credit_balances": "services.billing.credits.balances",
     "services.billing.credit_conditions": "services.billing.credits.conditions",
@@ -56,16 +56,17 @@ MODULES = {
     "services.billing.holds.store": "services.billing.credits.holds.store",
     "services.billing.holds.unmeasured": "services.billing.credits.holds.unmeasured",
     "services.billing.holds.unpromised": "services.billing.credits.holds.unpromised",
+    "services.billing.imports.holds": "services.billing.invoices.import_holds",
+    "services.billing.imports.store_rows": "services.billing.imports.store",
+    "services.billing.imports.waiting_terms": "services.billing.invoices.waiting_terms",
     "services.billing.invoice_document": "services.billing.invoices.documents.document",
     "services.billing.invoice_draft": "services.billing.invoices.draft",
-    "services.billing.invoice_email_api": "services.billing.invoices.email_api",
     "services.billing.invoice_emails": "services.billing.invoices.emails",
     "services.billing.invoice_pdf": "services.billing.invoices.documents.pdf",
     "services.billing.invoice_preview": "services.billing.invoices.preview",
     "services.billing.invoice_schedule": "services.billing.invoices.schedule",
     "services.billing.invoiced_terms": "services.billing.invoices.invoiced_terms",
     "services.billing.issue_invoices": "services.billing.invoices.issue",
-    "services.billing.limit_preview_api": "services.billing.credits.limit_preview_api",
     "services.billing.lost_invoices": "services.billing.restore.lost_invoices",
     "services.billing.parties": "services.billing.customers.parties",
     "services.billing.plans": "services.billing.subscriptions.plans",
@@ -78,32 +79,31 @@ MODULES = {
     "services.billing.restore_api": "services.billing.restore.api",
     "services.billing.restore_database": "services.billing.restore.database",
     "services.billing.restore_invoices": "services.billing.restore.invoices",
-    "services.billing.restore_tables": "services.billing.restore.tables",
     "services.billing.restore_transfers": "services.billing.restore.transfers",
-    "services.billing.restored_events": "services.billing.restore.events",
+    "services.billing.restored_events": "services.billing.credits.restored_events",
     "services.billing.rounds": "services.billing.runtime.rounds",
     "services.billing.seller": "services.billing.customers.seller",
     "services.billing.seller.api": "services.billing.customers.seller.api",
-    "services.billing.seller.currencies": "services.billing.customers.seller.currencies",
-    "services.billing.seller.preview": "services.billing.customers.seller.preview",
+    "services.billing.seller.currencies": "services.billing.subscriptions.currencies",
+    "services.billing.seller.preview": "services.billing.invoices.seller_preview",
     "services.billing.seller.store": "services.billing.customers.seller.store",
-    "services.billing.settlements": "services.billing.credits.settlements",
+    "services.billing.settlements": "services.billing.invoices.settlements",
     "services.billing.startup_gate": "services.billing.restore.startup_gate",
+    "services.billing.statements.emails.sender": "services.billing.statements.emails.jobs",
+    "services.billing.statements.emails.switches": "services.billing.customers.email_switches",
     "services.billing.statements.printable": "services.billing.invoices.documents.printable",
     "services.billing.subscription_state": "services.billing.subscriptions.state",
-    "services.billing.taken_ids": "services.billing.subscriptions.taken_ids",
     "services.billing.target_dependents": "services.billing.subscriptions.target_dependents",
     "services.billing.transfer_payouts": "services.billing.transfers.payouts",
     "services.billing.transfer_schedule": "services.billing.transfers.schedule",
     "services.billing.typesetting": "services.billing.invoices.documents.typesetting",
     "services.billing.undelivered_invoices": "services.billing.invoices.undelivered",
     "services.billing.vat": "services.billing.customers.vat",
-    "services.billing.vat_api": "services.billing.customers.vat_api",
     "services.billing.work_poller": "services.billing.runtime.work_poller",
     "services.billing.write_offs": "services.billing.credits.write_offs",
     "services.billing.write_offs.amounts": "services.billing.credits.write_offs.amounts",
     "services.billing.write_offs.entries": "services.billing.credits.write_offs.entries",
-    "services.billing.write_offs.schedule": "services.billing.credits.write_offs.schedule",
+    "services.billing.write_offs.schedule": "services.billing.invoices.write_offs",
     "services.console.access_errors": "services.console.access.errors",
     "services.console.assets": "services.console.pages.assets",
     "services.console.background_tasks": "services.console.background.tasks",
@@ -138,7 +138,7 @@ MODULES = {
     "services.console.subscription_tasks": "services.console.screens.today.subscription_tasks",
     "services.console.task": "services.console.staff.task",
     "services.console.terms_comparisons": "services.console.background.terms_comparisons",
-    "services.status.cancellation": "shared.runtime.cancellation",
+    "services.status.cancellation": "services.status.runtime.cancellation",
     "services.status.consumer": "services.status.history.consumer",
     "services.status.event_publisher": "services.status.publishing.event_publisher",
     "services.status.idempotency": "services.status.publishing.idempotency",
@@ -160,7 +160,11 @@ MODULES = {
     "services.status.static_server": "services.status.public.static_server",
     "services.status.terms_api": "services.status.terms.api",
     "services.status.text_watcher": "services.status.site.text_watcher",
-    "services.status.topic_follower": "shared.kafka.topic_follower",
+    "services.status.topic_follower": "services.status.history.topic_follower",
+    "services.support.api_fields": "shared.contracts.support.fields",
+    "services.support.email.encoded_words": "shared.user_input.encoded_words",
+    "services.support.tickets.api.models": "shared.contracts.support.requests.tickets",
+    "shared.alerts.messages": "shared.contracts.support.staff_alerts",
     "shared.api_client": "shared.contracts.client",
     "shared.api_document": "shared.web.api_document",
     "shared.api_wrapper": "shared.web.api_wrapper",
@@ -172,13 +176,17 @@ MODULES = {
     "shared.consumer_offsets": "shared.database.consumer_offsets",
     "shared.consumer_stop": "shared.kafka.consumer_stop",
     "shared.credit_periods": "shared.terms.credit_periods",
-    "shared.customer_emails": "shared.contracts.support.customer_emails",
+    "shared.customer_emails": "shared.contracts.support.requests.customer_emails",
     "shared.demonstration": "shared.runtime.demonstration",
     "shared.diagnosis": "shared.runtime.diagnosis",
     "shared.earlier_events": "shared.kafka.earlier_events",
     "shared.email_address": "shared.user_input.email_address",
     "shared.event_outbox": "shared.database.event_outbox",
     "shared.failpoints": "shared.runtime.failpoints",
+    "shared.figures.account_month": "shared.contracts.status.account_month",
+    "shared.figures.budget": "shared.contracts.status.budgets",
+    "shared.figures.fields": "shared.contracts.status.figures",
+    "shared.figures.report": "shared.contracts.status.report",
     "shared.format_duration": "shared.locales.durations",
     "shared.gzip_batches": "services.sla.fetching.gzip_batches",
     "shared.header_names": "shared.kafka.header_names",
@@ -187,7 +195,7 @@ MODULES = {
     "shared.http_client": "shared.web",
     "shared.http_client.retry_after": "shared.web.retry_after",
     "shared.http_limits": "shared.web.limits",
-    "shared.invoice_email": "shared.contracts.support.invoice_email",
+    "shared.invoice_email": "shared.contracts.support.requests.invoice_email",
     "shared.ip_addresses": "shared.security.ip_addresses",
     "shared.kafka_login_errors": "shared.kafka.login_errors",
     "shared.kafka_oauth": "shared.kafka.oauth",
@@ -213,7 +221,7 @@ MODULES = {
     "shared.read_topic": "shared.kafka.blocking_reader",
     "shared.record_runs": "services.sla.fetching.record_runs",
     "shared.service_runner": "shared.runtime.service_runner",
-    "shared.status_notifications": "shared.contracts.support.status_notifications",
+    "shared.status_notifications": "shared.contracts.support.requests.status_notifications",
     "shared.stop_signal": "shared.runtime.stop_signal",
     "shared.stored_terms": "shared.terms.store",
     "shared.support_client": "shared.contracts.support.client",
@@ -224,7 +232,6 @@ MODULES = {
     "shared.terms_drafts.contradictions": "shared.terms.drafts.contradictions",
     "shared.terms_drafts.draft_json": "shared.terms.drafts.draft_json",
     "shared.terms_drafts.example_credits": "shared.terms.drafts.example_credits",
-    "shared.terms_drafts.field_forms": "shared.terms.drafts.field_forms",
     "shared.terms_drafts.findings": "shared.terms.drafts.findings",
     "shared.terms_drafts.holiday_lines": "shared.terms.drafts.holiday_lines",
     "shared.terms_drafts.not_covered": "shared.terms.drafts.not_covered",
@@ -260,17 +267,108 @@ MODULES = {
 """Modules that have moved."""
 
 NAMES: dict[str, dict[str, str]] = {
+    "cli.audit.findings": {"shared.locales.plurals": "counted"},
+    "cli.commands.budget": {"cli.deprecated": "Row"},
+    "cli.commands.invoice": {"cli.deprecated": "print_invoice"},
+    "cli.commands.output": {"cli.commands.email": "print_text_record"},
+    "cli.commands.report": {"cli.deprecated": "Row"},
+    "cli.local.demo.status_posts": {"cli.deprecated": "post_as_olga"},
+    "services.billing.api": {"services.billing.subscriptions.api": "Rows"},
+    "services.billing.api_requests": {
+        "shared.contracts.billing.requests.credits": (
+            "ReleaseCredit ReleaseCredits ResolveQuarantined SettleCredit"
+        ),
+        "shared.contracts.billing.requests.fields": "Day Money PlanName Reason SignedMoney Targets",
+        "shared.contracts.billing.requests.invoices": (
+            "DraftQuery InvoiceQuery IssueInvoices VoidInvoice WaiveRise"
+        ),
+        "shared.contracts.billing.requests.subscriptions": (
+            "CancelSubscription ChangeSubscription LastEvent SetInvoiceFrom StartSubscription "
+            "SubscriptionEventQuery SubscriptionQuery"
+        ),
+        "shared.contracts.fields": "Id",
+        "shared.contracts.request_body": "RequestBody",
+    },
+    "services.billing.api_responses": {
+        "services.billing.credits.describe": "credit_fields",
+        "shared.contracts.billing.credits": (
+            "CreditResponse HeldCreditResponse LedgerEntryResponse QuarantinedCreditResponse"
+        ),
+        "shared.contracts.billing.invoices": (
+            "DraftResponse InvoiceLineResponse InvoiceResponse IssuedResponse PendingInvoiceResponse "
+            "UnsettledCreditResponse UnsettledResponse VatResponse VoidedResponse WaivedResponse"
+        ),
+        "shared.contracts.billing.subscriptions": (
+            "ComingChange DependentResponse MonthResponse PlanResponse PromiseResponse QuarterResponse "
+            "QuotaWarningResponse SubscriptionEventResponse SubscriptionResponse TargetDependentsResponse"
+        ),
+        "shared.contracts.fields": "Money=MoneyText Time=TimeText",
+    },
+    "services.billing.credits.api": {
+        "services.billing.credits.api.credits": "CreditPath credit_routes",
+        "services.billing.credits.api.ledger": "ledger_routes",
+        "services.billing.credits.api.review": "QuarantineId review_routes",
+        "shared.contracts.billing.credits": (
+            "BookedCreditResponse CreditRecordResponse LinkResponse ReleaseResponse ReleasedResponse"
+        ),
+        "shared.contracts.billing.requests.credits": "CreditQuery RetryTransfers TransferQuery",
+        "shared.contracts.billing.transfers": "RetriedResponse TransferResponse",
+    },
     "services.billing.customers": {
         "services.billing.customers.store": (
             "Parties delete_customer find_accounts_with_address find_parties has_name list_names "
             "put_customer put_customers read_customer"
         )
     },
+    "services.billing.customers.api": {
+        "shared.contracts.billing.invoices": "CreditNoteResponse",
+        "shared.contracts.billing.requests.invoices": "CreditNoteQuery",
+    },
+    "services.billing.customers.email_switches": {
+        "services.billing.credits.email_queue": "GATHER_MS queue_credits"
+    },
+    "services.billing.customers.parties": {
+        "shared.contracts.billing.customers": "Customer Email check_vat_number",
+        "shared.contracts.billing.seller": "RateFrom",
+        "shared.user_input.countries": "check_real_country",
+    },
+    "services.billing.customers.vat": {"services.billing.deprecated": "SWISS_VAT"},
+    "services.billing.imports.messages": {
+        "shared.contracts.billing.imports": (
+            "CheckedResponse CurrencyTotal ImportedResponse PreviewResponse RowResponse TermCountResponse "
+            "WaitingResponse WaitingSummaryResponse"
+        ),
+        "shared.contracts.billing.requests.imports": (
+            "DecideWaiting ImportRow ImportRows ImportedContact WaitingQuery"
+        ),
+    },
+    "services.billing.imports.quota_check": {"services.billing.imports.api": "quota_check_routes"},
+    "services.billing.invoice_email_api": {
+        "services.billing.invoices.api": "invoice_email_routes",
+        "shared.contracts.billing.invoices": "ResentResponse UndeliveredResponse",
+    },
     "services.billing.invoices": {
         "services.billing.invoices.store": (
             "Invoice REPLACED_BY list_invoices list_invoices_after_end lock_invoices next_invoice_number "
             "read_document read_invoice"
         )
+    },
+    "services.billing.invoices.documents.qr_bill": {"shared.contracts.billing.seller": "EUR_QR_IBAN_ENDS"},
+    "services.billing.invoices.settlements": {
+        "services.billing.invoices.unsettled": "Unsettled find_fully_invoiced list_unsettled read_unsettled"
+    },
+    "services.billing.limit_preview_api": {
+        "services.billing.credits.api.limit_preview": "limit_preview_routes",
+        "shared.contracts.billing.credits": "LimitPreviewResponse",
+        "shared.contracts.billing.requests.credits": "NewConditions ProposedRevisions Revision",
+    },
+    "services.billing.portal_api": {"shared.contracts.billing.portal": "OwnEntry OwnSubscription"},
+    "services.billing.restore.api": {"shared.contracts.billing.requests.invoices": "Number"},
+    "services.billing.restore.invoices": {"services.billing.invoices.issue": "reopen_restored_credits"},
+    "services.billing.restore_tables": {"services.billing.tables": "unbooked_events unconfirmed_restores"},
+    "services.billing.statements.emails.api": {"shared.contracts.billing.customer_emails": "SwitchResponse"},
+    "services.billing.statements.emails.tables": {
+        "services.billing.tables": "credit_queue email_switches statement_queue"
     },
     "services.billing.subscriptions": {
         "services.billing.subscriptions.store": (
@@ -279,28 +377,151 @@ NAMES: dict[str, dict[str, str]] = {
             "read_subscription_pages read_subscriptions record_event select_with_event set_invoice_from"
         )
     },
+    "services.billing.subscriptions.closed_months": {
+        "services.billing.credits.holds.store": "store_closed_months"
+    },
+    "services.billing.taken_ids": {
+        "services.billing.subscriptions.api": "taken_id_routes",
+        "shared.contracts.billing.subscriptions": "TakenIdsResponse",
+    },
+    "services.billing.transfers.connectors": {
+        "services.billing.transfers.connectors.connector": "Connector",
+        "services.billing.transfers.connectors.registry": "ANSWERING InvoicedBy open_connector",
+    },
+    "services.billing.transfers.connectors.csv_file": {
+        "services.billing.transfers.connectors.csv_file.connector": "CsvConnector CsvSettings"
+    },
+    "services.billing.transfers.connectors.stripe": {
+        "services.billing.transfers.connectors.stripe.client": "T",
+        "services.billing.transfers.connectors.stripe.connector": "StripeConnector",
+        "services.billing.transfers.connectors.stripe.settings": "StripeSettings",
+    },
+    "services.billing.transfers.connectors.tryton": {
+        "services.billing.transfers.connectors.tryton.connector": "INVOICE TrytonConnector TrytonSettings"
+    },
+    "services.billing.transfers.connectors.webhook": {
+        "services.billing.transfers.connectors.webhook.connector": "WebhookConnector WebhookSettings"
+    },
+    "services.billing.transfers.jobs": {
+        "services.billing.transfers.store": (
+            "count_problems count_untraced list_deducted list_handed_over list_transfers read_problem "
+            "read_references"
+        )
+    },
+    "services.billing.vat_api": {
+        "services.billing.customers.api": "vat_routes",
+        "shared.contracts.billing.customers": "VatRateResponse",
+    },
+    "services.console.lookups.budgets": {"services.console.deprecated": "read_budgets"},
+    "services.console.portal.pages.lists": {"services.console.deprecated": "ask_billing read_page"},
+    "services.console.screens.customers.customer": {"services.console.deprecated": "Row"},
     "services.console.screens.system": {
         "services.console.screens.system.system": (
             "Agents Limit Problem Service certificate_tasks find_service show show_mailbox"
         )
     },
+    "services.console.screens.terms.section_fields": {"services.console.deprecated": "list_used_options"},
+    "services.console.screens.terms.terms_fields": {
+        "services.console.screens.terms.section_fields": "TIERS_MOST count_tiers read_week",
+        "shared.terms.model": "WEEKDAYS",
+        "shared.user_input.terms_values": "format_hours",
+    },
+    "services.console.screens.terms.versions": {
+        "services.console.screens.terms.section_fields": "SEVERITIES"
+    },
+    "services.console.screens.terms.wording": {
+        "shared.terms.fields.kinds": "describe_allowance describe_hours"
+    },
     "services.console.screens.today": {
         "services.console.screens.today.today": "resolve_rejection show skip_step",
         "services.console.staff.task": "Task",
+    },
+    "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
+    "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},
+    "services.sla.projections.subscriptions": {"shared.terms.plans": "T"},
+    "services.status.alerts.alert_store": {"shared.contracts.status.alerts": "EmailState"},
+    "services.status.api": {"services.status.incidents.api": "IncidentId"},
+    "services.status.api_requests": {
+        "shared.contracts.status.requests.fields": (
+            "Components InstantText TEXT_LENGTH TITLE_LENGTH Texts Title"
+        ),
+        "shared.contracts.status.requests.page": "MaintenancePlan NewIncident NewMaintenance NewUpdate",
+        "shared.contracts.status.requests.webhooks": "NewWebhook",
+    },
+    "services.status.api_responses": {
+        "services.status.incidents.api": "incident_response",
+        "shared.contracts.fields": "Time=TimeText",
+        "shared.contracts.status.incidents": "IncidentResponse UpdateResponse",
+        "shared.contracts.status.page": "ComponentResponse PageResponse",
+        "shared.contracts.status.webhooks": (
+            "AddedWebhookResponse TestCallResponse WebhookCallResponse WebhookResponse "
+            "WebhookWithCallsResponse"
+        ),
     },
     "services.status.incidents": {
         "services.status.incidents.store": (
             "check_components find_incident incidents_since new_id open_incident read_authors update_incident"
         )
     },
+    "services.status.maintenance.api": {"shared.contracts.status.maintenance": "ChangeResponse"},
     "services.status.site": {
         "services.status.site.model": (
-            "Component ComponentOutage Condition ConditionChange Correction DAYS Day Exclusion FailureCause "
-            "Figure Group IMPACTS Impact Incident MONTHS MaintenanceText MaintenanceWindow Month Phase "
-            "PostedUpdate Quarter Site SlaDocument SlaVersion Status Subject Texts Update in_every_language "
-            "mark_incidents"
-        )
+            "Component ComponentOutage ConditionChange Correction DAYS Day Exclusion FailureCause Figure "
+            "Group IMPACTS Incident MONTHS MaintenanceText MaintenanceWindow Month PostedUpdate Quarter "
+            "Site SlaDocument SlaVersion Subject Texts Update in_every_language mark_incidents"
+        ),
+        "shared.contracts.status.incidents": "Impact Status",
+        "shared.contracts.status.maintenance": "Phase",
+        "shared.contracts.status.targets": "Condition",
     },
+    "services.status.targets.checks": {"shared.contracts.status.checks": "HostText PromQlText"},
+    "services.status.targets.import_routes": {
+        "shared.contracts.status.requests.targets": "ImportedCorrection"
+    },
+    "services.status.targets.messages": {
+        "services.status.targets.routes": "result_responses",
+        "shared.contracts.status.checks": "ProbeCheck",
+        "shared.contracts.status.requests.targets": "NewCorrection NewTarget TargetPage TargetSettings Trial",
+        "shared.contracts.status.targets": (
+            "CorrectionResponse DayResponse GroupResponse ImportedHistoryResponse LocationResponse "
+            "MonthResponse OutageResponse ProbingResponse ResultResponse TargetDetailsResponse "
+            "TargetResponse TrialResponse"
+        ),
+    },
+    "services.support.contacts.contacts": {"shared.contracts.support.contacts": "Recipient"},
+    "services.support.inbox.message_queries": {"shared.contracts.support.inbox": "Message MessageWithText"},
+    "services.support.tickets.api": {
+        "services.support.tickets.api.attachments": "attachment_routes",
+        "services.support.tickets.api.tickets": "StatusChange TicketId ticket_routes",
+        "services.support.tickets.api.worklist": "worklist_routes",
+        "shared.contracts.support.requests.tickets": (
+            "AddNote AssignTicket Attachments ChangeSeverity ChangeTicket ChooseParticipant ClassifyTicket "
+            "CorrectWork LogWork LongText MergeTickets Minutes NewAttachment OpenTicket ReassignTicket "
+            "ReportViewer Respond"
+        ),
+        "shared.contracts.support.tickets": "Limits LoggedWork",
+    },
+    "services.support.tickets.portal_api": {"shared.contracts.support.portal": "OwnTicket"},
+    "services.support.tickets.ticket_queries": {
+        "shared.contracts.support.tickets": "RecordedEvent WorkEntry"
+    },
+    "services.support.translations": {"shared.locales.durations": "format_duration=format_minutes_nowrap"},
+    "shared.contracts.status.figures": {"shared.contracts.fields": "Money Time"},
+    "shared.contracts.support.fields": {
+        "shared.contracts.fields": "ID Id Time",
+        "shared.contracts.request_body": "RequestBody",
+    },
+    "shared.contracts.support.requests.customer_emails": {
+        "shared.contracts.support.notifications": "QueuedEmails"
+    },
+    "shared.contracts.support.requests.invoice_email": {
+        "shared.contracts.support.notifications": "InvoiceEmailDelivery InvoiceEmailState"
+    },
+    "shared.contracts.support.requests.status_notifications": {
+        "shared.contracts.support.notifications": "NotificationState"
+    },
+    "shared.contracts.support.requests.tickets": {"shared.contracts.support.tickets": "Limits LoggedWork"},
+    "shared.contracts.support.staff_alerts": {"shared.contracts.support.notifications": "AlertReceipt"},
     "shared.kafka": {
         "shared.kafka.blocking_reader": (
             "BrokerUnreachable Record offsets_since open_reader partition_offsets read_partition "
@@ -323,9 +544,27 @@ NAMES: dict[str, dict[str, str]] = {
             "ZoneKey check_range minute_of_day minutes_of_allowance weekly_minutes"
         )
     },
+    "shared.terms_drafts.field_forms": {
+        "shared.old_paths.deprecated": "IF_EMPTY NULLS READERS SEVERITIES=SEVERITY_SYNONYMS",
+        "shared.terms.fields.descriptions": "NOTHING",
+        "shared.terms.fields.kinds": "LIMIT OPEN_TIME",
+    },
 }
 """Names that have left a module, by the module that has them now; "old=new" was renamed. A module that has
 moved is listed under its new path."""
 
-METHODS: dict[str, dict[str, str]] = {}
+METHODS: dict[str, dict[str, str]] = {
+    "shared.contracts.billing.invoices": {
+        "PendingInvoiceResponse.of": "services.billing.invoices.api:describe_pending"
+    },
+    "shared.contracts.billing.seller": {"Seller.rates_for": "services.billing.customers.parties:rates_for"},
+    "shared.contracts.billing.subscriptions": {
+        "PromiseResponse.of": "services.billing.subscriptions.describe:describe_promise",
+        "SubscriptionResponse.on_day": "services.billing.subscriptions.describe:describe_subscription",
+        "TargetDependentsResponse.of": "services.billing.subscriptions.describe:describe_dependents",
+    },
+    "shared.contracts.status.requests.budgets": {
+        "BudgetPage.select": "services.status.figures.budget_api:select_groups"
+    },
+}
 """Methods that have become functions, by the module that has their class now."""

@@ -1,5 +1,5 @@
 // An invoice or credit note on A4, with the Swiss payment part at the foot of its last page. All texts come
-// from invoice_pdf.py; sizes of the payment part are those of the "Style Guide QR-bill" of SIX.
+// from pdf.py; sizes of the payment part are those of the "Style Guide QR-bill" of SIX.
 #import "letterhead.typ": grey, letterhead, margin, running-head, stacked
 #let page-data = json(bytes(sys.inputs.page))
 
