@@ -356,7 +356,9 @@ RULES = {
             ast.unparse(node)
             for node in source.nodes(ast.Call)
             if getattr(node.func, "attr", "") in ("get", "get_all", "get_pages", "post", "put", "delete")
-            and re.match(r"([\w.]+\.)?_?(billing|support|status|sla|client)\.\w+\(f?['\"][/{]", ast.unparse(node), re.I)
+            and re.match(
+                r"([\w.]+\.)?_?(billing|support|status|sla|client)\.\w+\(f?['\"][/{]", ast.unparse(node), re.I
+            )
         ),
         ("services/billing/transfers/connectors/",),  # they call other people's systems
         ("request.billing.get(f'/invoices/{number}')", "SUPPORT.post('/tickets', body)"),

@@ -6,7 +6,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable
 from datetime import date
-from functools import cache
+from functools import cache, lru_cache
 from importlib.resources import files
 from typing import Any, Protocol
 
@@ -96,4 +96,6 @@ def _environment() -> Environment:
         auto_reload=False,
     )
     environment.globals.update(asset=asset_url, languages=[read_locale(one, "layout") for one in LANGUAGES])
+    icons: Any = environment.get_template("layout/icons.html").module
+    icons.icon = lru_cache(256)(icons.icon)  # each row of a list has one, and a macro is slow to call
     return environment
