@@ -557,14 +557,14 @@ METHODS: dict[str, dict[str, str]] = {
     "shared.contracts.billing.invoices": {
         "PendingInvoiceResponse.of": "services.billing.invoices.api:describe_pending"
     },
-    "shared.contracts.billing.seller": {"Seller.rates_for": "services.billing.customers.parties:rates_for"},
+    "shared.contracts.billing.seller": {"Seller.rates_for": "services.billing.deprecated:seller_rates_for"},
     "shared.contracts.billing.subscriptions": {
         "PromiseResponse.of": "services.billing.subscriptions.describe:describe_promise",
         "SubscriptionResponse.on_day": "services.billing.subscriptions.describe:describe_subscription",
         "TargetDependentsResponse.of": "services.billing.subscriptions.describe:describe_dependents",
     },
     "shared.contracts.status.requests.budgets": {
-        "BudgetPage.select": "services.status.figures.budget_api:select_groups"
+        "BudgetPage.select": "services.status.deprecated:budget_page_select"
     },
 }
 """Methods that have become functions, by the module that has their class now."""

@@ -1,0 +1,13 @@
+"""Released names that the status service itself no longer uses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from services.sla.figures.budget_book import BudgetBook, BudgetGroup
+from services.status.figures.budget_api import select_groups
+from shared.contracts.status.requests.budgets import BudgetPage
+
+
+def budget_page_select(self: BudgetPage, book: BudgetBook) -> Iterator[BudgetGroup]:
+    return select_groups(self, book)
