@@ -11,9 +11,7 @@ import msgspec
 
 from cli.commands.terms_preview import format_warning
 from shared.contracts.client import STATUS, RequestRefused
-from shared.contracts.status.terms import (
-    CHECK_SUBSCRIPTIONS,
-)
+from shared.contracts.status.terms import CHECK_SUBSCRIPTIONS
 from shared.errors import OperatorError
 from shared.events import TermsPublished, TermsPublishedV2
 from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft

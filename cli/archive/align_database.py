@@ -7,7 +7,6 @@ from typing import Literal
 
 from services.billing.restore import database as billing
 from services.support import restore_database as support
-from shared.database.outbox_restore import NotAligned as NotAligned
 from shared.settings import HomeSettings, KafkaSettings
 
 Service = Literal["billing", "support"]

@@ -25,9 +25,7 @@ from cli.archive.manifest import (
     find_manifest,
     write_manifest,
 )
-from cli.archive.partition_writer import MAX_FILE_BYTES as MAX_FILE_BYTES
-from cli.archive.partition_writer import MAX_REWRITTEN_BYTES as MAX_REWRITTEN_BYTES
-from cli.archive.partition_writer import PartitionWriter as PartitionWriter
+from cli.archive.partition_writer import PartitionWriter
 from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord, extend_digest
 from cli.archive.repair_archive import FileRepair, adopt_files, list_record_files, read_unchecked
 from cli.archive.storage import ArchiveDamaged, Storage

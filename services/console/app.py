@@ -21,6 +21,7 @@ from starlette.exceptions import HTTPException
 from starlette.middleware.gzip import GZipMiddleware
 
 from services.console.access.browser_security import BrowserSecurity
+from services.console.access.errors import ForeignForm, RoleMissing, SignInNeeded
 from services.console.access.sessions import Sessions
 from services.console.access.sign_in import sign_in_routes
 from services.console.background.credit_explanations import CreditExplanations
@@ -31,8 +32,8 @@ from services.console.pages.assets import Assets
 from services.console.pages.live_updates import LiveUpdates
 from services.console.settings import SESSION_KEY, ConsoleSettings
 from services.console.staff.palette import search_screens
-from services.console.staff.request import Console, ForeignForm, RequestContext, StaffRequest
-from services.console.staff.screen import RoleMissing, SignInNeeded, find_screens
+from services.console.staff.request import Console, RequestContext, StaffRequest
+from services.console.staff.screen import find_screens
 from services.sla.audit.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock

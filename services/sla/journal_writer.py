@@ -20,10 +20,13 @@ from faststream.kafka import KafkaBroker, TopicPartition
 
 from services.sla import metrics, tracing
 from services.sla.journal_entries import CLOCK_ADVANCED, NewEntry, encode_record, read_entry
-from services.sla.journal_entries import SOURCE as SOURCE
-from services.sla.journal_routing import ACCOUNT_TOPICS as ACCOUNT_TOPICS
-from services.sla.journal_routing import GLOBAL_TOPICS as GLOBAL_TOPICS
-from services.sla.journal_routing import INPUT_TOPICS, JournalRoutes, account_of, read_routes
+from services.sla.journal_routing import (
+    ACCOUNT_TOPICS,
+    INPUT_TOPICS,
+    JournalRoutes,
+    account_of,
+    read_routes,
+)
 from services.sla.partition_ownership import MembershipLost, stop_process
 from services.sla.record_merge import Offsets, RecordMerge
 from shared.events import ClockAdvanced

@@ -18,14 +18,12 @@ from faststream.kafka import KafkaBroker
 from msgspec import Struct
 
 from services.sla import metrics
-from services.sla.fetching.record_runs import MAX_BYTES as MAX_BYTES
-from services.sla.fetching.record_runs import RecordRun, RunReader
+from services.sla.fetching.record_runs import MAX_BYTES, RecordRun, RunReader
 from services.sla.partition_ownership import MembershipLost, PartitionOwnership
 from services.sla.projections.probe_records import apply_probe_records
 from services.sla.projections.state_codec import STATE_VERSION, decode_states, encode_states
 from services.sla.projections.uptime_projection import TargetState, UptimeEvent
 from services.sla.state_store import StateStore
-from services.sla.uptime_publisher import SOURCE as SOURCE
 from services.sla.uptime_publisher import UptimePublisher
 from shared.events import ProbeEvent, ProbeResults, TargetStateChanged
 from shared.kafka.dead_letters import send_to_dead_letters

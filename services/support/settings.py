@@ -14,7 +14,7 @@ from services.support.email.imap_folder import Mailbox, Tls
 from services.support.email.mail_providers import FREE_GMAIL_PER_DAY, PROVIDERS, find_relay_provider
 from services.support.email.oauth_grant import access_tokens, login_kind
 from services.support.email.sending_limits import SendingLimits
-from services.support.email.smtp_client import SmtpRelay
+from services.support.email.smtp_session import SmtpRelay
 from shared.alerts.kinds import parse_kinds
 from shared.contracts.support.setup import Login
 from shared.events import Severity

@@ -20,9 +20,7 @@ from sqlalchemy import (
 from sqlalchemy.exc import DBAPIError
 
 from shared.database.config import DatabaseConfig, DatabaseUnusable, file_of, parsed_url
-from shared.database.errors import (
-    database_unusable,
-)
+from shared.database.errors import database_unusable
 from shared.database.schema import refuse_unconverted, wanted_schema
 from shared.database.transactions import (
     READ_ONLY_OPTION,

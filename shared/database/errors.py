@@ -6,9 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from sqlalchemy import (
-    URL,
-)
+from sqlalchemy import URL
 from sqlalchemy.exc import DBAPIError, OperationalError
 
 from shared.database.config import DatabaseConfig, DatabaseUnusable, redacted_url

@@ -23,9 +23,7 @@ from kafka.structs import OffsetAndTimestamp
 
 from shared.errors import OperatorError
 from shared.kafka.permissions import PERMISSION_ERRORS, explain_error, permission_missing
-from shared.kafka.security import (
-    blocking_arguments,
-)
+from shared.kafka.security import blocking_arguments
 from shared.kafka.topic_reader import (
     KafkaRecord,
     RecordsMissing,

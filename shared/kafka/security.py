@@ -23,9 +23,7 @@ from aiokafka.errors import (
 
 from shared.kafka.consumer_stop import mend_consumer_stop
 from shared.kafka.login_errors import BrokerRefused as BrokerRefused
-from shared.kafka.login_errors import NoToken as NoToken
-from shared.kafka.login_errors import SecretUnusable as SecretUnusable
-from shared.kafka.login_errors import TokenDenied as TokenDenied
+from shared.kafka.login_errors import NoToken, SecretUnusable
 from shared.settings import KafkaSettings
 
 if TYPE_CHECKING:

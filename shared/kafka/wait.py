@@ -8,15 +8,9 @@ from collections.abc import Callable
 
 import structlog
 
-from shared.kafka.blocking_reader import (
-    BrokerUnreachable,
-)
-from shared.kafka.security import (
-    UNREACHABLE,
-    BrokerRefused,
-    NoToken,
-    check_connection,
-)
+from shared.kafka.blocking_reader import BrokerUnreachable
+from shared.kafka.login_errors import NoToken
+from shared.kafka.security import UNREACHABLE, BrokerRefused, check_connection
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()

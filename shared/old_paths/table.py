@@ -233,7 +233,7 @@ MODULES = {
     "shared.terms_drafts.draft_json": "shared.terms.drafts.draft_json",
     "shared.terms_drafts.example_credits": "shared.terms.drafts.example_credits",
     "shared.terms_drafts.findings": "shared.terms.drafts.findings",
-    "shared.terms_drafts.holiday_lines": "shared.terms.drafts.holiday_lines",
+    "shared.terms_drafts.holiday_lines": "shared.user_input.holiday_lines",
     "shared.terms_drafts.not_covered": "shared.terms.drafts.not_covered",
     "shared.terms_drafts.preview": "shared.terms.drafts.preview",
     "shared.terms_drafts.public_holidays": "shared.terms.drafts.public_holidays",
@@ -267,6 +267,8 @@ MODULES = {
 """Modules that have moved."""
 
 NAMES: dict[str, dict[str, str]] = {
+    "cli.archive.align_database": {"shared.database.outbox_restore": "NotAligned"},
+    "cli.archive.write_archive": {"cli.archive.partition_writer": "MAX_FILE_BYTES MAX_REWRITTEN_BYTES"},
     "cli.audit.findings": {"shared.locales.plurals": "counted"},
     "cli.commands.budget": {"cli.deprecated": "Row"},
     "cli.commands.invoice": {"cli.deprecated": "print_invoice"},
@@ -354,6 +356,9 @@ NAMES: dict[str, dict[str, str]] = {
         )
     },
     "services.billing.invoices.documents.qr_bill": {"shared.contracts.billing.seller": "EUR_QR_IBAN_ENDS"},
+    "services.billing.invoices.issue": {
+        "services.billing.invoices.preview": "deductible_credits preview_invoice"
+    },
     "services.billing.invoices.settlements": {
         "services.billing.invoices.unsettled": "Unsettled find_fully_invoiced list_unsettled read_unsettled"
     },
@@ -437,8 +442,16 @@ NAMES: dict[str, dict[str, str]] = {
         "services.console.staff.task": "Task",
     },
     "services.console.staff.task": {"services.console.deprecated": "get_if_offered"},
+    "services.sla.audit.credit_preview": {"services.sla.figures.present_timelines": "REPORT_OVERDUE_MS"},
     "services.sla.audit.format_values": {"shared.locales.durations": "format_duration"},
+    "services.sla.journal_writer": {
+        "services.sla.journal_entries": "SOURCE",
+        "services.sla.journal_routing": "GLOBAL_TOPICS",
+    },
+    "services.sla.projections.credit_amounts": {"shared.terms.rules": "started_days"},
     "services.sla.projections.subscriptions": {"shared.terms.plans": "T"},
+    "services.sla.projections.support_hours": {"shared.terms.model": "weekly_minutes"},
+    "services.sla.uptime_worker": {"services.sla.uptime_publisher": "SOURCE"},
     "services.status.alerts.alert_store": {"shared.contracts.status.alerts": "EmailState"},
     "services.status.api": {"services.status.incidents.api": "IncidentId"},
     "services.status.api_requests": {
@@ -502,6 +515,7 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.support.tickets": "Limits LoggedWork",
     },
     "services.support.tickets.portal_api": {"shared.contracts.support.portal": "OwnTicket"},
+    "services.support.tickets.ticket_emails": {"services.support.tickets.recipient": "find_recipient"},
     "services.support.tickets.ticket_queries": {
         "shared.contracts.support.tickets": "RecordedEvent WorkEntry"
     },
@@ -535,6 +549,7 @@ NAMES: dict[str, dict[str, str]] = {
         ),
         "shared.kafka.wait": "reach_broker wait_for_broker",
     },
+    "shared.kafka.security": {"shared.kafka.login_errors": "TokenDenied"},
     "shared.terms": {
         "shared.terms.model": (
             "Allowance Allowances BUILT_IN BUILT_IN_OUTAGE BUILT_IN_QUOTA BUILT_IN_SUPPORT BUILT_IN_UPTIME "

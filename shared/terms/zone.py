@@ -5,9 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from shared.contracts.client import STATUS, SUPPORT, RequestRefused
-from shared.contracts.status.terms import (
-    LIST_TERMS,
-)
+from shared.contracts.status.terms import LIST_TERMS
 from shared.contracts.support.setup import GET_SETUP
 from shared.security.tokens import TokenMissing
 

@@ -17,9 +17,7 @@ from typing import TYPE_CHECKING, Any
 import structlog
 
 from shared.tracing.context import Cause, Trace
-from shared.tracing.types import Attributes as Attributes
-from shared.tracing.types import Kind as Kind
-from shared.tracing.types import TracingMisconfigured as TracingMisconfigured
+from shared.tracing.types import Attributes, Kind, TracingMisconfigured
 
 if TYPE_CHECKING:
     from shared.tracing.otel_exporter import SpanExporter

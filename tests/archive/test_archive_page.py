@@ -11,9 +11,9 @@ import duckdb
 import pytest
 
 from cli.archive.manifest import ArchivedPartition, Manifest, write_manifest
+from cli.archive.partition_writer import PartitionWriter
 from cli.archive.record_files import EMPTY_DIGEST, ArchivedRecord
 from cli.archive.storage import Storage
-from cli.archive.write_archive import PartitionWriter
 from shared.events import CheckOutcome, ProbeResults, TargetStateChanged
 from shared.events.codec import encode
 from shared.time import MINUTE, Instant, parse_instant

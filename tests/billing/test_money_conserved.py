@@ -17,7 +17,7 @@ from sqlalchemy import Engine, select
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.limits import CreditLimits
-from services.billing.invoices.issue import deductible_credits
+from services.billing.invoices.preview import deductible_credits
 from services.billing.invoices.store import list_invoices
 from services.billing.subscriptions.store import read_subscription, record_event
 from services.billing.tables import ledger_entries, limit_checks

@@ -12,8 +12,9 @@ import pytest
 import trustme
 
 from shared.errors import OperatorError
+from shared.kafka.login_errors import SecretUnusable
 from shared.kafka.publish import service_broker
-from shared.kafka.security import SecretUnusable, aiokafka_arguments, blocking_arguments, identity
+from shared.kafka.security import aiokafka_arguments, blocking_arguments, identity
 from shared.settings import ConflictingSettings, KafkaSettings
 from tests.platform.running import run
 

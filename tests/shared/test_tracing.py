@@ -22,7 +22,7 @@ from shared.tracing.context import (
     trace_from_headers,
 )
 from shared.tracing.otel_exporter import sampler
-from shared.tracing.spans import TracingMisconfigured
+from shared.tracing.types import TracingMisconfigured
 
 TRACE = Trace("4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7")
 

@@ -14,7 +14,7 @@ import pytest
 from sqlalchemy import Engine, select
 
 from services.support.email.delivery import DeliveryOptions, deliver_emails
-from services.support.email.smtp_client import SmtpRelay
+from services.support.email.smtp_session import SmtpRelay
 from services.support.tables import outgoing_emails
 from shared.database import wall_clock, write_transaction
 from tests.mail.relay import Relay

@@ -12,14 +12,8 @@ from typing import Any
 import pytest
 
 from services.support.email.compose_email import compose_email
-from services.support.email.smtp_client import (
-    Accepted,
-    Deferred,
-    Refused,
-    SmtpConnection,
-    SmtpRelay,
-    SmtpResult,
-)
+from services.support.email.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
+from services.support.email.smtp_session import SmtpRelay
 from tests.mail.relay import Relay
 from tests.support.helper import ANNA, OUR_ADDRESS
 from tests.support.outgoing_emails import make_certificate, outgoing_email

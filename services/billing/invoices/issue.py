@@ -26,9 +26,7 @@ from services.billing.invoices.draft import InvoiceDraft
 from services.billing.invoices.emails import queue_email
 from services.billing.invoices.final_invoices import FinalInvoice, find_final_invoice
 from services.billing.invoices.invoiced_terms import with_vat_number
-from services.billing.invoices.preview import deductible_credits as deductible_credits
 from services.billing.invoices.preview import preview_for_parties
-from services.billing.invoices.preview import preview_invoice as preview_invoice
 from services.billing.invoices.schedule import (
     HELD,
     PendingInvoice,

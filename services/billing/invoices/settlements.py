@@ -16,9 +16,7 @@ from services.billing.credits.balances import (
 from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
 from services.billing.invoices.price_settlement import price_credit, read_price_changes
-from services.billing.subscriptions.store import (
-    find_subscription,
-)
+from services.billing.subscriptions.store import find_subscription
 from services.billing.tables import credit_transfers, ledger_entries
 from shared.database import Clock, lock_name, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound

@@ -50,16 +50,14 @@ from services.billing.transfers.connectors.connector import (
     SystemUnreachable,
 )
 from services.billing.transfers.payouts import amount_to_book, check_payout
-from services.billing.transfers.schedule import CHECK_EVERY_MS as CHECK_EVERY_MS
 from services.billing.transfers.schedule import (
+    CHECK_EVERY_MS,
     retry_transfers,
     wait_after_problem,
     wait_for_invoice,
     wake_transfers,
 )
-from services.billing.transfers.store import (
-    NO_CONNECTOR,
-)
+from services.billing.transfers.store import NO_CONNECTOR
 from shared.calendar import day_start, local_date
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest

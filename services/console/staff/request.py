@@ -14,8 +14,7 @@ import structlog
 from fastapi import Depends, Request
 from starlette.datastructures import FormData, UploadFile
 
-from services.console.access.errors import ForeignForm as ForeignForm
-from services.console.access.errors import SignInNeeded
+from services.console.access.errors import ForeignForm, SignInNeeded
 from services.console.access.people import Person
 from services.console.access.sessions import Session, Sessions
 from services.console.lookups.colleagues import read_colleagues, read_contact_name

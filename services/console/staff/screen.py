@@ -13,8 +13,7 @@ from fastapi import APIRouter, Depends, Request
 from fastapi.responses import HTMLResponse
 from msgspec import Struct
 
-from services.console.access.errors import RoleMissing as RoleMissing
-from services.console.access.errors import SignInNeeded as SignInNeeded
+from services.console.access.errors import RoleMissing, SignInNeeded
 from services.console.access.people import Role
 from services.console.staff.menu import read_menu
 from services.console.staff.request import RequestContext

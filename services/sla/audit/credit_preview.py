@@ -15,21 +15,21 @@ from msgspec.structs import replace
 
 from services.sla.audit.period_figures import month_of_credit, period_figures
 from services.sla.audit.present_history import PresentHistories, apply_event, open_histories
-from services.sla.figures.present_timelines import REPORT_OVERDUE_MS as REPORT_OVERDUE_MS
 from services.sla.figures.present_timelines import forecast_timeline
 from services.sla.projections import credits
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
-from services.sla.projections.periods import period_of
+from services.sla.projections.periods import month_name, period_of
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.timeline import Timeline
-from services.sla.projections.uptime import left_out_ms, next_close
+from services.sla.projections.uptime import next_close
 from shared import calendar
 from shared.events import CreditGranted, EmittedEvent, Event, EventRejected, QuotaWarned
 from shared.figures.gaps import read_basis
 from shared.settings import KafkaSettings
 from shared.terms.credit_periods import is_credit_promised, is_quarter, period_dates
+from shared.terms.rules import left_out_ms
 
 ChangeKind = Literal["new", "changed", "withdrawn", "temporary", "expected"]
 """What becomes of a credit:
@@ -288,7 +288,7 @@ def _expected_credits(history: History, events: Sequence[Event], now: int) -> di
             timelines[target] = forecast_timeline(history.targets.get(target) or Timeline(), now)
         view = SubscriptionView(_copy_credits(subscription), timelines, history.terms, cache)
         while (closing := next_close(view)) is not None and period_of(view, closing[1])[0] <= today:
-            periods = credits.month_name(closing[1]), calendar.quarter_name(closing[1])
+            periods = month_name(closing[1]), calendar.quarter_name(closing[1])
             for each in credits.on_due(view, closing[0]):
                 if isinstance(each, CreditGranted) and each.period in periods:
                     expected[each.credit] = _change(view, each, 0, each.total, "expected")

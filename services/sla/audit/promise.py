@@ -6,9 +6,7 @@ from msgspec import Struct
 
 from services.sla.projections.terms import TermsVersion
 from shared.locales.locale import Language
-from shared.terms.fields.lookup import (
-    used_options,
-)
+from shared.terms.fields.lookup import used_options
 from shared.terms.model import BUILT_IN, Exact, Maintenance, PerDay, StartedDay, Terms, Tiers, UptimeTerms
 from shared.terms.wording import describe
 from shared.terms.wording.sections import Block, Paragraph

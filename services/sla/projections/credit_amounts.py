@@ -16,7 +16,6 @@ from services.sla.projections.terms import TermsVersion
 from shared import calendar
 from shared.money import Amount, format_amount, round_half_up
 from shared.terms.model import BUILT_IN, CreditTerms, Exact
-from shared.terms.rules import started_days as started_days
 from shared.time import DAY
 
 DownSpan = tuple[int, int]

@@ -15,7 +15,7 @@ from services.sla.projections.availability import SubscriptionView, month_bounds
 from services.sla.projections.credit_amounts import CreditAmount
 from services.sla.projections.findings import Findings, findings_since
 from services.sla.projections.outages import outage_credit, outage_period, terms_of_outage
-from services.sla.projections.periods import month_name as month_name
+from services.sla.projections.periods import month_name
 from services.sla.projections.sorted_dict import by_key, insert_sorted, items_since
 from services.sla.projections.subscriptions import (
     ClosedMonth,

@@ -9,7 +9,6 @@ from itertools import pairwise
 from services.sla.projections.spans import merge_overlaps
 from shared import calendar
 from shared.terms.model import WEEKDAYS, HolidayHours, Interval, SupportTerms, minute_of_day
-from shared.terms.model import weekly_minutes as weekly_minutes
 from shared.time import DAY, MINUTE, SECOND
 
 _EPOCH = date(1970, 1, 1).toordinal()

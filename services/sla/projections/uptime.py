@@ -28,7 +28,6 @@ from services.sla.projections.credit_amounts import (
     credit_conditions,
     downtime_by_date,
     rate_line,
-    started_days,
     total_ms,
 )
 from services.sla.projections.periods import ends_quarter, has_window, period_bounds, period_days, period_of
@@ -36,8 +35,14 @@ from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, da
 from shared import calendar
 from shared.events import QuarterFigures
 from shared.terms.model import Exact, PerDay, Tiers, UptimeTerms
-from shared.terms.rules import excluded_is_up, lowest_tier, measured_time, reaches_uptime
-from shared.terms.rules import left_out_ms as left_out_ms
+from shared.terms.rules import (
+    excluded_is_up,
+    left_out_ms,
+    lowest_tier,
+    measured_time,
+    reaches_uptime,
+    started_days,
+)
 from shared.time import HOUR, MINUTE
 
 _NO_TIME = dict.fromkeys(Availability, 0)

@@ -7,9 +7,7 @@ import asyncio
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine
 
-from services.status.incidents.store import (
-    check_components,
-)
+from services.status.incidents.store import check_components
 from services.status.site.api import PublicIds
 from services.status.subscribers.webhook_addresses import AddressRules, check_reachable
 from services.status.subscribers.webhook_options import WebhookOptions

@@ -19,14 +19,8 @@ from sqlalchemy import Connection, Engine, update
 from services.support.email.outbox import DueEmail, record_result, select_due_emails
 from services.support.email.refresh_tokens import keep_refresh_token
 from services.support.email.sending_limits import NO_LIMITS, SendingLimits
-from services.support.email.smtp_client import (
-    Accepted,
-    Deferred,
-    Refused,
-    SmtpConnection,
-    SmtpRelay,
-    SmtpResult,
-)
+from services.support.email.smtp_client import Accepted, Deferred, Refused, SmtpConnection, SmtpResult
+from services.support.email.smtp_session import SmtpRelay
 from services.support.inbox.threads import link_message
 from services.support.tables import outgoing_emails
 from shared.database import SENDING, Clock, WriteWatch

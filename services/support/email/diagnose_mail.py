@@ -23,8 +23,8 @@ from services.support.email.mail_login import NotEncrypted, is_this_machine
 from services.support.email.mailbox import SERVER_ERRORS, explain_error
 from services.support.email.mime_parts import parse_headers
 from services.support.email.refresh_tokens import keep_refresh_token, refresh_tokens
-from services.support.email.smtp_client import SESSION_ERRORS, SmtpRelay, explain_failure
-from services.support.email.smtp_session import open_session
+from services.support.email.smtp_client import SESSION_ERRORS, explain_failure
+from services.support.email.smtp_session import SmtpRelay, open_session
 from services.support.inbox.diagnose_authentication import diagnose_headers
 from services.support.settings import SupportSettings
 from services.support.tables import SUPPORT_DATABASE

@@ -10,8 +10,7 @@ import aiosmtplib
 from msgspec import Struct
 
 from services.support.email.mail_login import NotEncrypted, advise_login, hide_secrets
-from services.support.email.smtp_session import SmtpRelay as SmtpRelay
-from services.support.email.smtp_session import open_session
+from services.support.email.smtp_session import SmtpRelay, open_session
 from shared.runtime.failpoints import failpoint
 from shared.user_input.encoded_words import sanitize_header
 from shared.web.oauth import AccessToken, TokenError

@@ -9,9 +9,7 @@ from sqlalchemy import Connection, Row, func, select
 
 from services.support.email.attachments import list_attachments
 from services.support.tables import messages, raw_messages
-from shared.contracts.support.inbox import (
-    MessageWithFiles,
-)
+from shared.contracts.support.inbox import MessageWithFiles
 from shared.contracts.support.requests.inbox import MessageFilter
 from shared.errors import NotFound
 

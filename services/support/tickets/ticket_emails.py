@@ -19,8 +19,7 @@ from services.support.inbox.threads import link_message, reply_subject
 from services.support.settings import SupportSettings
 from services.support.tables import messages
 from services.support.tickets.participants import read_participants
-from services.support.tickets.recipient import BY_CUSTOMER as BY_CUSTOMER
-from services.support.tickets.recipient import find_recipient as find_recipient
+from services.support.tickets.recipient import BY_CUSTOMER
 from services.support.tickets.ticket_events import get_ticket
 from shared.clock import Clock
 from shared.contracts.support.contacts import Recipient

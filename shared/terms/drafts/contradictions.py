@@ -9,9 +9,10 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from shared.calendar import list_zones
 from shared.events import TermsPublishedV2, terms_event
 from shared.terms.drafts.findings import Finding, find_in_all_plans
-from shared.terms.drafts.zones import list_zones, suggest_zone
+from shared.terms.drafts.zones import suggest_zone
 from shared.terms.model import BUILT_IN, Terms, Tiers, weekly_minutes
 from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 from shared.user_input.unknown_keys import KeyPath

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shared.calendar import list_zones as list_zones
+from shared.calendar import list_zones
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.words import nearest, word_keys
 

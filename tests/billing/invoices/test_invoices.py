@@ -9,7 +9,8 @@ import pytest
 
 from services.billing.credits.balances import compute_balances
 from services.billing.credits.ledger import read_entries
-from services.billing.invoices.issue import deductible_credits, issue_through
+from services.billing.invoices.issue import issue_through
+from services.billing.invoices.preview import deductible_credits
 from services.billing.invoices.store import list_invoices, read_invoice
 from services.billing.subscriptions.store import read_subscription
 from shared.errors import Conflict, InvalidRequest, NotFound

@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from services.sla.projections.support_hours import SupportHours, weekly_minutes
+from services.sla.projections.support_hours import SupportHours
 from shared.events.codec import Undecodable, decode_event, encode
-from shared.terms.model import BUILT_IN, HolidayHours, Week
+from shared.terms.model import BUILT_IN, HolidayHours, Week, weekly_minutes
 from shared.time import HOUR, MINUTE, parse_instant
 from tests.oracle.support_hours import OpenMinutes
 from tests.sla.story import Story, instant, published, reasons

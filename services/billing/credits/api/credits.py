@@ -11,9 +11,7 @@ from sqlalchemy import Connection, Engine, Row
 from services.billing.credits.balances import CreditBalance
 from services.billing.credits.claims.store import list_claims
 from services.billing.credits.describe import credit_fields
-from services.billing.credits.holds.release import (
-    list_held_credits,
-)
+from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.links import create_link, end_link, find_link, read_link
 from services.billing.credits.search import (
     find_credits,
@@ -31,9 +29,7 @@ from shared.contracts.billing.credits import (
     CreditRecordResponse,
     LinkResponse,
 )
-from shared.contracts.billing.requests.credits import (
-    CreditQuery,
-)
+from shared.contracts.billing.requests.credits import CreditQuery
 from shared.database import Clock, read_transaction
 from shared.web.api import AnyId
 from shared.web.paging import PAGED, CutPage

@@ -10,9 +10,7 @@ from sqlalchemy import Engine, Row
 
 from services.billing.credits.balances import LedgerEntry, compute_balances
 from services.billing.credits.describe import credit_fields
-from services.billing.credits.holds.release import (
-    release_credit,
-)
+from services.billing.credits.holds.release import release_credit
 from services.billing.credits.ledger import read_entries
 from services.billing.invoices.settlements import settle_credit
 from services.billing.subscriptions.quota_warnings import list_warnings

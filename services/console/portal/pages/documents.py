@@ -16,9 +16,7 @@ from starlette.exceptions import HTTPException
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import read_list
 from services.console.portal.pages.month import MonthName
-from shared.contracts.billing.portal import (
-    LIST_OWN_INVOICES,
-)
+from shared.contracts.billing.portal import LIST_OWN_INVOICES
 from shared.contracts.billing.statements import LIST_OWN_STATEMENTS
 from shared.contracts.client import RequestRefused
 

@@ -7,9 +7,7 @@ from fastapi.responses import Response
 
 from services.console.background.evidence_files import EvidenceFiles, EvidenceTask, evidence_download
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
-from shared.contracts.billing.portal import (
-    LIST_OWN_CREDITS,
-)
+from shared.contracts.billing.portal import LIST_OWN_CREDITS
 
 ROUTES = APIRouter(prefix="/evidence")
 

@@ -34,7 +34,7 @@ from services.console.screens.terms.terms_fields import (
 from services.console.screens.terms.wording import describe_differences
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.terms_comparison import Comparison
-from shared.calendar import add_months, local_date, month_of
+from shared.calendar import add_months, list_zones, local_date, month_of
 from shared.contracts.client import RequestRefused
 from shared.contracts.status.terms import (
     LIST_TERMS,
@@ -46,7 +46,6 @@ from shared.money import format_amount
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES
-from shared.terms.drafts.zones import list_zones
 from shared.terms.model import BUILT_IN_VERSION, WEEKDAYS
 from shared.terms.versions import no_terms
 from shared.user_input.errors import UnreadableValue

@@ -12,9 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 
 from services.console.pages.forms import Form
-from shared.terms.fields.lookup import (
-    field_at,
-)
+from shared.terms.fields.lookup import field_at
 from shared.terms.model import check_range
 from shared.time import HOUR
 from shared.user_input import terms_values as values

@@ -20,9 +20,7 @@ from services.console.screens.terms.section_fields import (
     write_section,
 )
 from shared.contracts.client import RequestRefused
-from shared.terms.fields.lookup import (
-    field_at,
-)
+from shared.terms.fields.lookup import field_at
 from shared.terms.model import BUILT_IN, Plan
 
 PLANS_MOST = field_at("plans").max_length

@@ -20,8 +20,7 @@ from services.console.screens.today.subscription_tasks import (
 )
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
-from services.console.staff.task import Task as Task
-from services.console.staff.task import call_if_offered
+from services.console.staff.task import Task, call_if_offered
 from shared.calendar import local_date
 from shared.contracts.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
 from shared.contracts.billing.invoices import LIST_DRAFTS, PendingInvoiceResponse

@@ -15,7 +15,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.audit.credit_preview import REPORT_OVERDUE_MS
+from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, spans_between
