@@ -241,7 +241,7 @@ def publish_terms(file: Path, dry_run: bool = False, built_in_applied: bool | No
             "version": published.version,
             "effective_on": published.effective_on,
             "state": published.state,
-            "verdict": published.verdict,
+            "verdict": _read_verdict(published),
         }
     )
     if published.state == "rejected":
@@ -275,8 +275,13 @@ def list_terms(as_json: bool) -> None:
     )
 
 
+def _read_verdict(terms: TermsResponse) -> str | None:
+    """None from an older status service, which does not know whether the journal accepted the terms."""
+    return terms.verdict if "verdict" in terms.model_fields_set else None
+
+
 def _describe_verdict(terms: TermsResponse) -> str:
-    verdict: str = terms.verdict
+    verdict = _read_verdict(terms) or ""
     if verdict == "partly rejected":
         verdict += f" (in partitions {', '.join(map(str, terms.rejected_in))})"
     return f"{verdict}, because {terms.reason}" if terms.reason else verdict

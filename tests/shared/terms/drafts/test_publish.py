@@ -251,3 +251,10 @@ def test_first_terms_that_only_drop_the_quota_are_warned_of_the_built_in_one(pub
     draft = terms_event("1", date(2099, 1, 1), False, replace(BUILT_IN, quota=None))
     warnings = STATUS.post("/terms/warnings", request_body(draft))
     assert "built_in_terms_apply_before" in [one["code"] for one in warnings]
+
+
+def test_terms_are_not_listed_as_accepted_where_an_older_service_gives_no_verdict(clean_environment):
+    older = FastAPI()
+    older.get("/terms")(lambda: [{"version": "v1", "effective_on": "2025-01-01", "state": "coming"}])
+    with serve_api(older, "status"):
+        assert garant("terms list").splitlines()[-1].split() == ["v1", "2025-01-01", "coming"]
