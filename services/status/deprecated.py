@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from services.sla.figures.budget_book import BudgetBook, BudgetGroup
+from services.sla.figures.budget_book import BudgetBook
+from services.sla.figures.budgets import BudgetGroup
 from services.status.figures.budget_api import select_groups
 from shared.contracts.status.requests.budgets import BudgetPage
 

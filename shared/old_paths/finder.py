@@ -13,9 +13,9 @@ from typing import Any
 from shared.old_paths.table import METHODS, MODULES, NAMES
 
 _IN_MOVED_PACKAGES = {
-    f"{MODULES[package]}.{name}": MODULES[f"{package}.{name}"]
-    for package, _, name in (old.rpartition(".") for old in MODULES)
-    if package in MODULES and MODULES[f"{package}.{name}"] != f"{MODULES[package]}.{name}"
+    f"{MODULES[package]}.{name}": f"{package}.{name}"
+    for package, _, name in (old.rpartition(".") for old in (*MODULES, *NAMES))
+    if package in MODULES and MODULES.get(f"{package}.{name}") != f"{MODULES[package]}.{name}"
 }
 """Python looks for `from old_package import module` under the package's new name."""
 

@@ -68,3 +68,12 @@ def test_a_moved_package_still_offers_a_module_that_has_left_it():
     from services.billing.seller import preview
 
     assert preview.__name__ == "services.billing.invoices.seller_preview"
+
+
+def test_a_moved_package_still_offers_a_module_whose_names_have_all_left():
+    assert run("from shared.terms_drafts import field_forms; print(field_forms.NOTHING[0])") == "null\n"
+
+
+@pytest.mark.parametrize("screen", ["system", "today"])
+def test_a_star_import_of_a_screen_that_became_a_package_has_its_old_names(screen):
+    assert {"SCREEN", "show"} <= set(importlib.import_module(f"services.console.screens.{screen}").__all__)

@@ -1,5 +1,3 @@
 """System: how the services are, the seller, and the emails to customers."""
 
-from services.console.screens.system.system import SCREEN
-
-__all__ = ["SCREEN"]
+from services.console.screens.system.system import SCREEN as SCREEN

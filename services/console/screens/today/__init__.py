@@ -1,5 +1,3 @@
 """Today: what needs a person now."""
 
-from services.console.screens.today.today import SCREEN
-
-__all__ = ["SCREEN"]
+from services.console.screens.today.today import SCREEN as SCREEN
