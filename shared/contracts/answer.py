@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 from importlib import import_module
+from inspect import get_annotations
 from threading import RLock
 from typing import TYPE_CHECKING, Any
 
@@ -62,14 +63,27 @@ def pydantic_model(answer: type) -> Any:
     if (model := _models.get(answer)) is not None:
         return model
     base = import_module("pydantic").BaseModel
-    namespace = {"__module__": answer.__module__, "__doc__": answer.__doc__, "__new__": object.__new__}
     with _building:
-        if issubclass(answer, base):
-            _models[answer] = answer
-        elif answer not in _models:
-            config = {"from_attributes": True, **getattr(answer, "model_config", {})}
-            _models[answer] = type(base)(answer.__name__, (base, answer), namespace, **config)
+        if answer not in _models:
+            _models[answer] = answer if issubclass(answer, base) else _build_model(answer, base)
         return _models[answer]
+
+
+def _build_model(answer: type, base: Any) -> Any:
+    """Models inherit from one another as their answers do, and an answer's methods override pydantic's."""
+    own = vars(answer)
+    namespace = {
+        "__module__": answer.__module__,
+        "__doc__": answer.__doc__,
+        "__new__": object.__new__,
+        # Otherwise pydantic would keep the parent's type for a required field that is declared again.
+        "__annotations__": {name: kind for name, kind in get_annotations(answer).items() if name not in own},
+        "model_config": own.get("model_config", {}),
+    }
+    if answer is Answer:
+        return type(base)(answer.__name__, (base, answer), namespace, from_attributes=True)
+    parents = (pydantic_model(one) for one in answer.__bases__ if issubclass(one, Answer))
+    return type(base)(answer.__name__, (answer, *parents), namespace)
 
 
 class _OfModel:
@@ -127,7 +141,7 @@ else:
 
         def __reduce__(self):
             """Pickle finds a class by its name, and that leads to the plain class."""
-            plain = type(self).__bases__[-1]
+            plain = type(self).__bases__[0]
             named = plain if _models.get(plain) is type(self) else type(self)
             return Answer.__new__, (named,), self.__getstate__()
 

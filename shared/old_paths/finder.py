@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from functools import partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
@@ -49,11 +48,30 @@ class _WithOldNames(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         if self.path:
             super().exec_module(module)
-        vars(module)["__getattr__"] = partial(_find_name, module)
-        vars(module)["__dir__"] = lambda: {*vars(module), *_old_names(self.name)}
+        module.__class__ = _ModuleWithOldNames
         for method, function in METHODS.get(self.name, {}).items():
             owner, _, name = method.partition(".")
             setattr(getattr(module, owner), name, _OldMethod(function))
+
+
+class _ModuleWithOldNames(ModuleType):
+    def __getattribute__(self, name: str) -> Any:
+        try:
+            value = super().__getattribute__(name)
+        except AttributeError:
+            value = _find_name(self, name)
+        if isinstance(value, type) and not self.__name__.startswith("shared.contracts."):
+            return _as_released(value)
+        return value
+
+    def __dir__(self) -> set[str]:
+        return {*vars(self), *_old_names(self.__name__)}
+
+
+def _as_released(kind: type) -> Any:
+    """An `Answer` was a `BaseModel` at its old path, and FastAPI takes only those as bodies."""
+    answers = sys.modules.get("shared.contracts.answer")
+    return answers.pydantic_model(kind) if answers and issubclass(kind, answers.Answer) else kind
 
 
 class _OldMethod:

@@ -163,8 +163,6 @@ MODULES = {
     "services.status.topic_follower": "services.status.history.topic_follower",
     "services.support.api_fields": "shared.contracts.support.fields",
     "services.support.email.encoded_words": "shared.user_input.encoded_words",
-    "services.support.tickets.api.models": "shared.contracts.support.requests.tickets",
-    "shared.alerts.messages": "shared.contracts.support.staff_alerts",
     "shared.api_client": "shared.contracts.client",
     "shared.api_document": "shared.web.api_document",
     "shared.api_wrapper": "shared.web.api_wrapper",
@@ -176,17 +174,12 @@ MODULES = {
     "shared.consumer_offsets": "shared.database.consumer_offsets",
     "shared.consumer_stop": "shared.kafka.consumer_stop",
     "shared.credit_periods": "shared.terms.credit_periods",
-    "shared.customer_emails": "shared.contracts.support.requests.customer_emails",
     "shared.demonstration": "shared.runtime.demonstration",
     "shared.diagnosis": "shared.runtime.diagnosis",
     "shared.earlier_events": "shared.kafka.earlier_events",
     "shared.email_address": "shared.user_input.email_address",
     "shared.event_outbox": "shared.database.event_outbox",
     "shared.failpoints": "shared.runtime.failpoints",
-    "shared.figures.account_month": "shared.contracts.status.account_month",
-    "shared.figures.budget": "shared.contracts.status.budgets",
-    "shared.figures.fields": "shared.contracts.status.figures",
-    "shared.figures.report": "shared.contracts.status.report",
     "shared.format_duration": "shared.locales.durations",
     "shared.gzip_batches": "services.sla.fetching.gzip_batches",
     "shared.header_names": "shared.kafka.header_names",
@@ -195,7 +188,6 @@ MODULES = {
     "shared.http_client": "shared.web",
     "shared.http_client.retry_after": "shared.web.retry_after",
     "shared.http_limits": "shared.web.limits",
-    "shared.invoice_email": "shared.contracts.support.requests.invoice_email",
     "shared.ip_addresses": "shared.security.ip_addresses",
     "shared.kafka_login_errors": "shared.kafka.login_errors",
     "shared.kafka_oauth": "shared.kafka.oauth",
@@ -221,7 +213,6 @@ MODULES = {
     "shared.read_topic": "shared.kafka.blocking_reader",
     "shared.record_runs": "services.sla.fetching.record_runs",
     "shared.service_runner": "shared.runtime.service_runner",
-    "shared.status_notifications": "shared.contracts.support.requests.status_notifications",
     "shared.stop_signal": "shared.runtime.stop_signal",
     "shared.stored_terms": "shared.terms.store",
     "shared.support_client": "shared.contracts.support.client",
@@ -316,6 +307,8 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.billing.requests.credits": "CreditQuery RetryTransfers TransferQuery",
         "shared.contracts.billing.transfers": "RetriedResponse TransferResponse",
     },
+    "services.billing.credits.claims.api": {"shared.contracts.billing.credits": "ClaimResponse"},
+    "services.billing.credits.holds.api": {"shared.contracts.billing.credits": "DeclinedResponse"},
     "services.billing.customers": {
         "services.billing.customers.store": (
             "Parties delete_customer find_accounts_with_address find_parties has_name list_names "
@@ -323,16 +316,21 @@ NAMES: dict[str, dict[str, str]] = {
         )
     },
     "services.billing.customers.api": {
+        "shared.contracts.billing.customers": "CustomerNameResponse StoredCustomer",
         "shared.contracts.billing.invoices": "CreditNoteResponse",
+        "shared.contracts.billing.requests.customers": "PutCustomer",
         "shared.contracts.billing.requests.invoices": "CreditNoteQuery",
     },
     "services.billing.customers.email_switches": {
         "services.billing.credits.email_queue": "GATHER_MS queue_credits"
     },
     "services.billing.customers.parties": {
-        "shared.contracts.billing.customers": "Customer Email check_vat_number",
-        "shared.contracts.billing.seller": "RateFrom",
+        "shared.contracts.billing.customers": "Customer Email Party check_vat_number",
+        "shared.contracts.billing.seller": "RateFrom Seller",
         "shared.user_input.countries": "check_real_country",
+    },
+    "services.billing.customers.seller.api": {
+        "shared.contracts.billing.seller": "CurrenciesResponse SellerPreviewResponse SellerResponse"
     },
     "services.billing.customers.vat": {"services.billing.deprecated": "SWISS_VAT"},
     "services.billing.imports.messages": {
@@ -367,11 +365,24 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.billing.credits": "LimitPreviewResponse",
         "shared.contracts.billing.requests.credits": "NewConditions ProposedRevisions Revision",
     },
-    "services.billing.portal_api": {"shared.contracts.billing.portal": "OwnEntry OwnSubscription"},
+    "services.billing.overview": {
+        "shared.contracts.billing.overview": "BlockedInvoices Dependents ImportedInvoices Overview"
+    },
+    "services.billing.portal_api": {
+        "shared.contracts.billing.portal": (
+            "OwnAccount OwnCredit OwnCreditRecord OwnEntry OwnInvoice OwnSubscription"
+        )
+    },
     "services.billing.restore.api": {"shared.contracts.billing.requests.invoices": "Number"},
     "services.billing.restore.invoices": {"services.billing.invoices.issue": "reopen_restored_credits"},
     "services.billing.restore_tables": {"services.billing.tables": "unbooked_events unconfirmed_restores"},
-    "services.billing.statements.emails.api": {"shared.contracts.billing.customer_emails": "SwitchResponse"},
+    "services.billing.statements.api": {"shared.contracts.billing.statements": "ListedStatement"},
+    "services.billing.statements.credits": {
+        "shared.contracts.billing.statements": "CreditPart CreditRevision StatementCredit"
+    },
+    "services.billing.statements.emails.api": {
+        "shared.contracts.billing.customer_emails": "CustomerEmailsResponse SwitchResponse"
+    },
     "services.billing.statements.emails.tables": {
         "services.billing.tables": "credit_queue email_switches statement_queue"
     },
@@ -452,7 +463,9 @@ NAMES: dict[str, dict[str, str]] = {
     "services.sla.projections.subscriptions": {"shared.terms.plans": "T"},
     "services.sla.projections.support_hours": {"shared.terms.model": "weekly_minutes"},
     "services.sla.uptime_worker": {"services.sla.uptime_publisher": "SOURCE"},
-    "services.status.alerts.alert_store": {"shared.contracts.status.alerts": "EmailState"},
+    "services.status.alerts.alert_store": {
+        "shared.contracts.status.alerts": "AlertCall EmailState SentAlert"
+    },
     "services.status.api": {"services.status.incidents.api": "IncidentId"},
     "services.status.api_requests": {
         "shared.contracts.status.requests.fields": (
@@ -476,7 +489,9 @@ NAMES: dict[str, dict[str, str]] = {
             "check_components find_incident incidents_since new_id open_incident read_authors update_incident"
         )
     },
-    "services.status.maintenance.api": {"shared.contracts.status.maintenance": "ChangeResponse"},
+    "services.status.maintenance.api": {
+        "shared.contracts.status.maintenance": "ChangeResponse MaintenanceResponse"
+    },
     "services.status.site": {
         "services.status.site.model": (
             "Component ComponentOutage ConditionChange Correction DAYS Day Exclusion FailureCause Figure "
@@ -487,7 +502,9 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.contracts.status.maintenance": "Phase",
         "shared.contracts.status.targets": "Condition",
     },
-    "services.status.targets.checks": {"shared.contracts.status.checks": "HostText PromQlText"},
+    "services.status.targets.checks": {
+        "shared.contracts.status.checks": "HostText ProbeCheck ProbeHeader ProbeOptions PromQlText"
+    },
     "services.status.targets.import_routes": {
         "shared.contracts.status.requests.targets": "ImportedCorrection"
     },
@@ -501,8 +518,31 @@ NAMES: dict[str, dict[str, str]] = {
             "TargetResponse TrialResponse"
         ),
     },
+    "services.status.terms.api": {
+        "shared.contracts.status.terms": "PublishedTermsResponse TermsResponse TermsWarning"
+    },
+    "services.support.backlog.api": {"shared.contracts.support.inbox": "ImportedEmails SkippedEmails"},
+    "services.support.contacts.accounts": {"shared.contracts.support.contacts": "Account"},
     "services.support.contacts.contacts": {"shared.contracts.support.contacts": "Recipient"},
-    "services.support.inbox.message_queries": {"shared.contracts.support.inbox": "Message MessageWithText"},
+    "services.support.contacts.erase_contact": {"shared.contracts.support.contacts": "ErasedContact"},
+    "services.support.contacts.import_contacts": {
+        "shared.contracts.support.contacts": "ContactOutcome ImportedContacts"
+    },
+    "services.support.email.attachments": {"shared.contracts.support.inbox": "Attachment"},
+    "services.support.email.outbox": {"shared.contracts.support.outbox": "EmailWithText ListedEmail"},
+    "services.support.inbox.api": {"shared.contracts.support.inbox": "DiscardedEmails ErasedMessage"},
+    "services.support.inbox.message_queries": {
+        "shared.contracts.support.inbox": "Message MessageWithFiles MessageWithText"
+    },
+    "services.support.notifications.api": {"shared.contracts.support.notifications": "ErasedEmails"},
+    "services.support.notifications.pending_notifications": {
+        "shared.contracts.support.notifications": "PendingNotification"
+    },
+    "services.support.rejections.rejection_store": {"shared.contracts.support.rejections": "Rejection"},
+    "services.support.setup.api": {"shared.contracts.support.setup": "SetupResponse"},
+    "services.support.sign_in.api": {"shared.contracts.support.portal": "Vendor"},
+    "services.support.sign_in.sessions": {"shared.contracts.support.portal": "NewSession SignedInContact"},
+    "services.support.staff": {"shared.contracts.support.staff": "StaffMember"},
     "services.support.tickets.api": {
         "services.support.tickets.api.attachments": "attachment_routes",
         "services.support.tickets.api.tickets": "StatusChange TicketId ticket_routes",
@@ -514,28 +554,74 @@ NAMES: dict[str, dict[str, str]] = {
         ),
         "shared.contracts.support.tickets": "Limits LoggedWork",
     },
-    "services.support.tickets.portal_api": {"shared.contracts.support.portal": "OwnTicket"},
+    "services.support.tickets.api.models": {
+        "shared.contracts.support.requests.tickets": (
+            "AddNote AssignTicket Attachments ChangeSeverity ChangeTicket ChooseParticipant ClassifyTicket "
+            "CorrectWork LogWork LongText MergeTickets Minutes NewAttachment OpenTicket ReassignTicket "
+            "ReportViewer Respond"
+        ),
+        "shared.contracts.support.tickets": "Limits LoggedWork",
+    },
+    "services.support.tickets.find_tickets": {"shared.contracts.support.tickets": "TicketCounts"},
+    "services.support.tickets.notes": {"shared.contracts.support.tickets": "Note"},
+    "services.support.tickets.portal_api": {
+        "shared.contracts.support.portal": "HowToWrite OwnEmail OwnThread OwnTicket OwnTickets"
+    },
+    "services.support.tickets.remaining_quota": {"shared.contracts.support.contacts": "RemainingQuota"},
+    "services.support.tickets.reply_templates": {
+        "shared.contracts.support.staff": "ReplyTemplate TemplateText"
+    },
     "services.support.tickets.ticket_emails": {"services.support.tickets.recipient": "find_recipient"},
     "services.support.tickets.ticket_queries": {
-        "shared.contracts.support.tickets": "RecordedEvent WorkEntry"
+        "shared.contracts.support.tickets": "RecordedEvent Ticket TicketDetails WorkEntry"
+    },
+    "services.support.tickets.viewers": {"shared.contracts.support.tickets": "Viewer"},
+    "services.support.tickets.worklist": {
+        "shared.contracts.support.worklist": "OpenTickets UnclassifiedWork Worklist"
     },
     "services.support.translations": {"shared.locales.durations": "format_duration=format_minutes_nowrap"},
-    "shared.contracts.status.figures": {"shared.contracts.fields": "Money Time"},
+    "services.support.zammad.apply_delivery": {"shared.contracts.support.zammad": "DeliveryResult"},
+    "shared.alerts.messages": {
+        "shared.contracts.support.notifications": "AlertReceipt",
+        "shared.contracts.support.staff_alerts": (
+            "AlertSubject AlertedBudget AlertedOutage AlertedTarget AlertedTicket BudgetsUsed CreditSum "
+            "Dependents FailedCheck MAX_LISTED OutagesNearCredit SETTLED_MINUTES StaffAlert TargetsChanged "
+            "TrialAlert UrgentTickets"
+        ),
+    },
     "shared.contracts.support.fields": {
         "shared.contracts.fields": "ID Id Time",
         "shared.contracts.request_body": "RequestBody",
     },
-    "shared.contracts.support.requests.customer_emails": {
-        "shared.contracts.support.notifications": "QueuedEmails"
+    "shared.customer_emails": {
+        "shared.contracts.support.notifications": "QueuedEmails",
+        "shared.contracts.support.requests.customer_emails": (
+            "AnnouncedCredit CreditEmail CreditOutcome MOST_CREDITS StatementEmail"
+        ),
     },
-    "shared.contracts.support.requests.invoice_email": {
-        "shared.contracts.support.notifications": "InvoiceEmailDelivery InvoiceEmailState"
+    "shared.figures.account_month": {
+        "shared.contracts.status.account_month": (
+            "AccountMonth CorrectedTime FirstResponse Outage Quota ResponseOutcome SubscriptionMonth Uptime "
+            "Work"
+        )
     },
-    "shared.contracts.support.requests.status_notifications": {
-        "shared.contracts.support.notifications": "NotificationState"
+    "shared.figures.budget": {
+        "shared.contracts.status.budgets": "Budget BudgetCause NextCredit OngoingOutage Stake TargetDowntime"
     },
-    "shared.contracts.support.requests.tickets": {"shared.contracts.support.tickets": "Limits LoggedWork"},
-    "shared.contracts.support.staff_alerts": {"shared.contracts.support.notifications": "AlertReceipt"},
+    "shared.figures.fields": {
+        "shared.contracts.fields": "Money Time",
+        "shared.contracts.status.figures": "Figures",
+    },
+    "shared.figures.report": {
+        "shared.contracts.status.report": (
+            "CustomerReport MONTHS_MOST MonthReport Report ReportCredits ReportFigures ReportQuota "
+            "ReportResponses ReportUptime"
+        )
+    },
+    "shared.invoice_email": {
+        "shared.contracts.support.notifications": "InvoiceEmailDelivery InvoiceEmailState",
+        "shared.contracts.support.requests.invoice_email": "InvoiceEmail MAX_PDF_BYTES NUMBER",
+    },
     "shared.kafka": {
         "shared.kafka.blocking_reader": (
             "BrokerUnreachable Record offsets_since open_reader partition_offsets read_partition "
@@ -550,6 +636,15 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.kafka.wait": "reach_broker wait_for_broker",
     },
     "shared.kafka.security": {"shared.kafka.login_errors": "TokenDenied"},
+    "shared.status_notifications": {
+        "shared.choices": "Language",
+        "shared.contracts.support.notifications": "NotificationState",
+        "shared.contracts.support.requests.status_notifications": (
+            "About ComponentChange ComponentsChanged ConfirmSubscription HistoryCorrected IncidentUpdate "
+            "Link MAX_NAME_LENGTH MAX_NOTIFICATIONS MAX_TEXT_LENGTH MaintenanceUpdate Moment Name "
+            "Paragraphs StatusNotification StatusNotifications"
+        ),
+    },
     "shared.terms": {
         "shared.terms.model": (
             "Allowance Allowances BUILT_IN BUILT_IN_OUTAGE BUILT_IN_QUOTA BUILT_IN_SUPPORT BUILT_IN_UPTIME "

@@ -6,7 +6,10 @@ import subprocess
 import sys
 
 import pytest
+from fastapi import FastAPI
+from fastapi.testclient import TestClient
 
+from shared.contracts.answer import pydantic_model
 from shared.old_paths.table import METHODS, MODULES, NAMES
 from tests.source_files import ROOT, module, read_product
 
@@ -41,6 +44,25 @@ def test_a_class_that_was_pickled_under_its_old_path_is_found():
     assert pickle.loads(b"cshared.terms\nTerms\n.") is Terms  # noqa: S301
 
 
+def test_a_released_model_is_still_a_pydantic_model():
+    from services.billing.parties import Customer, Party
+
+    class Reseller(Customer, str_to_upper=True):
+        discount: int = 0
+
+    api = FastAPI()
+
+    @api.post("/")
+    def resell(customer: Customer) -> Reseller:
+        assert type(customer) is Customer
+        assert isinstance(customer, Party)
+        return Reseller(name=customer.name)
+
+    assert TestClient(api).post("/", json={"name": "Alpha"}).json()["name"] == "ALPHA"
+    with pytest.raises(ValueError, match="Extra inputs"):
+        Reseller(name="Alpha", colour="red")
+
+
 def test_what_never_existed_fails_as_usual():
     with pytest.raises(ImportError, match="cannot import name 'Nothing'"):
         from shared.terms import Nothing  # noqa: F401
@@ -58,7 +80,11 @@ def test_every_entry_leads_somewhere_and_hides_nothing():
             for name in names.split():
                 old, new = name.partition("=")[0], name.rpartition("=")[2]
                 assert f"{path}.{old}" not in today
-                assert getattr(importlib.import_module(path), old) is vars(importlib.import_module(home))[new]
+                found, value = (
+                    getattr(importlib.import_module(path), old),
+                    vars(importlib.import_module(home))[new],
+                )
+                assert found is value or found is pydantic_model(value)
     for path, methods in METHODS.items():
         for owner, name in (one.split(".") for one in methods):
             assert callable(getattr(getattr(importlib.import_module(path), owner), name))

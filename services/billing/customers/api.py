@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Path, Query, Response
+from fastapi import APIRouter, Body, Path, Query, Response
 from pydantic import ValidationError
 from sqlalchemy import Connection, Engine, Row
 
@@ -56,7 +56,7 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
         return cut(found, page, lambda one: one.account)
 
     @routes.put("/customers/{account}")
-    def put(account: Annotated[Id, Path()], body: PutCustomer) -> StoredCustomer:
+    def put(account: Annotated[Id, Path()], body: Annotated[PutCustomer, Body()]) -> StoredCustomer:
         """Stores the billing details of an account: name, address and what else its invoices need."""
         with write_transaction(engine) as connection:
             _check_address_is_kept(connection, account, body)

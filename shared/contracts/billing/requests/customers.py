@@ -5,7 +5,6 @@ from __future__ import annotations
 from pydantic import Field, field_validator
 
 from shared.contracts.billing.customers import Customer
-from shared.contracts.request_body import RequestBody
 from shared.user_input.countries import check_real_country
 from shared.web.api import AnyId, Text
 from shared.web.paging import PageById
@@ -18,7 +17,7 @@ class CustomerQuery(PageById):
     search: Text = Field(default="", description="A part of the name")
 
 
-class PutCustomer(RequestBody, Customer):
+class PutCustomer(Customer):
     """Billing details to store. Those that were stored earlier may have any two letters as their country."""
 
     @field_validator("country")
