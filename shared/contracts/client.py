@@ -9,6 +9,7 @@ import json
 import os
 import re
 from collections.abc import Iterator, Mapping
+from datetime import date
 from http.client import HTTPConnection, HTTPException, HTTPMessage, HTTPSConnection
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote, urlencode, urljoin, urlsplit
@@ -73,7 +74,7 @@ def send_request(
         kind = HTTPSConnection if parts.scheme == "https" else HTTPConnection
         connection = kind(parts.hostname, parts.port, timeout=timeout_s)
         path = parts._replace(scheme="", netloc="", fragment="").geturl() or "/"
-        data = None if body is None else json.dumps(body).encode()
+        data = None if body is None else json.dumps(body, default=_encode_date).encode()
         sent = {"Content-Type": "application/json"} if data else {}
         try:
             connection.request(method, path, data, {**sent, **(headers or {})})
@@ -203,6 +204,13 @@ STATUS = ServiceClient("status", "GARANT_STATUS_API_PORT", 28088)
 def quote_path(text: str) -> str:
     """An id as one part of a path."""
     return quote(text, safe="")
+
+
+def _encode_date(value: object) -> str:
+    """Answers have dates, so a body may have them, too."""
+    if type(value) is not date:
+        raise TypeError(f"a {type(value).__name__} cannot be sent as JSON; give it as text")
+    return value.isoformat()
 
 
 def _without_none(values: dict[str, Any]) -> dict[str, Any]:
