@@ -24,10 +24,10 @@ from cli.commands.output import print_json
 from cli.commands.terms import read_terms
 from cli.format1.locations import readable_archive
 from services.sla.audit.terms_comparison import Comparison, Figures, compare_terms, overrule_terms
-from services.sla.projections.terms import TermsVersion
 from shared.errors import OperatorError
 from shared.locales.plurals import plural
 from shared.money import format_amount
+from shared.terms.versions import TermsVersion
 from shared.user_input.spreadsheet_output import as_text_cell
 
 

@@ -138,6 +138,7 @@ MODULES = {
     "services.console.subscription_tasks": "services.console.screens.today.subscription_tasks",
     "services.console.task": "services.console.staff.task",
     "services.console.terms_comparisons": "services.console.background.terms_comparisons",
+    "services.sla.projections.terms": "shared.terms.versions",
     "services.status.cancellation": "services.status.runtime.cancellation",
     "services.status.consumer": "services.status.history.consumer",
     "services.status.event_publisher": "services.status.publishing.event_publisher",
@@ -253,7 +254,6 @@ MODULES = {
     "shared.topic_reader": "shared.kafka.topic_reader",
     "shared.unconverted": "shared.runtime.unconverted",
     "shared.webhook_signature": "shared.web.webhook_signature",
-    "shared.yaml_files": "shared.user_input.yaml_files",
 }
 """Modules that have moved."""
 
@@ -658,6 +658,12 @@ NAMES: dict[str, dict[str, str]] = {
         "shared.old_paths.deprecated": "IF_EMPTY NULLS READERS SEVERITIES=SEVERITY_SYNONYMS",
         "shared.terms.fields.descriptions": "NOTHING",
         "shared.terms.fields.kinds": "LIMIT OPEN_TIME",
+    },
+    "shared.yaml_files": {
+        "shared.old_paths.deprecated": "YamlMapping parse_mapping",
+        "shared.user_input.config": "Model explain_mistake parse_model",
+        "shared.user_input.yaml_document": "find_line format_path",
+        "shared.user_input.yaml_text": "ConfigurationInvalid read_file",
     },
 }
 """Names that have left a module, by the module that has them now; "old=new" was renamed. A module that has

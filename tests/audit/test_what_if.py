@@ -17,11 +17,11 @@ from msgspec.structs import replace
 from cli.audit.replay_progress import ReplayProgress
 from cli.main import app
 from services.sla.audit.terms_comparison import Figures, compare_terms
-from services.sla.projections.terms import TermsVersion
 from shared.errors import OperatorError
 from shared.events import FirstResponseSent, TicketOpened
 from shared.events.codec import encode
 from shared.terms.model import BUILT_IN, Allowances, Exact, Terms
+from shared.terms.versions import TermsVersion
 from tests.audit.test_partition_replay import JournalInMemory
 from tests.sla.story import Story, close_month, instant, november, published, started, terms_with
 

@@ -29,7 +29,6 @@ from services.sla.projections.credits import update_credits
 from services.sla.projections.maintenance import maintenance_rule
 from services.sla.projections.outages import Outage, find_outages, terms_of_outage
 from services.sla.projections.subscriptions import MonthFigures
-from services.sla.projections.terms import TermsVersion
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.uptime import closes_at
 from shared import events
@@ -40,6 +39,7 @@ from shared.money import Amount
 from shared.terms.credit_periods import period_dates
 from shared.terms.model import Terms
 from shared.terms.rules import excluded_is_up, excludes_maintenance, measured_time
+from shared.terms.versions import TermsVersion
 from shared.time import HOUR, Instant, format_instant, parse_instant
 
 CONTEXT = HOUR

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from services.sla.projections.terms import TermsVersion
 from shared.locales.locale import Language
 from shared.terms.fields.lookup import used_options
 from shared.terms.model import BUILT_IN, Exact, Maintenance, PerDay, StartedDay, Terms, Tiers, UptimeTerms
+from shared.terms.versions import TermsVersion
 from shared.terms.wording import describe
 from shared.terms.wording.sections import Block, Paragraph
 

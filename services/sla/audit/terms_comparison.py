@@ -17,7 +17,6 @@ from services.sla.audit.period_figures import month_of_credit
 from services.sla.audit.worker_processes import run_tasks
 from services.sla.figures.responses import promised_due_at
 from services.sla.projections.history import History
-from services.sla.projections.terms import TermsRejected, TermsVersion, TermsVersions, publish_terms
 from shared.calendar import local_date
 from shared.errors import OperatorError
 from shared.events import (
@@ -30,6 +29,7 @@ from shared.events import (
 )
 from shared.terms.credit_periods import is_credit_promised
 from shared.terms.model import Terms
+from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.audit.journal import Journal

@@ -24,10 +24,10 @@ from services.sla.projections.maintenance import (
 )
 from services.sla.projections.spans import join_equal
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
-from services.sla.projections.terms import TermsVersion, TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline, TimelineSpan, TimelineState, spans_between
 from shared import calendar
 from shared.terms.rules import terms_of_month, terms_of_quarter
+from shared.terms.versions import TermsVersion, TermsVersions
 from shared.time import HOUR
 
 _NO_TIMELINE = Timeline()

@@ -12,10 +12,10 @@ from msgspec import Struct
 
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.subscriptions import daily_rate, term_days
-from services.sla.projections.terms import TermsVersion
 from shared import calendar
 from shared.money import Amount, format_amount, round_half_up
 from shared.terms.model import BUILT_IN, CreditTerms, Exact
+from shared.terms.versions import TermsVersion
 from shared.time import DAY
 
 DownSpan = tuple[int, int]

@@ -8,9 +8,9 @@ import msgspec
 from msgspec import Struct
 
 from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.terms import TermsVersions
 from services.sla.projections.ticket_store import TicketStore
 from services.sla.projections.timeline_store import TimelineStore
+from shared.terms.versions import TermsVersions
 
 STATE_VERSION = 3
 """Version of `History` in a snapshot. A snapshot of another version is ignored: the journal is replayed."""

@@ -9,11 +9,11 @@ from datetime import date
 
 from services.sla.projections.sorted_dict import items_since
 from services.sla.projections.spans import merge_overlaps
-from services.sla.projections.terms import TermsVersion
 from services.sla.projections.timeline import Timeline, maintenance_ends
 from shared import calendar
 from shared.terms.model import Maintenance
 from shared.terms.rules import excludes_maintenance
+from shared.terms.versions import TermsVersion
 from shared.time import HOUR
 
 ExcludedSpans = list[tuple[int, int]]

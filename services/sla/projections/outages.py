@@ -18,10 +18,10 @@ from services.sla.projections.credit_amounts import (
     credit_conditions,
     total_ms,
 )
-from services.sla.projections.terms import TermsVersion
 from shared import calendar
 from shared.terms.model import Exact
 from shared.terms.rules import counted_length, is_long_outage
+from shared.terms.versions import TermsVersion
 from shared.time import HOUR, Instant, format_instant
 
 

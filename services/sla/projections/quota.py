@@ -16,10 +16,10 @@ from functools import lru_cache
 
 from services.sla.projections.deadlines import TicketHistory, WorkEntry
 from services.sla.projections.subscriptions import QuotaYear, SubscriptionHistory
-from services.sla.projections.terms import TermsVersions
 from shared import calendar
 from shared.events import POSITION_PENDING, QuotaChanged, QuotaOpened, QuotaRestored, QuotaUsed, QuotaWarned
 from shared.terms.model import QuotaTerms
+from shared.terms.versions import TermsVersions
 
 QuotaEvent = QuotaOpened | QuotaChanged | QuotaUsed | QuotaWarned | QuotaRestored
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from services.sla.projections import credits, quota, subscriptions, terms, timeline
+from services.sla.projections import credits, quota, subscriptions, timeline
 from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.cohorts import Cohort, Cohorts
 from services.sla.projections.deadlines import TicketHistory
@@ -29,6 +29,7 @@ from shared import calendar, events
 from shared.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition, Source
 from shared.events.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
 from shared.money import Amount
+from shared.terms.versions import TermsRejected, publish_terms
 
 
 class JournalCorrupted(RuntimeError):
@@ -271,8 +272,8 @@ class SlaProjection:
     def _terms_published(self, event: events.TermsPublished) -> Sequence[EmittedEvent]:
         history, zone = self.history, self.history.terms.zone
         try:
-            terms.publish_terms(history.terms, event, history.recorded_at)
-        except terms.TermsRejected as error:
+            publish_terms(history.terms, event, history.recorded_at)
+        except TermsRejected as error:
             raise InvalidEvent(str(error)) from None
         self._shared = {}
         emitted: list[EmittedEvent] = [*self._notify_accounts(event)] if event.major else []

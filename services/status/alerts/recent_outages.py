@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
-from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
 from services.status.alerts.checkpoints import (
     STALE_MS,
@@ -23,6 +22,7 @@ from services.status.history.projection import ProjectionState
 from services.status.targets.target_name import name_of_target
 from shared.calendar import local_date
 from shared.events import Evidence
+from shared.terms.versions import TermsVersions
 from shared.time import HOUR, MINUTE
 
 _CLOCK_ERROR_MS = 5 * MINUTE

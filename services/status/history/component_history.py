@@ -21,7 +21,6 @@ from services.sla.projections.availability import (
     month_bounds,
 )
 from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline
 from services.status.history.conditions import (
     ConditionSpan,
@@ -43,6 +42,7 @@ from services.status.site.model import DAYS, MONTHS, Component, ConditionChange,
 from shared import calendar
 from shared.contracts.status.targets import Condition
 from shared.terms.plans import ByDate
+from shared.terms.versions import TermsVersions
 from shared.time import MINUTE
 
 

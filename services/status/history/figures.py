@@ -25,11 +25,11 @@ from services.sla.projections.findings import count_outages
 from services.sla.projections.maintenance import maintenance_rule
 from services.sla.projections.outages import find_outages
 from services.sla.projections.periods import period_bounds, period_of
-from services.sla.projections.terms import TermsVersions
 from services.sla.projections.uptime import month_figures
 from services.status.site.model import Figure, Month, Quarter
 from shared import calendar
 from shared.terms.model import Terms, Tiers, UptimeTerms
+from shared.terms.versions import TermsVersions
 
 _EXCLUDED = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, PlannedMaintenance
 from services.status.history.conditions import public_id
 from services.status.history.target_history import TargetHistory
@@ -14,6 +13,7 @@ from shared import calendar
 from shared.contracts.status.maintenance import Phase
 from shared.terms.model import UptimeTerms
 from shared.terms.rules import excludes_maintenance, terms_of_month
+from shared.terms.versions import TermsVersions
 
 NO_TEXT = MaintenanceText({}, {}, NEVER)
 

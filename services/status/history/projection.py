@@ -15,7 +15,6 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.projections.terms import TermsRejected, TermsVersions, publish_terms
 from services.sla.projections.timeline import NEVER, extend_observation
 from services.status.alerts.ticket_events import UrgentTicket, note_ticket
 from services.status.history.component_history import ComponentHistory, page_time, refresh
@@ -55,7 +54,7 @@ from shared.events import (
 )
 from shared.events.codec import Undecodable, decode_entry_with_event, decode_event, decode_target
 from shared.kafka.cloudevents import origin_of, origin_scope, remember_origin
-from shared.terms.versions import TermsVersion
+from shared.terms.versions import TermsRejected, TermsVersion, TermsVersions, publish_terms
 from shared.time import plausible_instant
 from shared.topics import PROBE_TARGETS, TERMS_EVENTS, UPTIME_CHANGES, Topic
 

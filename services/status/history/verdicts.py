@@ -15,10 +15,10 @@ from msgspec.structs import replace
 
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
-from services.sla.projections.terms import TermsVersions, publish_terms
 from shared.contracts.status.terms import Verdict
 from shared.events import EventRejected, Source, TermsPublished, TermsPublishedV2
 from shared.events.codec import decode_entry_with_event
+from shared.terms.versions import TermsVersions, publish_terms
 from shared.topics import TERMS_EVENTS
 
 

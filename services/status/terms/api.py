@@ -11,7 +11,6 @@ from fastapi import APIRouter, Response
 from fastapi.exceptions import RequestValidationError
 from sqlalchemy import Engine, Row, select
 
-from services.sla.projections.terms import TermsVersion, TermsVersions
 from services.status.history.projection import PageProjection
 from services.status.history.verdicts import JudgedTerms, accepted_terms
 from services.status.publishing.event_publisher import EventPublisher, confirm_applied, until_applied
@@ -26,6 +25,7 @@ from shared.events import TermsPublished
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.traps import find_date_traps, find_traps
 from shared.terms.model import BUILT_IN_VERSION
+from shared.terms.versions import TermsVersion, TermsVersions
 from shared.topics import TERMS_EVENTS
 from shared.web.api import IdempotencyKey
 from shared.web.author import current_author

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from services.sla.projections.terms import TermsVersions
 from shared.events import EmittedEvent, TermsNoticeDue
 from shared.events.codec import encode
 from shared.terms.model import BUILT_IN, BUILT_IN_VERSION
+from shared.terms.versions import TermsVersions
 from tests.sla.other_terms import publish
 from tests.sla.story import (
     HOUR,

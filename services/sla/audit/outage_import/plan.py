@@ -17,10 +17,10 @@ from msgspec.structs import replace
 
 from services.sla.figures.present_timelines import REPORT_OVERDUE_MS
 from services.sla.projections.spans import merge_overlaps
-from services.sla.projections.terms import TermsVersions
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, spans_between
 from shared import calendar
 from shared.events import State
+from shared.terms.versions import TermsVersions
 from shared.time import DAY, HOUR
 
 CorrectionKey = tuple[str, int, int, int]
