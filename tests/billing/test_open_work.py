@@ -15,13 +15,13 @@ from services.billing.credits.holds.release import list_held_credits
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import find_credits
 from services.billing.gauges import read_ledger_figures
-from services.billing.invoices import settlements
 from services.billing.invoices.final_invoices import find_final_invoice
 from services.billing.invoices.import_holds import has_waiting_terms
 from services.billing.invoices.issue import issue_through
 from services.billing.invoices.price_settlement import read_price_changes
 from services.billing.invoices.schedule import list_pending_ids, list_pending_invoices, next_term
 from services.billing.invoices.store import list_invoices
+from services.billing.invoices.unsettled import Unsettled, _unsettled_credits, list_unsettled
 from services.billing.invoices.waiting_terms import decide_waiting_terms
 from services.billing.runtime.change_cache import COUNTED, ChangeCache
 from services.billing.subscriptions.store import read_subscriptions, set_invoice_from
@@ -72,7 +72,7 @@ def random_steps(billing, seed, steps):
             billing.void(one.number, replace=chance.random() < 0.3)
 
     def settle(id):
-        for one in billing.read(lambda connection: list(settlements.list_unsettled(connection))):
+        for one in billing.read(lambda connection: list(list_unsettled(connection))):
             for left in one.credits[:1] if one.subscription == id else ():
                 billing.settle(left.credit, format_amount(left.amount), str(chance.random()))
 
@@ -112,9 +112,9 @@ def plain_unsettled(connection, credits_only):
             changes = read_price_changes(connection, one, ledger)
             valid = list_invoices(connection, id, voided=False)
             late = [each for each in valid if not each.is_final and not one.runs_on(each.term_start)]
-        credits = settlements._unsettled_credits(one, ledger, ended, changes, credits_only)
+        credits = _unsettled_credits(one, ledger, ended, changes, credits_only)
         if credits or late:
-            yield settlements.Unsettled(id, credits, late)
+            yield Unsettled(id, credits, late)
 
 
 def plain_pending(connection, through):
@@ -141,7 +141,7 @@ def compare_with_plain_reading(connection, through):
         assert list_held_credits(connection, first.entry, 1) == held[1:2]
 
     for credits_only in (True, False):
-        unsettled = list(settlements.list_unsettled(connection, credits_only=credits_only))
+        unsettled = list(list_unsettled(connection, credits_only=credits_only))
         assert unsettled == list(plain_unsettled(connection, credits_only))
 
     granted = {}

@@ -10,7 +10,7 @@ from tests.waiting import eventually
 
 def test_a_manager_finds_a_customer_reads_its_report_and_downloads_it(browser, address):
     with signed_in(browser, address, "Aude", viewport={"width": 360, "height": 740}) as page:
-        eventually(lambda: 'id="customer-demo"' in page.request.get("/reports?to=2099-12").text())
+        eventually(lambda: 'id="customer-demo"' in page.request.get("/reports?to=2099-12&q=demo").text())
         page.goto("/reports")
         page.get_by_role("link", name="Year to date").click()
         page.get_by_role("searchbox", name="Search by name").fill("demo")

@@ -69,6 +69,8 @@ def test_garant_up_goes_on_from_a_converted_folder(tmp_path):
         for id, email in outbox(new_home).items():
             if id not in emails:
                 assert email[:2] not in [one[:2] for one in emails.values()], id
+            elif id.startswith("confirm/"):  # address and text are erased after 48 hours
+                assert email[2:] == emails[id][2:]
             elif id not in waiting:
                 assert email == emails[id]
         assert len(SUPPORT.get_all("/tickets")) == len(before["support /tickets"]) + 1
