@@ -9,10 +9,12 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from cli.local.demo.journal import wait_for_entry
 from cli.local.demo.probe_history import Outage
 from cli.local.demo.status_posts import call_as_olga
 from cli.local.demo.subscription import EVERY_OUTAGE
 from cli.local.demo.wait import wait_until
+from cli.local.find_broker import find_kafka
 from cli.publish import publish_events
 from shared.calendar import day_start, local_date
 from shared.clock import wall_clock
@@ -20,7 +22,7 @@ from shared.contracts.billing.credits import LIST_SUBSCRIPTION_CREDITS
 from shared.contracts.billing.subscriptions import CHANGE_SUBSCRIPTION
 from shared.contracts.client import BILLING
 from shared.contracts.status.targets import CORRECT_DOWNTIME
-from shared.events import terms_event
+from shared.events import SubscriptionChanged, terms_event
 from shared.runtime.demonstration import DEMO_TERMS_WITH_CLAIMS
 from shared.settings import KafkaSettings
 from shared.terms.model import BUILT_IN, Claim, CreditTerms, Plan
@@ -53,6 +55,13 @@ def earn_credit(outage: Outage, wait_s: float) -> None:
     wait_until(
         lambda: bruno.call(CHANGE_SUBSCRIPTION, _SUBSCRIPTION, body=change),
         "Billing does not know the plan",
+        wait_s,
+    )
+    # An outage that overtook the change would earn its credit under the old plan, which needs no claim.
+    wait_for_entry(
+        find_kafka(),
+        lambda _, event: isinstance(event, SubscriptionChanged) and event.plan == _PLAN,
+        "The SLA service has not seen the change of plan",
         wait_s,
     )
     time.sleep(max(0, outage.ends_at - wall_clock()) / SECOND)

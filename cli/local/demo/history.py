@@ -15,6 +15,7 @@ import click
 
 from cli.local.demo.billing_history import Customer, issue_invoices, read_customers, start_subscriptions
 from cli.local.demo.claim_history import earn_credit, plan_claimed_outage, publish_plan
+from cli.local.demo.journal import wait_for_entry
 from cli.local.demo.probe_history import (
     HISTORY_DAYS,
     SERVERS,
@@ -47,9 +48,7 @@ from shared.contracts.status.maintenance import PLAN_MAINTENANCE
 from shared.contracts.status.targets import CORRECT_DOWNTIME, GET_TARGET
 from shared.contracts.support.contacts import LIST_ACCOUNTS, PUT_CONTACT
 from shared.contracts.support.tickets import LIST_TICKETS
-from shared.events import TargetsObserved, TargetStateChanged
-from shared.events.codec import decode_entry, decode_event
-from shared.kafka.blocking_reader import open_reader, read_topic
+from shared.events import Event, TargetsObserved, TargetStateChanged
 from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 from shared.terms.model import BUILT_IN
@@ -169,16 +168,12 @@ def _has_components() -> bool:
 
 def _wait_for_journal(kafka: KafkaSettings, until: int) -> None:
     """Returns once each partition of the journal says that the servers were observed until `until` (ms)."""
-    starts = dict.fromkeys(range(kafka.partitions(JOURNAL)), 0)
-    missing = {(partition, server.target) for partition in starts for server in SERVERS}
+    partitions = range(kafka.partitions(JOURNAL))
+    missing = {(partition, server.target) for partition in partitions for server in SERVERS}
 
-    def read_on() -> bool:
-        for record in read_topic(kafka, JOURNAL, starts, reader):
-            starts[record.partition] = record.offset + 1
-            event = decode_event(decode_entry(record.value or b"").event)
-            if isinstance(event, TargetsObserved) and event.through >= until:
-                missing.difference_update((record.partition, target) for target in event.targets)
+    def is_last(partition: int, event: Event) -> bool:
+        if isinstance(event, TargetsObserved) and event.through >= until:
+            missing.difference_update((partition, target) for target in event.targets)
         return not missing
 
-    with open_reader(kafka) as reader:
-        wait_until(read_on, "The SLA service has not seen the history", _WAIT_S)
+    wait_for_entry(kafka, is_last, "The SLA service has not seen the history", _WAIT_S)
