@@ -17,6 +17,8 @@ from shared.topics import TERMS_EVENTS, UPTIME_CHANGES
 
 ORIGIN = "origin"
 """The header that says which record this one was caused by: an `Origin` as text."""
+AUTHOR = "author"
+"""The header with the staff id of whoever caused the event. Only staff see it."""
 DEAD_LETTER_REASON = "reason"
 """The header of dead letters that says why the record could not be used."""
 
