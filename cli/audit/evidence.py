@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -16,7 +17,20 @@ from shared.runtime import logs
 from shared.time import format_instant
 
 
-@click.command()
+class _AccountOrCommand(click.Group):
+    """Takes an account or a subcommand. Only an account comes with --output, so it may have any name."""
+
+    allow_extra_args, allow_interspersed_args = False, True
+
+    def make_context(
+        self, info_name: str | None, args: list[str], parent: click.Context | None = None, **extra: Any
+    ) -> click.Context:
+        if args and args[0] in self.commands and "--output" not in (one.partition("=")[0] for one in args):
+            return click.Group(commands=self.commands).make_context(info_name, args, parent, **extra)
+        return super().make_context(info_name, args, parent, **extra)
+
+
+@click.group(cls=_AccountOrCommand, invoke_without_command=True, subcommand_metavar="| COMMAND [ARGS]...")
 @click.argument("account")
 @click.option(
     "--output",

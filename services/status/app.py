@@ -25,6 +25,7 @@ from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
+from services.status.evidence.signer import Signer
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
 from services.status.figures.follow_journal import follow_journal
@@ -156,6 +157,7 @@ async def _run(
     replica = JournalReplica()
     report = ReportStore(replica)
     budgets = BudgetBook(replica)
+    signer = Signer(engine, clock, settings.signing_key_file)
     more_routes = (
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
         only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
@@ -233,7 +235,7 @@ async def _run(
         "writer": writer.run(partial(heartbeat.beat, "writer"), feed.note_change),
         **{name: with_database(name, part) for name, part in needing_database.items()},
     }
-    until_ready = {"database": _prepare_database(engine, database_ready)}
+    until_ready = {"database": _prepare_database(engine, signer, database_ready)}
     try:
         await run_service(DATABASE, api, (settings.api_host, settings.api_port), parts, None, until_ready)
     finally:
@@ -253,15 +255,18 @@ def _public_parts(
     }
 
 
-async def _prepare_database(engine: Engine, ready: asyncio.Event) -> None:
-    """Migrates the database as soon as it answers. Raises DatabaseUnusable where a newer version has changed
-    it."""
+async def _prepare_database(engine: Engine, signer: Signer, ready: asyncio.Event) -> None:
+    """Migrates the database as soon as it answers, and publishes the signing key. Raises DatabaseUnusable
+    where a newer version has changed the database."""
     problem = ""
     while True:
         try:
             await asyncio.to_thread(migrate, engine, DATABASE)
+            await asyncio.to_thread(signer.current_key)
             ready.set()
             return
+        except DBAPIError as error:
+            log.warning("status.database.away", error=database_message(error))
         except DatabaseUnusable as error:
             if not isinstance(error.__cause__, OperationalError):
                 raise

@@ -62,6 +62,8 @@ class StatusSettings(ServiceSettings):
     """The only hosts that may have such addresses otherwise, separated by commas."""
     webhook_ca_file: Path | None = None
     """Certificates that webhooks trust instead of the system's."""
+    signing_key_file: Path | None = None
+    """The private key that signs evidence. None: the service creates one, and keeps it in its database."""
 
     _check_addresses = field_validator("public_url", "url", "support_url", "console_url")(check_web_address)
 

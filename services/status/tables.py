@@ -184,6 +184,17 @@ webhook_calls = Table(
 """What is posted to a webhook. `call` is the header webhook-id. `created_at` gives the order of a webhook's
 waiting calls. Calls that ended are kept for 30 days."""
 
+signing_keys = Table(
+    "signing_keys",
+    metadata,
+    Column("key", String(64), primary_key=True),
+    Column("pem", Text, nullable=False),
+    Column("private_key", String(64)),
+    Column("used_from", BigInteger),
+    Column("retired_at", BigInteger),
+)
+"""The keys that sign evidence: see `PublicKey`. Only the current one may have a `private_key`, in hex."""
+
 alerts = Table(
     "alerts",
     metadata,

@@ -325,6 +325,16 @@ class SlaDocument(Struct, frozen=True):
         return next((one for one in self.versions if one.state_on(day) != "past"), self.versions[-1])
 
 
+class PublicKey(Struct, frozen=True):
+    """A key that signs evidence, or did until `retired_at`. `key` is its fingerprint. `used_from` is None
+    for a key that was lost and published again: its dates are unknown."""
+
+    key: str
+    pem: str
+    used_from: int | None
+    retired_at: int | None
+
+
 class Site(Struct, frozen=True):
     """The whole page as of `written_at`. `incidents`, `maintenance` and `changes` (by month) are those of the
     last 13 months, the newest first.
@@ -357,6 +367,8 @@ class Site(Struct, frozen=True):
     feed_revisions_since: int | None = 0
     """Each change of a maintenance after this instant gets a new id in the feeds. Older entries keep the id
     that 0.2.0 gave them, so that readers do not show them again. None until the database has been read."""
+    keys: tuple[PublicKey, ...] = ()
+    """The current one first."""
 
     @property
     def as_of(self) -> int:

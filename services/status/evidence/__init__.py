@@ -1,0 +1,1 @@
+"""Signed evidence for customers, and the keys that sign it."""

@@ -1,0 +1,84 @@
+"""The installation's signing keys. The database keeps every public key, and the private half of the current
+one unless that comes from a file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from sqlalchemy import Connection, Engine, select, update
+
+from services.status.site.model import PublicKey
+from services.status.tables import signing_keys
+from shared.database import Clock, insert_missing, lock_name, write_transaction
+from shared.errors import Conflict, OperatorError
+from shared.security import signatures
+
+_SETTING = "GARANT_STATUS_SIGNING_KEY_FILE"
+
+
+class Signer:
+    """Signs with the key in `key_file`, or else with the one that all instances share in the database."""
+
+    def __init__(self, engine: Engine, clock: Clock, key_file: Path | None = None) -> None:
+        self._engine, self._clock = engine, clock
+        self._own_key = None if key_file is None else _read_key_file(key_file)
+
+    def sign(self, content: bytes) -> bytes:
+        """Appends the signature line. Pass only what this service built, never bytes from a request."""
+        return signatures.sign(content, self.current_key())
+
+    def current_key(self, *, replace: bool = False) -> Ed25519PrivateKey:
+        """The key to sign with. It is created and published if need be, so no signature lacks its public
+        key. `replace` creates one in any case, and raises Conflict if the key comes from a file."""
+        if replace and self._own_key:
+            raise Conflict(f"The key comes from {_SETTING}. Put a new one there, and restart the service.")
+        is_current, now = signing_keys.c.retired_at.is_(None), self._clock()
+        with write_transaction(self._engine) as connection:
+            lock_name(connection, "\0signing-key")
+            stored = connection.scalar(select(signing_keys.c.private_key).where(is_current))
+            if stored and not (replace or self._own_key):
+                return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(stored))
+            key = self._own_key or Ed25519PrivateKey.generate()
+            row = _row(key.public_key(), used_from=now)
+            private = None if self._own_key else key.private_bytes_raw().hex()
+            connection.execute(
+                update(signing_keys).where(is_current).values(retired_at=now, private_key=None)
+            )
+            insert_missing(connection, signing_keys, [row])
+            chosen = update(signing_keys).where(signing_keys.c.key == row["key"])
+            connection.execute(chosen.values(retired_at=None, private_key=private))
+            return key
+
+    def restore_keys(self, keys: Iterable[Ed25519PublicKey]) -> None:
+        """Publishes earlier keys that the database has lost."""
+        with write_transaction(self._engine) as connection:
+            insert_missing(connection, signing_keys, [_row(key, retired_at=self._clock()) for key in keys])
+
+
+def list_public_keys(connection: Connection) -> tuple[PublicKey, ...]:
+    """All keys, the current one first."""
+    keys = signing_keys.c
+    query = select(keys.key, keys.pem, keys.used_from, keys.retired_at)
+    rows = connection.execute(query.order_by(keys.retired_at.desc().nulls_first(), keys.key))
+    return tuple(PublicKey(*row) for row in rows)
+
+
+def _row(key: Ed25519PublicKey, **times: int) -> dict[str, object]:
+    return {"key": signatures.key_id(key), "pem": signatures.public_pem(key), **times}
+
+
+def _read_key_file(path: Path) -> Ed25519PrivateKey:
+    try:
+        key = load_pem_private_key(path.read_bytes(), None)
+    except (ValueError, TypeError, UnsupportedAlgorithm):
+        key = None
+    if not isinstance(key, Ed25519PrivateKey):
+        raise OperatorError(
+            f"{_SETTING}: {path} is not an Ed25519 private key in PEM format without a password. Create one "
+            "with `openssl genpkey -algorithm ed25519`."
+        )
+    return key
