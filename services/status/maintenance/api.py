@@ -23,7 +23,7 @@ from shared.contracts.status.requests.page import MaintenancePlan, NewMaintenanc
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import MaintenanceAnnounced, MaintenanceCancelled
-from shared.time import Instant
+from shared.time import MINUTE, Instant
 from shared.topics import UPTIME_CHANGES
 from shared.web.api import AnyId, IdempotencyKey
 
@@ -116,6 +116,8 @@ def maintenance_routes(
         targets = dict.fromkeys(target for one in new.components for target in components[one])
         # When the request is repeated, some may have been announced, and moved or cancelled since.
         known = times_by_target(name)
+        if clock() - at > MINUTE:  # a late repeat must not count the notice from its first attempt
+            at = clock()
         await announce(name, [one for one in targets if one not in known], new, at)
         response.status_code = 201 if is_new else 200
         return await show(name)
