@@ -8,10 +8,25 @@ from typing import NoReturn
 
 import click
 
+from cli.commands.options import default_author
 from cli.format1.successors.dispatch import run_command_line
 from cli.lazy_group import LazyGroup
 from shared.errors import OperatorError
 from shared.runtime.checkout import link_docs
+from shared.web.author import set_author
+
+_WITHOUT_AUTHOR = ("up", "run", "trial", "demo")
+"""The work of services and simulations must not be recorded in the name of whoever started them."""
+
+
+@click.pass_context
+def _name_author(context: click.Context, /, by: str | None) -> None:
+    if by is not None and not (by.isprintable() and 0 < len(by.strip()) <= 200):
+        raise click.BadParameter("give a staff ID of 1 to 200 printable characters", param_hint="--by")
+    if context.invoked_subcommand not in _WITHOUT_AUTHOR:
+        set_author(by.strip() if by else default_author())
+        context.call_on_close(lambda: set_author(None))
+
 
 app = LazyGroup(
     {
@@ -70,8 +85,12 @@ app = LazyGroup(
     },
     unlisted={"old-names": "cli.format1.successors.listing:old_names"},
     name="garant",
+    callback=_name_author,
     help="Garant keeps the promises of a software vendor's SLA page.",
     context_settings={"help_option_names": ["-h", "--help"]},
+)
+click.option("--by", metavar="ID", help="Staff ID to record as the author of changes. Default: your login.")(
+    app
 )
 click.version_option(package_name="garant", message="%(version)s")(app)
 

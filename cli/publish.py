@@ -45,6 +45,7 @@ from shared.topics import TOPIC_OF, TOPICS, key_of
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
 from shared.user_input.unknown_keys import KeyPath, find_unknown_keys
+from shared.web.author import current_author
 
 _MAX_UNACKNOWLEDGED = 2_000
 
@@ -179,7 +180,11 @@ async def _send(
     for partition, record in records:
         data = encode(record)
         headers = event_headers(
-            data, type_name=type(record).__name__, source=source, time_ms=time.time_ns() // 1_000_000
+            data,
+            type_name=type(record).__name__,
+            source=source,
+            time_ms=time.time_ns() // 1_000_000,
+            author=current_author(),
         )
         waiting.append(
             await send_record(broker, topic, data, key=key_of(record), headers=headers, partition=partition)

@@ -9,6 +9,7 @@ from typing import Any
 import click
 
 from cli.commands.typed_values import INSTANT
+from shared.web.author import current_author
 
 
 class _LanguageChoice(click.Choice[str]):
@@ -28,9 +29,10 @@ LANGUAGES = _LanguageChoice(["fr", "de", "it", "en"])
 SEVERITIES = click.Choice(["down", "serious", "moderate", "limited"])
 
 
-def _login() -> str:
+def default_author() -> str:
+    """The staff id that `garant --by` has named, or else the login."""
     try:
-        return getuser()
+        return current_author() or getuser()
     except (OSError, KeyError):  # a container's user may have no name
         return "unknown"
 
@@ -52,5 +54,5 @@ at_option = click.option(
     "--at", type=INSTANT, metavar="INSTANT", help="The time, such as 2026-11-27T09:00:00Z. Default: now."
 )
 author_option = click.option(
-    "--by", "author", default=_login, help="Staff ID to record as the author. Default: your login."
+    "--by", "author", default=default_author, help="Staff ID to record as the author. Default: your login."
 )

@@ -25,7 +25,7 @@ from shared.events import (
     TermsPublishedV2,
     TicketEvent,
 )
-from shared.kafka.cloudevents import DEAD_LETTER_REASON, ORIGIN
+from shared.kafka.cloudevents import AUTHOR, DEAD_LETTER_REASON, ORIGIN
 from shared.kafka.permissions import ACCESSES, Access
 from shared.kafka.topic_admin import topic_config
 from shared.money import Amount
@@ -67,6 +67,7 @@ _HEADERS = {
             "description": "STREAM/PARTITION/OFFSET/STEP of the record's cause. Consumers remember the "
             "highest one of each stream, and drop what they have seen.",
         },
+        AUTHOR: {"type": "string", "description": "The staff id of the person who caused the event."},
         TRACEPARENT: {
             "type": "string",
             "pattern": "^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}",

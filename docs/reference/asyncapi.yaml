@@ -1809,6 +1809,9 @@ components:
           pattern: ^.+/\d+/\d+/\d+$
           description: STREAM/PARTITION/OFFSET/STEP of the record's cause. Consumers remember the highest one of
             each stream, and drop what they have seen.
+        author:
+          type: string
+          description: The staff id of the person who caused the event.
         traceparent:
           type: string
           pattern: ^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}

@@ -8,7 +8,7 @@ from services.sla import tracing
 from services.sla.projections import rules_version
 from shared.events import ClockAdvanced, Source
 from shared.events.codec import encode, encode_entry, type_of
-from shared.kafka.cloudevents import ORIGIN, Origin, event_headers, origin_of
+from shared.kafka.cloudevents import ORIGIN, Origin, author_of, event_headers, origin_of
 from shared.kafka.ordered_producer import OutgoingRecord
 from shared.kafka.publish import MAX_EVENT_BYTES
 from shared.kafka.topic_reader import KafkaRecord
@@ -32,6 +32,7 @@ class NewEntry(Struct, frozen=True):
     origin: Origin | None = None
     cause: Cause | None = None
     appended_at: int = 0
+    author: str | None = None
 
 
 def encode_record(
@@ -45,7 +46,12 @@ def encode_record(
         None if source is None else Origin(source.topic, source.partition, source.offset, source.repair)
     )
     headers = event_headers(
-        data, type_name=event.type_name, source=SOURCE, time_ms=recorded_at, origin=source_record
+        data,
+        type_name=event.type_name,
+        source=SOURCE,
+        time_ms=recorded_at,
+        origin=source_record,
+        author=event.author,
     )
     headers[RULES] = str(rules_version.RULES_VERSION)
     if event.origin is not None:
@@ -74,9 +80,8 @@ def read_entry(record: KafkaRecord, topic: Topic) -> tuple[NewEntry, str | None]
     if problem is not None:
         data, type_name = CLOCK_ADVANCED, ClockAdvanced.__name__
     source = Source(topic.name, record.partition, record.offset)
-    return NewEntry(
-        data, type_name or "", source, origin, cause_of(record, topic.name), record.timestamp
-    ), problem
+    cause, author = cause_of(record, topic.name), author_of(record.headers)
+    return NewEntry(data, type_name or "", source, origin, cause, record.timestamp, author), problem
 
 
 def find_problem(data: bytes, type_name: str | None, topic: Topic) -> str | None:

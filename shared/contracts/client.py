@@ -17,6 +17,7 @@ from urllib.parse import quote, urlencode, urljoin, urlsplit
 from shared.contracts.endpoint import Endpoint
 from shared.errors import OperatorError
 from shared.security.tokens import Token, environment_token
+from shared.web.author import current_author
 
 T = TypeVar("T")
 
@@ -24,6 +25,7 @@ _TIMEOUT_S = 60
 _PAGE = 1_000
 """Rows that are asked for at once."""
 
+_NOT_IN_HEADER = re.compile(r"[^ -~\xa0-\xff]")
 _NEXT_PAGE = re.compile(r'<([^>]*)>;\s*rel="?next"?')
 
 
@@ -88,7 +90,8 @@ def send_request(
 
 class ServiceClient(NamedTuple):
     """A running service. It answers at GARANT_{name}_URL; without one on this machine, at the port that
-    `port_setting` names or the usual one. `author` is the staff id of whoever sends the requests."""
+    `port_setting` names or the usual one. `author` is the staff id of whoever sends the requests;
+    without it, changes are made in the name of whoever runs the command."""
 
     name: str
     port_setting: str
@@ -168,8 +171,8 @@ class ServiceClient(NamedTuple):
     ) -> Response:
         """Sends a request with the service's token. Raises RequestRefused for any answer but a good one."""
         headers = {"Authorization": f"Bearer {self._token()}"} if self.needs_token else {}
-        if self.author:
-            headers["Garant-Author"] = self.author
+        if author := self.author or (method != "GET" and current_author()):
+            headers["Garant-Author"] = _NOT_IN_HEADER.sub(lambda one: quote(os.fsencode(one[0])), author)
         if key is not None:
             headers["Idempotency-Key"] = key
         url = self.url + path

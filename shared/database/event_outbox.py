@@ -18,7 +18,7 @@ import structlog
 from aiokafka.errors import KafkaError, OutOfOrderSequenceNumber
 from msgspec import Struct
 from prometheus_client import Counter
-from sqlalchemy import Connection, Engine, Executable, Table, func, select, update
+from sqlalchemy import Connection, Engine, Executable, Table, func, null, select, update
 
 from shared.database import PUBLISHING, Clock, WriteWatch, insert_all, next_numbers
 from shared.database.leader_election import leadership
@@ -133,14 +133,18 @@ class EventOutbox(Struct, frozen=True):
     def read_unsent(self, connection: Connection) -> list[PendingEvent]:
         """The next events to publish, oldest first."""
         rows = connection.execute(_next_unsent(self.events, self.outbox_table))
-        return [self._pending_event(row.sequence, row.recorded_at, row.event.encode()) for row in rows]
+        return [
+            self._pending_event(row.sequence, row.recorded_at, row.event.encode(), row.author) for row in rows
+        ]
 
     def mark_sent(self, connection: Connection, sequences: list[int], clock: Clock) -> None:
         """Marks events that the broker has acknowledged."""
         acknowledged = self.outbox_table.c.sequence.in_(sequences)
         connection.execute(update(self.outbox_table).where(acknowledged).values(sent_at=clock()))
 
-    def _pending_event(self, sequence: int, recorded_at: int, value: bytes) -> PendingEvent:
+    def _pending_event(
+        self, sequence: int, recorded_at: int, value: bytes, author: str | None
+    ) -> PendingEvent:
         event, origin = self.decode(value), Origin(self.stream, 0, sequence)
         headers = event_headers(
             value,
@@ -148,6 +152,7 @@ class EventOutbox(Struct, frozen=True):
             source=f"/garant/{self.service}",
             time_ms=recorded_at,
             origin=origin,
+            author=author,
         )
         trace = add_trace_header(headers, new_trace(f"{self.stream}/0/{sequence}", value))
         received_at = min(recorded_at, getattr(event, "received_at", recorded_at))
@@ -161,8 +166,11 @@ def _count_unsent(events: Table, outbox: Table) -> Executable:
 
 @cache
 def _next_unsent(events: Table, outbox: Table) -> Executable:
+    author = events.c.get("author", null()).label("author")
     unsent = (
-        select(*events.c["sequence", "recorded_at", "event"]).join(outbox).where(outbox.c.sent_at.is_(None))
+        select(*events.c["sequence", "recorded_at", "event"], author)
+        .join(outbox)
+        .where(outbox.c.sent_at.is_(None))
     )
     return unsent.order_by(outbox.c.sequence).limit(_MAX_EVENTS)
 

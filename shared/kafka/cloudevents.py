@@ -65,6 +65,13 @@ def origin_of(headers: Iterable[tuple[str, bytes | None]]) -> Origin | None:
     return parse_origin((values[-1] or b"").decode()) if values else None
 
 
+def author_of(headers: Iterable[tuple[str, bytes | None]]) -> str | None:
+    """The staff id in a record's headers, if any. Any producer can write it, so it is cut to 200 characters,
+    and those that cannot be printed are replaced."""
+    text = (dict(headers).get(AUTHOR) or b"")[:800].decode(errors="replace")[:200]
+    return "".join(one if one.isprintable() else "\ufffd" for one in text) or None
+
+
 def source_topic_of(headers: Iterable[tuple[str, bytes]]) -> str:
     """The topic that a journal entry's event came from, by the entry's headers. Raises ValueError and
     KeyError for the headers of other records."""
@@ -102,7 +109,13 @@ def remember_origin(highest: dict[str, tuple[int, int]], topic: str, origin: Ori
 
 
 def event_headers(
-    data: bytes, *, type_name: str, source: str, time_ms: int, origin: Origin | None = None
+    data: bytes,
+    *,
+    type_name: str,
+    source: str,
+    time_ms: int,
+    origin: Origin | None = None,
+    author: str | None = None,
 ) -> dict[str, str]:
     """The headers of a record with the value `data`, published by `source` ("/garant/billing"); `time_ms` is
     when its event was recorded."""
@@ -116,4 +129,6 @@ def event_headers(
     }
     if origin is not None:
         headers[ORIGIN] = str(origin)
+    if author:
+        headers[AUTHOR] = author
     return headers

@@ -7,9 +7,10 @@ The header `Garant-Author` names that person by staff id. `shared/web/api.py` re
 from __future__ import annotations
 
 from contextvars import ContextVar
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from sqlalchemy import Column, String
+if TYPE_CHECKING:  # every command imports this module
+    from sqlalchemy import Column
 
 _AUTHOR_LENGTH = 200
 CONTACT_PREFIX = "contact/"
@@ -19,8 +20,8 @@ _author: ContextVar[str | None] = ContextVar("author", default=None)
 
 
 def current_author() -> str | None:
-    """The staff id of whoever sent the request that is being handled; None for a program of its own, or where
-    nobody asked."""
+    """The staff id of whoever sent the request that is being handled, or runs the command; None for a
+    program that names nobody, and for a service's own work."""
     return _author.get()
 
 
@@ -31,4 +32,6 @@ def set_author(author: str | None) -> None:
 
 def author_column() -> Column[Any]:
     """A column with the staff id of whoever inserted the row."""
+    from sqlalchemy import Column, String
+
     return Column("author", String(_AUTHOR_LENGTH), default=current_author)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from getpass import getuser
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -62,7 +63,7 @@ def test_a_ticket_from_its_opening_to_its_end(engine: Engine, tmp_path: Path) ->
         "C'est réparé.",
         "attached: rapport.pdf",
         "to emilie@example.ch, waiting",
-        "note by a program",
+        f"note by {getuser()}",
         "WorkCorrected",
         "20",
     ):

@@ -21,11 +21,12 @@ from shared.clock import Clock
 from shared.errors import OperatorError, Unavailable
 from shared.events import TermsPublished
 from shared.events.codec import encode
-from shared.kafka.cloudevents import ORIGIN, Origin, event_headers
+from shared.kafka.cloudevents import AUTHOR, ORIGIN, Origin, event_headers
 from shared.kafka.permissions import explain_error
 from shared.kafka.publish import send_record, service_broker
 from shared.settings import KafkaSettings
 from shared.topics import TOPIC_OF, Topic, key_of
+from shared.web.author import current_author
 
 _TIMEOUT_S = 8.0
 _TURNS = 400
@@ -91,7 +92,7 @@ class EventPublisher:
         """Publishes a record without a value, which removes what `key` names. Its header `author` says who
         did it. Raises Unavailable."""
         type_name = f"{topic.records[0].__name__}Removed"
-        await self._send(topic, key.encode(), None, type_name, {"author": author})
+        await self._send(topic, key.encode(), None, type_name, {AUTHOR: author})
 
     async def _send(
         self,
@@ -107,6 +108,7 @@ class EventPublisher:
             type_name=type_name,
             source=_SOURCE,
             time_ms=now,
+            author=current_author(),
         )
         headers.update(more_headers or {})
         try:
