@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 from datetime import date
 
-from shared.calendar import add_months, local_date
+from shared.calendar import add_months, local_date, month_of
 from shared.terms.versions import TermsVersions
 from shared.time import parse_instant
 
@@ -31,6 +31,13 @@ def credit_day(period: str, zone: str) -> date | None:
         return local_date(parse_instant(period), zone)
     except ValueError:
         return None
+
+
+def is_for_month(period: str, month: date, zone: str) -> bool:
+    """Whether a credit is for the month, for its quarter, or for an outage that began in it."""
+    if (dates := period_dates(period)) is not None:
+        return dates[0] <= month < dates[1]
+    return (day := credit_day(period, zone)) is not None and month_of(day) == month
 
 
 def is_quarter(period: str) -> bool:

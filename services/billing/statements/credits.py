@@ -10,14 +10,7 @@ from typing import Any
 from services.billing.credits.balances import CreditBalance, LedgerEntry, compute_balances
 from shared.calendar import local_date, month_of
 from shared.contracts.billing.statements import CreditPart, CreditRevision, Outcome, StatementCredit
-from shared.terms.credit_periods import credit_day, period_dates
-
-
-def is_for_month(period: str, month: date, zone: str) -> bool:
-    """Whether a credit is for the month, for its quarter, or for an outage that began in it."""
-    if (dates := period_dates(period)) is not None:
-        return dates[0] <= month < dates[1]
-    return (day := credit_day(period, zone)) is not None and month_of(day) == month
+from shared.terms.credit_periods import is_for_month
 
 
 def is_under_review(balance: CreditBalance) -> bool:

@@ -14,6 +14,7 @@ from services.billing.invoices.documents.typesetting import TypesettingFailed, t
 from services.billing.statements.sections import Section, write_sections
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import statement_locale
+from shared.contracts.status.monthly_list import ATTACHMENT
 from shared.errors import InvalidRequest
 from shared.locales.locale import Language, Locale
 from shared.time import MINUTE
@@ -27,6 +28,9 @@ def render_statement(statement: Statement, language: Language) -> bytes:
     page = _printable(to_builtins(_page(statement, statement_locale(language))))
     if MISSING in json.encode(page).decode():
         page["notes"].append(statement_locale(language).text("missing", sign=MISSING))
+    if statement.signed_list:
+        page["notes"].append(statement_locale(language).text("signed_list", file=ATTACHMENT))
+        page["attachment"] = {"name": ATTACHMENT, "content": statement.signed_list}
     try:
         return typeset("statement.typ", {"page": json.encode(page).decode()})
     except TypesettingFailed as error:

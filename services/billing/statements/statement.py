@@ -19,7 +19,7 @@ from services.billing.credits.search import read_last_revisions
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import read_customer
-from services.billing.statements.credits import add_calculations, is_for_month, list_credits
+from services.billing.statements.credits import add_calculations, list_credits
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.sources import Sources
 from services.billing.tables import quarantine
@@ -28,17 +28,20 @@ from shared.contracts.billing import statements
 from shared.contracts.billing.customers import Customer
 from shared.contracts.billing.seller import Seller
 from shared.contracts.status.account_month import AccountMonth
+from shared.contracts.status.monthly_list import MonthlyList
 from shared.contracts.support.client import SupportAway
 from shared.database import Clock, read_transaction
 from shared.errors import NotFound, Unavailable
 from shared.locales.locale import LANGUAGES, Language
+from shared.terms.credit_periods import is_for_month
 
 
 class Statement(statements.Statement):
-    """A customer's month, with the addresses that only its PDF and its email need."""
+    """A customer's month, with the addresses and the signed list that only its PDF and its email need."""
 
     seller: Seller | None = Field(default=None, exclude=True)
     customer: Customer | None = Field(default=None, exclude=True)
+    signed_list: str | None = Field(default=None, exclude=True)
 
     @property
     def first_day(self) -> date:
@@ -89,6 +92,8 @@ def _add_ledger(
         hidden = find_hidden_credits(connection, account)
         credits = list_credits([one for one in entries if one.credit not in hidden], month, today, zone)
         add_calculations(credits, read_last_revisions(connection, [one.credit for one in credits]))
+        if figures.signed_list:
+            _check_same_totals(connection, figures.signed_list, credits)
         c = quarantine.c
         unbooked = connection.scalars(select(c.credit).where(c.account == account, c.resolved_at.is_(None)))
         has_unbooked = any(is_for_month(one.rpartition("/")[2], month, zone) for one in unbooked.all())
@@ -110,6 +115,7 @@ def _add_ledger(
         has_unbooked_credit=has_unbooked,
         seller=seller,
         customer=customer,
+        signed_list=figures.signed_list,
     )
 
 
@@ -127,6 +133,23 @@ def _check_same_revisions(known: AccountMonths, figures: AccountMonth, month: da
             f"{late} does not have the latest about {id} in {figures.month} yet, so the statement would be "
             f"incomplete. Try again in a minute; if this lasts, see {advice}."
         )
+
+
+def _check_same_totals(
+    connection: Connection, signed_list: str, credits: list[statements.StatementCredit]
+) -> None:
+    """A credit can change without a new revision of its month. Credits that staff must look at are exempt:
+    waiting would not make them agree."""
+    signed = MonthlyList.model_validate_json(signed_list.partition("\n")[0])
+    exempt = {one.credit for one in credits if one.is_under_review}
+    exempt.update(connection.scalars(select(quarantine.c.credit).filter_by(account=signed.account)))
+    totals = {one.credit: one.total for one in credits}
+    for one in signed.credits:
+        if one.credit not in exempt and totals.get(one.credit) != one.total:
+            raise Unavailable(
+                f"Billing and the status service do not agree on credit {one.credit} yet, so the statement "
+                "would contradict its signed list. Try again in a minute; if this lasts, run `garant verify`."
+            )
 
 
 def _find_seller(connection: Connection, rules: InvoicingRules) -> Seller | None:

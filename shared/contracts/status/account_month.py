@@ -108,6 +108,9 @@ class AccountMonth(Figures):
     months: list[str] = Field(description="All in which a subscription was in service, up to the present one")
     subscriptions: list[SubscriptionMonth] = Field(description="Those in service in the month")
     responses: list[FirstResponse]
+    signed_list: str | None = Field(
+        default=None, description="The month's outages and credits as a signed file; null without a key"
+    )
 
 
 GET_ACCOUNT_MONTH = Endpoint("GET", "/accounts/{account}/months/{month}", AccountMonth)

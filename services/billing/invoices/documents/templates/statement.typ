@@ -18,6 +18,13 @@
   if value.detail != "" { linebreak() + text(8pt, grey, breakable(value.detail)) }
 }
 
+#if "attachment" in page-data {
+  pdf.attach(
+    "/" + page-data.attachment.name, bytes(page-data.attachment.content),
+    relationship: "data", mime-type: "application/jsonl", description: page-data.title,
+  )
+}
+
 #letterhead(page-data)
 #if page-data.notice != "" { block(width: 100%, fill: luma(235), inset: 3mm, page-data.notice) }
 

@@ -1,0 +1,78 @@
+"""Lists an account's outages, verdicts and credits. The vendor signs the list, and the customer computes it
+again from a later evidence file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date
+
+from services.sla.projections.availability import SubscriptionView, availability_between, month_bounds
+from services.sla.projections.credit_amounts import clip, total_ms
+from services.sla.projections.findings import findings_since
+from services.sla.projections.history import History
+from services.sla.projections.outages import find_outages, outage_period
+from services.sla.projections.periods import month_name
+from shared.calendar import quarter_name
+from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
+from shared.terms.credit_periods import is_credit_promised, is_for_month
+
+
+def list_month(
+    account: str, owned: Sequence[tuple[History, Iterable[str]]], month: date | None
+) -> MonthlyList:
+    """The list of the month that begins on `month`, or of all months. `owned` has the account's journal
+    partitions, each with the ids of its subscriptions there."""
+    through = max(history.recorded_at for history, _ in owned)
+    views = [
+        SubscriptionView(history.subscriptions[name], history.targets, history.terms.as_promised())
+        for history, names in owned
+        for name in sorted(names)
+    ]
+    return MonthlyList(
+        account=account,
+        month=month_name(month) if month else None,
+        zone=owned[0][0].terms.zone,
+        through=through,
+        outages=[one for view in views for one in _outages(view, month, through)],
+        verdicts=[one for view in views for one in _verdicts(view, month)],
+        credits=[one for view in views for one in _credits(view, month)],
+    )
+
+
+def _outages(view: SubscriptionView, month: date | None, through: int) -> Iterator[SignedOutage]:
+    start, end = month_bounds(view, month) if month else (view.window_start, through)
+    _, since, _ = findings_since(view, start, through)  # an outage may have begun in an earlier month
+    name = view.subscription.subscription
+    for outage in find_outages(availability_between(view, since, through), window_is_over=True):
+        if clip(down := outage.down_spans, start, end):
+            yield SignedOutage(
+                subscription=name, starts_at=down[0][0], ends_at=down[-1][1], down_ms=total_ms(down)
+            )
+
+
+def _verdicts(view: SubscriptionView, month: date | None) -> Iterator[SignedVerdict]:
+    for day, closed in view.subscription.months.items():
+        if month not in (None, day) or view.terms_of(day).terms.uptime is None:
+            continue
+        for period, figures in (month_name(day), closed.figures), (quarter_name(day), closed.figures.quarter):
+            if figures and figures.window_ms:
+                yield SignedVerdict(
+                    subscription=view.subscription.subscription,
+                    period=period,
+                    down_ms=figures.down_ms,
+                    uptime_percent=figures.uptime_percent,
+                    met=figures.met,
+                )
+
+
+def _credits(view: SubscriptionView, month: date | None) -> Iterator[SignedCredit]:
+    subscription = view.subscription
+    for cause, period, granted in (
+        *(("uptime", month_name(day), one) for day, one in subscription.uptime_credits.items()),
+        *(("uptime", quarter_name(day), one) for day, one in (subscription.quarter_credits or {}).items()),
+        *(("outage", outage_period(at), one) for at, one in subscription.outage_credits.items()),
+    ):
+        is_wanted = month is None or is_for_month(period, month, view.zone)
+        if granted.total and is_wanted and is_credit_promised(view.terms, period, subscription.starts_on):
+            credit = f"{subscription.subscription}/{cause}/{period}"
+            yield SignedCredit(credit=credit, total=granted.total, currency=subscription.currency)

@@ -1,0 +1,53 @@
+"""The signed list that a statement carries: one line of JSON, followed by its signature line.
+
+Customers keep these for years, so a new field needs a default.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from shared.contracts.fields import Money, Time
+from shared.contracts.status.figures import Figures
+
+ATTACHMENT = "signed-list.jsonl"
+"""The list's file name inside the PDF."""
+
+
+class SignedOutage(Figures):
+    """An outage that was still going on ends at its last observation."""
+
+    subscription: str
+    starts_at: Time
+    ends_at: Time
+    down_ms: int
+
+
+class SignedVerdict(Figures):
+    """The result of a closed month or quarter."""
+
+    subscription: str
+    period: str
+    down_ms: int
+    uptime_percent: str | None
+    met: bool | None
+
+
+class SignedCredit(Figures):
+    credit: str
+    total: Money
+    currency: str
+
+
+class MonthlyList(Figures):
+    """An account's month according to the journal entries recorded up to `through`. With no `month`, it
+    covers the account's whole history."""
+
+    type: Literal["MonthlyList"] = "MonthlyList"
+    account: str
+    month: str | None
+    zone: str
+    through: Time
+    outages: list[SignedOutage]
+    verdicts: list[SignedVerdict]
+    credits: list[SignedCredit]
