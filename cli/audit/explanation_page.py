@@ -12,6 +12,7 @@ from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
 
+from cli.audit.late_facts import HEADING, describe_late_facts
 from services.sla.audit.explanation import Explanation, TargetPeriod
 from services.sla.audit.format_values import format_fraction, format_local_time
 from services.sla.audit.probe_evidence import ConfirmedChange
@@ -38,6 +39,9 @@ def print_explanation(console: Console, found: Explanation, evidence: Sequence[C
     _states(console, found)
     _evidence(console, found, evidence)
     _corrections(console, found)
+    if found.late_facts:
+        _heading(console, HEADING)
+        _lines(console, describe_late_facts(found.late_facts, found.zone))
     _heading(console, f"Terms used (version {credit.terms})")
     _grid(console, found.terms_used.items())
     _sum(console, found, money)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import msgspec
 from msgspec import Struct
 
+from shared.contracts.status.late_facts import LateFact
+
 
 class Difference(Struct, frozen=True):
     """`id` contains the kind and the place of the difference, and does not change between runs. `about` names
@@ -25,6 +27,8 @@ class Findings(Struct):
     """What could not be compared, and why."""
     stated: list[str] = []
     """The changes of state that no probe result is behind, oldest first."""
+    late: list[tuple[list[LateFact], str]] = []
+    """The late facts of each partition, with their time zone."""
 
     def add(self, other: Findings) -> None:
         """Adds the result of another check."""
@@ -32,6 +36,7 @@ class Findings(Struct):
         self.compared += other.compared
         self.left_out += other.left_out
         self.stated += other.stated
+        self.late += other.late
 
 
 def differing_fields(expected: bytes, actual: bytes, witness: str = "the journal") -> str:

@@ -10,7 +10,7 @@ import re
 import shutil
 import sys
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from io import FileIO
@@ -23,15 +23,26 @@ import click
 from msgspec import Raw, Struct
 
 from cli.audit.credit_totals import CreditTotals
+from cli.audit.late_facts import print_late_facts
 from cli.audit.replay_progress import ReplayProgress
 from cli.commands.options import processes_option
 from cli.format1.events import decode_any_line
 from cli.format1.locations import readable_archive
+from services.sla.audit.late_facts.facts import Facts
+from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import JournalCorrupted, SlaProjection
 from services.sla.projections.uptime_projection import TargetState, apply_probe_event
+from shared.contracts.status.late_facts import LateFact
 from shared.events import DecodedEntry, ProbeEvent
-from shared.events.codec import Undecodable, decode_probe_event, encode, encode_entry, line_as_entry
+from shared.events.codec import (
+    Undecodable,
+    decode_entry_with_event,
+    decode_probe_event,
+    encode,
+    encode_entry,
+    line_as_entry,
+)
 from shared.user_input.lines import read_lines
 from shared.user_input.text_files import TextUnreadable
 
@@ -42,6 +53,8 @@ _PROBE_TYPE = re.compile(rb'"(TargetDeclared|ProbeResults?)"')
 _PROBE_EVENTS = frozenset(get_args(ProbeEvent))
 _BUFFER_BYTES = 256 * 1024
 _OBJECTS_PER_COLLECTION = 100_000
+_LATEST = 20
+"""So many late facts go to standard error."""
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 
@@ -78,8 +91,8 @@ def replay(
     """Replay a history and print the resulting events.
 
     FILE has one journal entry a line, as JSON; - reads standard input. Events are printed as JSON, too.
-    Standard error gets the digest of each partition: whoever replays the same history gets the same one. Exit
-    status 2 if a line is invalid.
+    Standard error gets what was recorded late, and the digest of each partition: whoever replays the same
+    history gets the same one. Exit status 2 if a line is invalid.
     """
     if [file is not None, kafka, archive is not None].count(True) != 1:
         raise click.UsageError("Give either a FILE (- for standard input), --kafka or --archive.")
@@ -118,13 +131,13 @@ def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
 
 
 def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_totals: bool) -> None:
-    projection = SlaProjection(History())
+    projection, facts = SlaProjection(History()), Facts()
     with _rare_collections(), ReplayProgress(hidden=out.isatty()) as progress:
         if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
             progress.expect(count_lines(file))
         if as_totals:
             totals = CreditTotals(projection)
-            for offset, (entry, decoded) in enumerate(_entries(progress.count(lines))):
+            for offset, (entry, decoded) in enumerate(_entries(progress.count(lines), facts)):
                 totals.apply(offset, entry, decoded)
             if totals.rejections:  # no total without them could be trusted
                 raise InvalidLine(
@@ -133,8 +146,13 @@ def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_t
                 )
             out.write(totals.describe().encode())
         else:
-            out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines)))
+            out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines), facts))
+        late = find_late_facts(facts, projection.history)
+    out.write(b"\n" if as_totals and late else b"")
     out.flush()
+    print_late_facts(
+        [(late, projection.history.terms.zone)], None if as_totals else _LATEST, err=not as_totals
+    )
     progress.print_summary({0: projection.history.digest})
 
 
@@ -161,8 +179,17 @@ def replay_lines(lines: Iterable[bytes]) -> Iterator[bytes]:
     return _replay_lines(SlaProjection(History()), lines)
 
 
-def _replay_lines(projection: SlaProjection, lines: Iterable[bytes]) -> Iterator[bytes]:
-    for offset, (entry, decoded) in enumerate(_entries(lines)):
+def late_facts_of_file(lines: Iterable[bytes]) -> list[LateFact]:
+    """Returns the late facts of the history in `lines`. Raises InvalidLine."""
+    projection, facts = SlaProjection(History()), Facts()
+    deque(_replay_lines(projection, lines, facts), 0)
+    return find_late_facts(facts, projection.history)
+
+
+def _replay_lines(
+    projection: SlaProjection, lines: Iterable[bytes], facts: Facts | None = None
+) -> Iterator[bytes]:
+    for offset, (entry, decoded) in enumerate(_entries(lines, facts)):
         for _, data in projection.apply(offset, entry, decoded):
             yield data
 
@@ -176,16 +203,28 @@ def journal_entries(lines: Iterable[bytes]) -> Iterator[bytes]:
     return (entry for entry, _ in _entries(lines))
 
 
-def _entries(lines: Iterable[bytes]) -> Iterator[tuple[bytes, DecodedEntry | None]]:
-    """Yields each journal entry, and what it decodes to where that is known already."""
+def _entries(
+    lines: Iterable[bytes], facts: Facts | None = None
+) -> Iterator[tuple[bytes, DecodedEntry | None]]:
+    """Yields each journal entry, and what it decodes to where that is known already. Adds it to `facts`."""
+    for offset, (entry, decoded, stated) in enumerate(_read_entries(lines)):
+        if facts is not None:
+            decoded = decoded or decode_entry_with_event(entry)
+            facts.add(offset, decoded, stated)
+        yield entry, decoded
+
+
+def _read_entries(lines: Iterable[bytes]) -> Iterator[tuple[bytes, DecodedEntry | None, bool | None]]:
+    """Each entry also comes with `Fact.stated`. Where the file has a target's probe results, only the states
+    that follow from them are the probes' own."""
     targets: dict[str, TargetState] = {}
     last_recorded_at, after_probe_event = 0, False
     for number, text in enumerate(lines, 1):
         # Probe results come in runs, and for them the shortcut is a detour.
-        found = None if after_probe_event else line_as_entry(text)
+        found = None if after_probe_event or b'"stated"' in text else line_as_entry(text)
         if found and found[1].recorded_at >= last_recorded_at and type(found[1].event) not in _PROBE_EVENTS:
             last_recorded_at = found[1].recorded_at
-            yield found
+            yield *found, _is_probed(found[1], targets) if targets else None
             continue
         if not text.strip():
             continue
@@ -201,10 +240,20 @@ def _entries(lines: Iterable[bytes]) -> Iterator[tuple[bytes, DecodedEntry | Non
         probe_event = _probe_event(line.event)
         after_probe_event = probe_event is not None
         if probe_event is None:
-            yield encode_entry(line.recorded_at, line.event, line.source), None
+            entry = encode_entry(line.recorded_at, line.event, line.source)
+            decoded = decode_entry_with_event(entry)
+            yield (
+                entry,
+                decoded,
+                line.stated if isinstance(line.stated, bool) else _is_probed(decoded, targets),
+            )
         else:
             for change in apply_probe_event(targets, probe_event, line.recorded_at):
-                yield encode_entry(line.recorded_at, encode(change)), None
+                yield encode_entry(line.recorded_at, encode(change)), None, False
+
+
+def _is_probed(entry: DecodedEntry | None, targets: Container[str]) -> bool | None:
+    return getattr(entry and entry.event, "target", "") in targets or None
 
 
 class FileJournal(Struct, frozen=True):
@@ -251,6 +300,7 @@ def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | N
             remaining[partition] -= position + 1
         begin = partial(restore_proved_history, journal.settings)
     digests: dict[int, bytes] = {}
+    late = []
     ordered = PartitionOutput(sorted(remaining), out)
     with ReplayProgress(sum(remaining.values()), hidden=out.isatty()) as progress:
         for partition, replayed in replay_partitions(journal, remaining, begin, processes):
@@ -259,8 +309,10 @@ def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | N
             else:
                 ordered.write(partition, replayed.events)
                 digests[partition] = replayed.digest
+                late += [replayed.late] if replayed.late else []
                 progress.advance(replayed.entries)
     out.flush()
+    print_late_facts(late, _LATEST, err=True)
     progress.print_summary(digests)
 
 

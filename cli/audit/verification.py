@@ -30,7 +30,7 @@ from cli.audit.snapshot_proof import (
 from cli.audit.topic_source import KafkaTopics, TopicSource
 from services.billing.tables import ledger_entries, positions, quarantine
 from services.sla.audit.journal import Journal
-from services.sla.audit.partition_replay import new_history, replay_partitions
+from services.sla.audit.partition_replay import Replayed, new_history, replay_partitions
 from services.sla.checkpoints.check import CheckedCheckpoints
 from services.sla.projections.history import History
 from shared.database import read_transaction
@@ -93,9 +93,9 @@ def compare_replay(
     unpublished: dict[_Position, bytes] = {}
     credits: dict[_Position, bytes] = {}
     unbooked: dict[_Position, bytes] = {}
-    checked: dict[int, CheckedCheckpoints] = {}
+    ends: list[Replayed] = []
     checkpoints_at = source.settings if isinstance(source, KafkaTopics) and not from_snapshot else None
-    for event, data in _replay(source.journal, sizes, scope, progress, processes, checkpoints_at, checked):
+    for event, data in _replay(source.journal, sizes, scope, progress, processes, checkpoints_at, ends):
         events += 1
         position = _position(event.journal)
         is_settled = event.journal.offset < unsettled[event.journal.partition]
@@ -110,9 +110,10 @@ def compare_replay(
             if is_settled and position not in ledger.entries and not is_resolved:
                 unbooked[position] = data
     findings = Findings(
-        compared=[f"{counted(events, 'event')} of the SLA service with a replay of the journal"]
+        compared=[f"{counted(events, 'event')} of the SLA service with a replay of the journal"],
+        late=[one.late for one in ends if one.late],
     )
-    findings.add(_describe_checkpoints(checked))
+    findings.add(_describe_checkpoints({one.partition: one.checkpoints for one in ends if one.checkpoints}))
     if unmatched:
         findings.differences += _compare_events(source, scope, unmatched, unpublished)
     findings.differences += (_missing("missing-event", *one) for one in unpublished.items())
@@ -199,18 +200,18 @@ def _replay(
     progress: ReplayProgress,
     processes: int | None,
     checkpoints_at: KafkaSettings | None,
-    checked: dict[int, CheckedCheckpoints],
+    ends: list[Replayed],
 ) -> Iterator[tuple[EmittedEvent, bytes]]:
     """Yields the events in `scope` to which the journal leads. A snapshot that was saved meanwhile makes the
-    scope smaller. `checked` gets what is found out about the checkpoints of each partition."""
+    scope smaller. `ends` gets what comes at the end of each partition: checkpoints and late facts."""
     remaining = {partition: size - 1 - scope.after[partition] for partition, size in sizes.items()}
     progress.expect(sum(remaining.values()))
     for partition, replayed in replay_partitions(journal, remaining, scope.begin, processes, checkpoints_at):
         if replayed is None:
             continue
         progress.advance(replayed.entries)
-        if replayed.checkpoints is not None:
-            checked[partition] = replayed.checkpoints
+        if replayed.checkpoints or replayed.late:
+            ends.append(replayed)
         elif replayed.entries == 0:
             scope.after[partition] = max(scope.after[partition], replayed.position)
         for data in replayed.events:

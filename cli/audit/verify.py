@@ -11,6 +11,7 @@ from sqlalchemy.exc import SQLAlchemyError
 
 from cli.audit.advice import WHAT_TO_DO
 from cli.audit.findings import Difference, Findings
+from cli.audit.late_facts import print_late_facts
 from cli.audit.replay_progress import ReplayProgress
 from cli.audit.whole_chain import ChainOptions, check_chain
 from cli.commands.options import processes_option
@@ -61,7 +62,7 @@ _LATEST_STATED = 20
 @click.option(
     "--all-stated",
     is_flag=True,
-    help=f"List every state that a person or program has stated, not only the last {_LATEST_STATED}.",
+    help=f"List every late fact and every stated state, not only the last {_LATEST_STATED}.",
 )
 @processes_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object for each difference.")
@@ -127,6 +128,7 @@ def _print_scope(findings: Findings, known: int, all_stated: bool, as_json: bool
         stated = [f"{earlier:,} earlier ones: --all-stated lists them", *stated]
     ignored = [f"{counted(known, 'known difference')} ignored"] if known else []
     _print_list("Stated by a person or a program, not computed from probe results:", stated, err=as_json)
+    print_late_facts(findings.late, None if all_stated else _LATEST_STATED, err=as_json)
     _print_list("Compared:", [*findings.compared, *ignored], err=True)
     _print_list("Not compared:", findings.left_out, err=as_json)
 

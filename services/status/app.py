@@ -26,7 +26,7 @@ from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
 from services.status.evidence.signer import Signer
-from services.status.figures.account_api import account_routes
+from services.status.figures.account_api import account_routes, late_fact_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
 from services.status.figures.follow_journal import follow_journal
 from services.status.figures.report_api import keep_report_ready, report_routes
@@ -167,6 +167,7 @@ async def _run(
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock),
+        late_fact_routes(replica),
         report_routes(report, clock),
         account_budget_routes(replica, clock),
         budget_routes(budgets, lambda target: name_of_target(projection.state, target)),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta, Raw, Struct
 
@@ -72,3 +72,5 @@ class ReplayLine(Struct, frozen=True):
     recorded_at: Instant
     event: Raw
     source: Source | None = None
+    stated: Any = None
+    """True: the state or observation is not the probes' own. False: it is. Any other value says nothing."""

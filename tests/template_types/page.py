@@ -7,7 +7,9 @@ from typing import Any, Generic, TypeVar
 from services.console.access.people import Person
 from services.console.pages.forms import Form
 from services.console.staff.request import RequestContext
-from shared.locales.locale import Locale
+from shared.contracts.status.late_facts import LateFact
+from shared.figures.late_wording import WordedFact
+from shared.locales.locale import Language, Locale
 
 _A = TypeVar("_A")
 _B = TypeVar("_B")
@@ -35,6 +37,8 @@ class Values:
     distance: Callable[[str | int], str]
     day: Callable[[str | date], str]
     work_time: Callable[[int], str]
+    late_locale: Callable[[Language], Locale]
+    word_late_fact: Callable[[LateFact, Language, str], WordedFact]
     credit_name: Callable[[str, str], str]
     customer_name: Callable[[str], str]
     colleague: Callable[[str], str]

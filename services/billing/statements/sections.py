@@ -11,6 +11,7 @@ from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
 from shared.contracts.billing.statements import CreditPart, StatementCredit
 from shared.contracts.status.account_month import FirstResponse, Outage, Quota, SubscriptionMonth, Uptime
+from shared.figures.late_wording import late_locale, word_late_fact
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 from shared.money import format_amount
@@ -67,7 +68,26 @@ class _Writer:
             "responses": [self._responses()],
             "quota": [self._quota(one, quota) for one in subscriptions for quota in one.quotas],
         }
-        return [Section(self._text(name), its) for name, its in parts.items() if its]
+        sections = [Section(self._text(name), its) for name, its in parts.items() if its]
+        return [*sections[:2], self._late_facts(), *sections[2:]] if self._statement.late_facts else sections
+
+    def _late_facts(self) -> Section:
+        language, rows = self._locale.language, []
+        for one in self._statement.late_facts:
+            what, about, effect = word_late_fact(one, language, self._statement.zone)
+            rows.append(
+                [
+                    Cell(self._instant(one.recorded_at)),
+                    Cell(what, f"{one.subscription} · {about}"),
+                    Cell(effect),
+                ]
+            )
+        text = late_locale(language).text
+        columns = [
+            Column(text(f"head_{name}"), width)
+            for name, width in (("recorded", 40), ("entry", 62), ("effect", 68))
+        ]
+        return Section(text("title"), [Part("", columns, rows, [text("text")])])
 
     def _columns(self, **widths: int) -> list[Column]:
         """Those with a width below zero hold numbers."""

@@ -110,6 +110,7 @@ def _add_ledger(
         language=(customer.language if customer else None) or language,
         subscriptions=figures.subscriptions,
         responses=figures.responses,
+        late_facts=figures.late_facts,
         subjects=None,
         credits=credits,
         has_unbooked_credit=has_unbooked,

@@ -20,7 +20,7 @@ TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""
 _NEARLY_GONE_PERCENT = 90
 
-Shape = TypeVar("Shape", Budget, BudgetCause)
+Shape = TypeVar("Shape")
 
 
 def fetch_budgets(

@@ -14,6 +14,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 
 from services.console.pages.forms import Form
 from shared.contracts.answer import Answer
+from shared.figures.late_wording import late_locale, word_late_fact
 from shared.locales.durations import format_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.time import format_instant, parse_instant
@@ -96,6 +97,7 @@ def _environment() -> Environment:
         auto_reload=False,
     )
     environment.globals.update(asset=asset_url, languages=[read_locale(one, "layout") for one in LANGUAGES])
+    environment.globals.update(late_locale=late_locale, word_late_fact=word_late_fact)
     icons: Any = environment.get_template("layout/icons.html").module
     icons.icon = lru_cache(256)(icons.icon)  # each row of a list has one, and a macro is slow to call
     return environment

@@ -8,6 +8,7 @@ from difflib import get_close_matches
 from msgspec import Struct
 
 from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.late_facts.facts import Facts
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from shared.errors import OperatorError
@@ -77,6 +78,8 @@ class ReplayedCredit(Struct, frozen=True):
     checkpoints: tuple[int, ...] = ()
     """The offsets at which the replay went on from a checkpoint; none for a replay of everything. With
     them `history` has only the credit's subscription and its targets."""
+    facts: Facts | None = None
+    """None for a state from a snapshot."""
 
 
 def find_revisions(
@@ -143,14 +146,17 @@ def replay_records(
     record. Raises JournalCorrupted."""
     last = revisions[-1].credit
     projection = SlaProjection(history or History(partition=last.journal.partition))
-    found = EventFinder(revisions)
+    found, facts = EventFinder(revisions), Facts()
     replayed: list[bytes] = []
     for record in found.read(records):
         for event, data in projection.apply(record.offset, record.value or b""):
             if isinstance(event, CreditGranted) and event.credit == last.credit:
                 replayed.append(data)
+        facts.add_record(record)
         applied(record)
-    return ReplayedCredit(projection.history, found.entries, found.target_events, found.causes, replayed)
+    return ReplayedCredit(
+        projection.history, found.entries, found.target_events, found.causes, replayed, (), facts
+    )
 
 
 class EventFinder:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from services.sla.audit.calculation import CalculationStep, calculation_steps
 from services.sla.audit.credit_revisions import CreditRevision, JournalledEvent, ReplayedCredit
+from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.audit.period_figures import period_figures
 from services.sla.audit.promise import Promise, describe_promise, describe_terms
 from services.sla.projections.availability import (
@@ -28,11 +29,13 @@ from services.sla.projections.credit_amounts import total_ms
 from services.sla.projections.credits import update_credits
 from services.sla.projections.maintenance import maintenance_rule
 from services.sla.projections.outages import Outage, find_outages, terms_of_outage
+from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
 from services.sla.projections.uptime import closes_at
 from shared import events
 from shared.calendar import day_start, local_date
+from shared.contracts.status.late_facts import LateFact
 from shared.errors import OperatorError
 from shared.events import Credit
 from shared.money import Amount
@@ -131,6 +134,8 @@ class Explanation(Struct, frozen=True):
     """Downtime that is not in `down_ms`, because of the terms' minimum or step of an outage."""
     stated_times: tuple[StatedTime, ...] = ()
     """Where the `corrections` apply."""
+    late_facts: tuple[LateFact, ...] = ()
+    """Those that changed the credit or its downtime, up to its last revision."""
 
 
 def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) -> Explanation:
@@ -202,7 +207,18 @@ def explain_credit(revisions: Sequence[CreditRevision], replay: ReplayedCredit) 
         measured_ms=measured_ms,
         forgiven_ms=forgiven_ms,
         stated_times=stated,
+        late_facts=tuple(_late_facts(replay, credit, start, end)),
     )
+
+
+def _late_facts(replay: ReplayedCredit, credit: Credit, start: int, end: int) -> Iterator[LateFact]:
+    first, last = (month_name(local_date(at, replay.history.terms.zone)) for at in (start, end - 1))
+    for one in find_late_facts(replay.facts, replay.history, credit.account) if replay.facts else ():
+        is_within = first <= one.month <= last and (credit.cause == "uptime" or start <= one.stated_at <= end)
+        if credit.credit in one.credits or (
+            is_within and one.subscription == credit.subscription and not one.ticket
+        ):
+            yield one
 
 
 def _calculate_again(view: SubscriptionView, credit: Credit) -> Credit:

@@ -12,10 +12,14 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from services.sla.audit.late_facts.facts import Facts
+from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.audit.worker_processes import CORES, run_tasks
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
+from shared.contracts.status.late_facts import LateFact
 from shared.events import EmittedEvent
+from shared.events.codec import decode_entry_with_event
 
 if TYPE_CHECKING:  # a file is replayed without a Kafka client
     from services.sla.audit.journal import Journal
@@ -42,6 +46,8 @@ class Replayed(Struct, frozen=True):
     """The running digest after these events."""
     checkpoints: CheckedCheckpoints | None = None
     """In the last one of a partition, if its checkpoints were checked."""
+    late: tuple[list[LateFact], str] | None = None
+    """The late facts and their time zone, at the end of a replay from the beginning that has any."""
 
 
 def new_history(partition: int) -> History:
@@ -95,22 +101,31 @@ def _replay_partition(
 ) -> Iterator[Replayed]:
     history = begin(partition)
     yield Replayed(partition, 0, (), history.position, history.digest)
-    for entries, emitted in replay_batches(journal, history, applied):
+    facts = Facts() if history.position < 0 else None
+    for entries, emitted in replay_batches(journal, history, applied, facts):
         events = [data for _, data in emitted]
         yield Replayed(partition, entries, events, history.position, history.digest)
+    if facts and (late := find_late_facts(facts, history)):
+        yield Replayed(partition, 0, (), history.position, history.digest, late=(late, history.terms.zone))
 
 
 def replay_batches(
-    journal: Journal, history: History, applied: Callable[[Record], None] | None = None
+    journal: Journal,
+    history: History,
+    applied: Callable[[Record], None] | None = None,
+    facts: Facts | None = None,
 ) -> Iterator[tuple[int, list[tuple[EmittedEvent, bytes]]]]:
     """Applies what follows `history` in its partition. Yields, for up to 500 entries at a time, their number
-    and the events that they cause. Calls `applied` after each entry."""
+    and the events that they cause. Calls `applied` after each entry, and adds it to `facts`."""
     projection = SlaProjection(history)
     records = journal.read_partition(history.partition, history.position + 1)
     while batch := list(islice(records, BATCH)):
         emitted: list[tuple[EmittedEvent, bytes]] = []
         for record in batch:
-            emitted += projection.apply(record.offset, record.value or b"")
+            entry = decode_entry_with_event(record.value or b"")
+            emitted += projection.apply(record.offset, record.value or b"", entry)
+            if facts is not None:
+                facts.add_record(record, entry)
             if applied is not None:
                 applied(record)
         yield len(batch), emitted

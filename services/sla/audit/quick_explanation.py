@@ -30,6 +30,7 @@ from services.sla.checkpoints.store import CheckpointUnusable
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.sla_snapshots import restore_history
 from shared.calendar import day_start
+from shared.contracts.status.late_facts import LateFact
 from shared.events import Credit
 from shared.kafka.blocking_reader import OffsetLookup, offsets_since, open_reader
 from shared.settings import KafkaSettings
@@ -57,6 +58,7 @@ class Proof(Struct, frozen=True):
 
     agrees: bool
     entries: int
+    late_facts: tuple[LateFact, ...] = ()
 
 
 def explain_progressively(
@@ -110,14 +112,20 @@ def _add_results(settings: KafkaSettings, explanation: Explanation, reader: Offs
 
 
 def _add_proof(explained: ExplainedCredit, proof: Proof) -> ExplainedCredit:
-    proved = replace(explained.explanation, replay_agrees=proof.agrees, replayed_entries=proof.entries)
+    proved = replace(
+        explained.explanation,
+        replay_agrees=proof.agrees,
+        replayed_entries=proof.entries,
+        late_facts=proof.late_facts,
+    )
     return replace(explained, explanation=proved)
 
 
 def _prove(settings: KafkaSettings, credit: str, account: str | None) -> Iterator[Proof]:
     revisions = find_revisions(settings, credit, account=account)
     replay = replay_credit(settings, revisions)
-    yield Proof(replay.revisions == [revision.data for revision in revisions], replay.entries)
+    agrees = replay.revisions == [revision.data for revision in revisions]
+    yield Proof(agrees, replay.entries, explain_credit(revisions, replay).late_facts if agrees else ())
 
 
 def explain_from_snapshot(

@@ -7,6 +7,7 @@ from contextlib import contextmanager, suppress
 
 from msgspec import Struct
 
+from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints.contents import (
     Checkpoint,
     CreditOffsets,
@@ -18,6 +19,7 @@ from services.sla.checkpoints.contents import (
     unpack_state,
     unpack_target_events,
 )
+from services.sla.checkpoints.saved_facts import load_facts
 from services.sla.checkpoints.store import (
     VERSION,
     Catalog,
@@ -36,7 +38,7 @@ from shared.topics import CREDITS
 
 class CheckedCheckpoints(Struct):
     """How many checkpoints were compared, and what is wrong: by the journal offset, or else "catalog",
-    "target-events" or "credits"."""
+    "target-events", "facts" or "credits"."""
 
     compared: int = 0
     wrong: dict[str, str] = {}
@@ -55,6 +57,8 @@ class CheckpointCheck:
         self._loaded: dict[Stored, Checkpoint] = {}
         self._target_events = TargetEvents()
         self._indexed: TargetEvents | None = None
+        self._facts = Facts()
+        self._saved_facts: Facts | None = None
         # Whoever may not read the checkpoints cannot be misled by them.
         with self._noting("catalog"), suppress(*PERMISSION_ERRORS):
             found = reader.find_catalog(history.partition)
@@ -76,6 +80,8 @@ class CheckpointCheck:
                 self._loaded[listed.stored] = reader.load(partition, listed.stored, Checkpoint)
         with self._noting("target-events"):
             self._indexed = unpack_target_events(reader.load(partition, catalog.target_events, Shards))
+        with self._noting("facts"):
+            self._saved_facts = load_facts(reader, partition, catalog)
         reach, indexed = reader.load_credit_offsets(partition, catalog)
         offsets = CreditOffsets()
         for record in reader.read(CREDITS, partition, 0, 0 if reach is None else reach.offset + 1):
@@ -88,9 +94,12 @@ class CheckpointCheck:
         if self._catalog is None or record.offset > self._catalog.journal.offset:
             return
         index_target_event(self._target_events, record)
+        self._facts.add_record(record)
         self._compare_state()
         if record.offset == self._catalog.journal.offset:
             self.compare_target_events()
+            if self._saved_facts not in (None, self._facts):
+                self.result.wrong["facts"] = "the events kept to find late facts are not the journal's"
 
     def compare_target_events(self) -> None:
         """Compares the index of the targets' events, as far as the replay has come."""

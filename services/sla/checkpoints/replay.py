@@ -25,6 +25,7 @@ from services.sla.audit.credit_revisions import (
     target_event,
 )
 from services.sla.checkpoints.contents import Checkpoint, Shards, look_up, unpack_events, unpack_target_events
+from services.sla.checkpoints.saved_facts import load_facts
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, Listed, decoding
 from services.sla.fetching.range_reader import open_range_reader
 from services.sla.projections.history import History, extend_digest
@@ -120,7 +121,9 @@ def _replay_revisions(
     targets = all_targets(history.subscriptions[last.subscription])
     target_events = _load_target_events(reader, catalog, last.journal, targets)
     data = [one.data for one in revisions]
-    return ReplayedCredit(history, entries, target_events, causes, data, tuple(starts))
+    return ReplayedCredit(
+        history, entries, target_events, causes, data, tuple(starts), load_facts(reader, partition, catalog)
+    )
 
 
 def _checkpoint_before(catalog: Catalog, revision: CreditRevision) -> Listed:

@@ -32,7 +32,7 @@ from shared.topics import CREDITS, JOURNAL, MAX_RECORD_BYTES, SLA_STATE, Topic
 
 T = TypeVar("T")
 
-VERSION = (1, STATE_VERSION, RULES_VERSION)
+VERSION = (2, STATE_VERSION, RULES_VERSION)
 """Of the checkpoints' own form, of the state in them, and of the rules that led to it."""
 CATALOG_KEY = b"checkpoints"
 INTERVAL = 1_000
@@ -81,12 +81,15 @@ class Catalog(Struct, frozen=True, array_like=True):
     """Where sla.credits ended when the writer began; -1 while it has not caught up with the journal."""
     credits: tuple[Reach, Stored] | None
     """The index of sla.credits; None if that is empty or may not be read."""
+    facts: Stored | None = None
+    """The `Facts` up to `journal`; None in the first form of checkpoints."""
 
     @property
     def stored(self) -> set[Stored]:
         """Everything that it lists."""
         index = () if self.credits is None else (self.credits[1],)
-        return {self.target_events, self.history, *index, *(one.stored for one in self.checkpoints)}
+        facts = () if self.facts is None else (self.facts,)
+        return {self.target_events, self.history, *index, *facts, *(one.stored for one in self.checkpoints)}
 
 
 @contextmanager

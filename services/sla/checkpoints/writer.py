@@ -14,6 +14,7 @@ from hashlib import sha256
 
 import structlog
 
+from services.sla.audit.late_facts.facts import Facts
 from services.sla.checkpoints import store as stores
 from services.sla.checkpoints.contents import (
     Shards,
@@ -25,6 +26,7 @@ from services.sla.checkpoints.contents import (
     pack_index,
     unpack_target_events,
 )
+from services.sla.checkpoints.saved_facts import load_facts
 from services.sla.checkpoints.store import (
     Catalog,
     CheckpointReader,
@@ -102,12 +104,12 @@ class _Intervals:
 def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: int, rewrite: bool) -> bool:
     """Returns whether the end of the journal was reached."""
     old, usable = None, None
-    history, target_events = History(partition=partition), TargetEvents()
+    history, target_events, facts = History(partition=partition), TargetEvents(), Facts()
     try:
         if (found := reader.find_catalog(partition)) is not None:
             old = found[1]
             if not rewrite:
-                history, target_events = _resume(reader, partition, old)
+                history, target_events, facts = _resume(reader, partition, old)
                 usable = old
     except CheckpointUnusable as error:
         log.warning("checkpoints.unusable", partition=partition, reason=str(error), what="writing all again")
@@ -120,6 +122,7 @@ def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: in
         intervals.apply(record)
         if record.offset > indexed:
             index_target_event(target_events, record)
+            facts.add_record(record)
     intervals.save()
     (last,) = reader.read(JOURNAL, partition, end - 1, end)
     caught_up = end == reader.end(JOURNAL, partition)
@@ -131,6 +134,7 @@ def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: in
         store.save(zlib.compress(intervals.history, 1)),
         reader.end(CREDITS, partition) if caught_up else -1,
         _save_credit_offsets(reader, store, partition, usable) if caught_up else None,
+        store.save(zlib.compress(encode_state(facts), 1)),
     )
     store.save_catalog(catalog)
     store.delete(old.stored - catalog.stored if old else ())
@@ -138,12 +142,15 @@ def _write_round(reader: CheckpointReader, store: CheckpointStore, partition: in
     return caught_up
 
 
-def _resume(reader: CheckpointReader, partition: int, catalog: Catalog) -> tuple[History, TargetEvents]:
+def _resume(
+    reader: CheckpointReader, partition: int, catalog: Catalog
+) -> tuple[History, TargetEvents, Facts]:
     reader.check_catalog(partition, catalog)
     history = reader.load(partition, catalog.history, bytes)
     target_events = reader.load(partition, catalog.target_events, Shards)
+    facts = load_facts(reader, partition, catalog)
     with decoding():
-        return _history.decode(zlib.decompress(history)), unpack_target_events(target_events)
+        return _history.decode(zlib.decompress(history)), unpack_target_events(target_events), facts
 
 
 def _save_credit_offsets(

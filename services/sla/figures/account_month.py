@@ -37,6 +37,7 @@ from shared.contracts.status.account_month import (
     Uptime,
     Work,
 )
+from shared.contracts.status.late_facts import for_customer
 from shared.errors import NotFound
 from shared.events import QuarterFigures, State
 from shared.terms.model import UptimeTerms
@@ -66,18 +67,24 @@ def read_account_month(replica: JournalReplica, account: str, month: date | None
         ]
         months = {each for _, subscription in subscriptions for each in _months(subscription, present)}
         responses = [each for history, ids in owned for each in _responses(history, ids.tickets, month)]
+        late = replica.late_facts(account)
         return AccountMonth(
             account=account,
             month=month_name(month),
             zone=zone,
             as_of=now,
-            months=[month_name(each) for each in sorted(months)],
+            months=sorted({*map(month_name, months), *(each.month for each in late)}),
             subscriptions=[
                 _subscription_month(history, subscription, month, now)
                 for history, subscription in subscriptions
                 if month in _months(subscription, present)
             ],
             responses=sorted(responses, key=lambda each: (each.received_at, each.ticket)),
+            late_facts=[
+                for_customer(each)
+                for each in late
+                if month_name(month) in (each.month, month_name(calendar.local_date(each.recorded_at, zone)))
+            ],
         )
 
 

@@ -12,12 +12,17 @@ from contextlib import contextmanager
 
 import structlog
 from msgspec import Struct
+from msgspec.structs import replace
 
+from services.sla.audit.late_facts.facts import Facts
+from services.sla.audit.late_facts.finder import find_late_facts
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
+from shared.contracts.status.late_facts import LateFact
 from shared.errors import Unavailable
 from shared.events import DecodedEntry, EmittedEvent, SubscriptionStarted, TicketOpened
 from shared.events.codec import decode_entry_with_event
+from shared.kafka.blocking_reader import Record
 
 log = structlog.get_logger()
 
@@ -43,6 +48,7 @@ class JournalReplica:
         self._lock = threading.RLock()
         self._projections: dict[int, SlaProjection] = {}
         self._accounts: dict[str, dict[int, AccountIds]] = defaultdict(dict)
+        self._facts: dict[int, Facts] = defaultdict(Facts)
         self._listeners: list[Listener] = []
 
     def listen(self, listener: Listener) -> None:
@@ -50,11 +56,12 @@ class JournalReplica:
         be quick."""
         self._listeners.append(listener)
 
-    def restart(self, histories: Iterable[History] = ()) -> None:
-        """Begins with these histories; other partitions begin before their first entry."""
+    def restart(self, histories: Iterable[History] = (), facts: Mapping[int, Facts] | None = None) -> None:
+        """Begins with these histories and facts; other partitions begin before their first entry."""
         with self._lock:
             self.generation += 1
             self._projections = {history.partition: SlaProjection(history) for history in histories}
+            self._facts = defaultdict(Facts, facts or {})
             self._accounts.clear()
             for number, projection in self._projections.items():
                 for name, subscription in projection.history.subscriptions.items():
@@ -62,10 +69,15 @@ class JournalReplica:
                 for name, ticket in projection.history.tickets.items():
                     self._ids(ticket.account, number).tickets.append(name)
 
-    def apply(self, partition: int, offset: int, data: bytes) -> None:
-        """Applies a record of the journal, unless it was applied before. Raises JournalCorrupted."""
+    def apply(self, partition: int, offset: int, data: bytes, record: Record | None = None) -> None:
+        """Applies a record of the journal, unless it was applied before. Without the `record` and its
+        headers, a state counts as the probes' own. Raises JournalCorrupted."""
         entry = decode_entry_with_event(data)
         with self._lock:
+            if record is None:
+                self._facts[partition].add(offset, entry)
+            else:
+                self._facts[partition].add_record(record, entry)
             if partition not in self._projections:
                 self._projections[partition] = SlaProjection(History(partition=partition))
             history = self._projections[partition].history
@@ -97,6 +109,15 @@ class JournalReplica:
     def ids_of(self, account: str) -> Mapping[int, AccountIds]:
         """What an account has, by journal partition. Call it within `reading`."""
         return self._accounts.get(account, {})
+
+    def late_facts(self, account: str) -> list[LateFact]:
+        """An account's late facts, under the terms that the vendor has promised. Raises Unavailable."""
+        with self.reading() as histories:
+            owned = (histories[number] for number in self.ids_of(account))
+            promised = (replace(one, terms=one.terms.as_promised()) for one in owned)
+            return [
+                fact for one in promised for fact in find_late_facts(self._facts[one.partition], one, account)
+            ]
 
     def _ids(self, account: str, partition: int) -> AccountIds:
         return self._accounts[account].setdefault(partition, AccountIds())

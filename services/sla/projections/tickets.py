@@ -53,7 +53,7 @@ class Tickets:
     def on_due(self, name: str) -> EmittedEvent:
         """Returns what happens when the ticket's timer is due."""
         ticket = self._history.tickets[name]
-        terms = cast(ResponseTerms, self._terms(ticket))  # only a deadline has a timer
+        terms = cast(ResponseTerms, self.terms_of(ticket))  # only a deadline has a timer
         emitted = deadlines.on_due(name, ticket, terms)
         self._save_deadline(name, ticket)
         return emitted
@@ -82,7 +82,7 @@ class Tickets:
             plan=subscription.plan_on(day),
             zone=zone,
         )
-        terms = self._terms(ticket)
+        terms = self.terms_of(ticket)
         emitted = [] if terms is None else [deadlines.set_first_deadline(event.ticket, ticket, terms)]
         self._save_deadline(event.ticket, ticket)
         return emitted
@@ -90,14 +90,14 @@ class Tickets:
     def _change_severity(self, event: events.SeverityChanged) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
         emitted = deadlines.change_severity(
-            event.ticket, ticket, self._terms(ticket), event.severity, event.at
+            event.ticket, ticket, self.terms_of(ticket), event.severity, event.at
         )
         self._save_deadline(event.ticket, ticket)
         return emitted
 
     def _record_response(self, event: events.FirstResponseSent) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
-        emitted = deadlines.record_response(event.ticket, ticket, self._terms(ticket), int(event.at))
+        emitted = deadlines.record_response(event.ticket, ticket, self.terms_of(ticket), int(event.at))
         self._save_deadline(event.ticket, ticket)
         return emitted
 
@@ -155,7 +155,7 @@ class Tickets:
     def _subscription(self, ticket: TicketHistory) -> SubscriptionHistory:
         return self._history.subscriptions[ticket.subscription]
 
-    def _terms(self, ticket: TicketHistory) -> ResponseTerms | None:
+    def terms_of(self, ticket: TicketHistory) -> ResponseTerms | None:
         """What applies to the ticket: the terms under which it was recorded, for ever. None: no support."""
         key = ticket.terms, ticket.plan, ticket.zone, ticket.deployment
         if key not in self._response_terms:

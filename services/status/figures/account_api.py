@@ -11,6 +11,7 @@ from services.sla.figures.account_month import read_account_month
 from services.sla.figures.replica import JournalReplica
 from shared.clock import Clock
 from shared.contracts.status.account_month import AccountMonth
+from shared.contracts.status.late_facts import LateFact
 from shared.web.api import AnyId
 
 MonthName = Annotated[str, Path(pattern=r"^(current|[12][0-9]{3}-(0[1-9]|1[0-2]))$", examples=["2027-01"])]
@@ -25,5 +26,17 @@ def account_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
         """A customer's uptime, outages, first responses and quota in a month, or in the `current` one."""
         first_day = None if month == "current" else date.fromisoformat(f"{month}-01")
         return read_account_month(replica, account, first_day, clock())
+
+    return routes
+
+
+def late_fact_routes(replica: JournalReplica) -> APIRouter:
+    """For staff alone: the facts name their authors and reasons."""
+    routes = APIRouter(tags=["figures"])
+
+    @routes.get("/accounts/{account}/late-facts")
+    def list_late_facts(account: AnyId) -> list[LateFact]:
+        """What was recorded late and changed a customer's downtime, verdicts or credits; the oldest first."""
+        return replica.late_facts(account)
 
     return routes

@@ -15,6 +15,8 @@ from aiokafka import TopicPartition
 from aiokafka.errors import KafkaError
 from msgspec import UNSET
 
+from services.sla.audit.late_facts.facts import Facts
+from services.sla.checkpoints.saved_facts import read_saved_facts
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import STATE_VERSION, History
 from services.sla.sla_snapshots import decode_snapshot
@@ -22,6 +24,7 @@ from services.sla.state_store import StateStore
 from services.status.history.topic_follower import Records, TopicFollower, TopicReplaced
 from shared.clock import Clock
 from shared.errors import OperatorError
+from shared.kafka.blocking_reader import to_record
 from shared.kafka.permissions import permission_missing
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import follow_partitions, list_partitions
@@ -112,22 +115,35 @@ def _restore_built_in_answer(histories: list[History], kafka: KafkaSettings) -> 
             terms.built_in_applied = published.built_in_applied
 
 
+def _read_facts(kafka: KafkaSettings) -> dict[int, Facts]:
+    """Snapshots do not say when anything was recorded; the checkpoints do, and so does the whole journal."""
+    try:
+        return read_saved_facts(kafka)
+    except (KafkaError, OperatorError, OSError) as error:
+        log.warning("status.figures.no-checkpoints", why=str(error), next="reads the whole journal")
+        return {}
+
+
 async def _apply_journal(
     replica: JournalReplica, histories: list[History], kafka: KafkaSettings, clock: Clock
 ) -> None:
-    replica.restart(histories)
+    facts = await asyncio.to_thread(_read_facts, kafka) if histories else {}
+    replica.restart(histories, facts)
     if replica.generation > 1:
         gc.unfreeze()  # or the projections before, which have cycles, would stay: see `short_collections`
     follower = TopicFollower(kafka, _CLIENT, (JOURNAL,), clock)
 
     def apply(records: Records) -> None:
         for _, record in records:
-            replica.apply(record.partition, record.offset, record.value or b"")
+            replica.apply(record.partition, record.offset, record.value or b"", to_record(record))
 
     def note_progress() -> None:
         # Without Kafka the last state of a target would seem to last, and use up budgets that are whole.
         behind = None if follower.caught_up else "the journal is still being read"
         replica.problem = follower.problem or behind
 
-    positions = {f"{JOURNAL.name}/{history.partition}": history.position + 1 for history in histories}
+    positions = {
+        f"{JOURNAL.name}/{one.partition}": min(one.position, facts.get(one.partition, Facts()).position) + 1
+        for one in histories
+    }
     await follower.run(positions, apply, note_progress, _RETRY_S, _CHECK_EVERY_S)

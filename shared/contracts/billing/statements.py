@@ -10,6 +10,7 @@ from shared.contracts.answer import Answer, Field
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import Money, Time
 from shared.contracts.status.account_month import FirstResponse, SubscriptionMonth
+from shared.contracts.status.late_facts import LateFact
 
 Outcome = Literal[
     "deducted", "settled", "written-off", "open", "to-take-back", "under-review", "claimable", "expired"
@@ -60,6 +61,7 @@ class Statement(Answer):
     language: Language = Field(description="The customer's")
     subscriptions: list[SubscriptionMonth]
     responses: list[FirstResponse]
+    late_facts: list[LateFact] = Field(default=[], description="Those about the month, or recorded in it")
     subjects: dict[str, str] | None = Field(description="By ticket; null where support did not answer")
     credits: list[StatementCredit]
     has_unbooked_credit: bool = Field(description="A credit for the month is in the quarantine")

@@ -13,6 +13,7 @@ from shared.contracts.answer import Field
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import Time
 from shared.contracts.status.figures import Figures
+from shared.contracts.status.late_facts import LateFact
 
 ResponseOutcome = Literal["met", "late", "missed", "waiting", "withdrawn", "no-deadline"]
 """`missed`: the deadline has passed and there is no response. `no-deadline`: no subscription covers the
@@ -111,6 +112,7 @@ class AccountMonth(Figures):
     signed_list: str | None = Field(
         default=None, description="The month's outages and credits as a signed file; null without a key"
     )
+    late_facts: list[LateFact] = Field(default=[], description="Those about the month, or recorded in it")
 
 
 GET_ACCOUNT_MONTH = Endpoint("GET", "/accounts/{account}/months/{month}", AccountMonth)

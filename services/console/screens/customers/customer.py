@@ -31,6 +31,7 @@ from shared.contracts.billing.subscriptions import (
 )
 from shared.contracts.sla import LIST_TARGET_STATES, TargetStateResponse
 from shared.contracts.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
+from shared.contracts.status.late_facts import LIST_LATE_FACTS
 from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, Measuring
 from shared.contracts.support.contacts import LIST_CONTACTS, LIST_QUOTAS, RemainingQuota
 from shared.contracts.support.tickets import LIST_TICKETS
@@ -119,6 +120,7 @@ def show(request: StaffRequest, account: str) -> Response:
     tickets = start(lambda: support.call(LIST_TICKETS, account=account, limit=_SHOWN_MOST))
     down = start(lambda: request.sla.call(LIST_TARGET_STATES, state="down"))
     wait_for_budgets = request.start(lambda: fetch_budgets(request.status, LIST_ACCOUNT_BUDGETS, account))
+    late_facts = start(lambda: fetch_budgets(request.status, LIST_LATE_FACTS, account) or [])
     wait_for_address = request.start(lambda: read_address(request, account))
 
     events = [(one, cast(SubscriptionEvent, decode_event(encode(one.event)))) for one in reversed(recorded())]
@@ -149,6 +151,7 @@ def show(request: StaffRequest, account: str) -> Response:
         budgets={one.subscription: one for one in budgets or ()},
         lacks_budgets=budgets is None and any(one.targets for one in subscriptions),
         wording=BudgetWording(request.locale.language),
+        late_facts=late_facts(),
         credits=credits(),
         invoices=invoices(),
         statements=[

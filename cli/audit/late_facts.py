@@ -1,0 +1,50 @@
+"""Prints late facts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import click
+
+from services.sla.audit.format_values import format_local_time
+from shared.contracts.status.late_facts import LateFact
+from shared.time import SECOND
+
+HEADING = "Recorded late, or not by the probes"
+
+
+def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None = None) -> list[str]:
+    """A line for each event, oldest first, and below it what it did. `most` keeps the last so many events,
+    and as many effects of each."""
+    if not facts:
+        return []
+    from shared.figures.late_wording import word_late_fact  # only now: it loads translations
+
+    by_event: dict[object, list[LateFact]] = {}
+    for fact in sorted(facts, key=lambda one: one.recorded_at):
+        key = fact.recorded_at // SECOND, fact.kind, fact.stated_at, fact.targets, fact.authors, fact.reasons
+        by_event.setdefault(key, []).append(fact)
+    shown = list(by_event.values())[-(most or 0) :]
+    lines = (
+        [f"({len(by_event) - len(shown):,} earlier ones are left out)"] if len(shown) < len(by_event) else []
+    )
+    for effects in shown:
+        first, worded = effects[0], [word_late_fact(one, "en", zone) for one in effects[:most]]
+        lines.append(f"{format_local_time(first.recorded_at // SECOND * SECOND, zone)}: {worded[0].what}")
+        known = ("target", first.targets), ("by", first.authors), ("reason:", first.reasons)
+        if details := "; ".join(f"{label} {', '.join(values)}" for label, values in known if values):
+            lines.append(f"  {details}")
+        lines += [
+            f"  {one.subscription}, {words.about}: {words.effect}"
+            for one, words in zip(effects, worded, strict=False)
+        ]
+        lines += [f"  and {len(effects) - len(worded):,} more"] if len(worded) < len(effects) else []
+    return ["".join(one if one.isprintable() else " " for one in line) for line in lines]
+
+
+def print_late_facts(parts: Sequence[tuple[list[LateFact], str]], most: int | None, err: bool) -> None:
+    """Prints those of several partitions, which come with their time zone, under one heading."""
+    if facts := [one for late, _ in parts for one in late]:
+        click.echo(
+            "\n  ".join([f"{HEADING}:", *describe_late_facts(facts, parts[0][1], most)]) + "\n", err=err
+        )

@@ -1,0 +1,1 @@
+"""Late facts: events that changed downtime, a verdict or a credit after the fact. `rule.py` defines them."""

@@ -1,0 +1,133 @@
+"""Rebuilds timelines, subscriptions, terms and tickets from their facts, with some facts withheld.
+
+A withheld fact counts only from when it was recorded; an uptime that is not the probes' own does not count at
+all. With nothing withheld, the result is the projection's: events that it rejects are skipped here, too.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Container, Iterable
+from contextlib import suppress
+from datetime import date, timedelta
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from services.sla.audit.late_facts.facts import Fact
+from services.sla.projections import deadlines, timeline
+from services.sla.projections.deadlines import ResponseTerms, TicketHistory
+from services.sla.projections.subscriptions import (
+    SubscriptionHistory,
+    change_subscription,
+    start_subscription,
+)
+from services.sla.projections.timeline import Timeline
+from shared import events
+from shared.calendar import local_date
+from shared.terms.plans import ByDate
+from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
+from shared.time import Instant
+
+T = TypeVar("T")
+Withheld = Container[int]
+"""The offsets of facts."""
+
+
+def rebuild_timeline(
+    facts: Iterable[Fact], withheld: Withheld, through: int, probed_through: int
+) -> Timeline:
+    """A target that is observed until `through` (ms), and by the probes until `probed_through`."""
+    target = Timeline(through=through)
+    for fact in facts:
+        counts, recorded_at = fact.offset not in withheld, Instant(fact.recorded_at)
+        match event := fact.event:
+            case events.TargetStateChanged() if counts:
+                timeline.record_state(target, event.at, event.state)
+            case events.TargetsObserved() if not counts:
+                target.through = probed_through
+            case events.DowntimeCorrected() if counts and event.starts_at <= event.ends_at:
+                timeline.add_correction(target, event)
+            case events.MaintenanceAnnounced() if event.starts_at <= event.ends_at:
+                if counts:
+                    timeline.announce_maintenance(target, event)
+                elif event.starts_at >= recorded_at:
+                    timeline.announce_maintenance(target, replace(event, announced_at=recorded_at))
+            case events.MaintenanceCancelled() if event.maintenance in target.maintenance:
+                timeline.cancel_maintenance(target, event if counts else replace(event, at=recorded_at))
+    return target
+
+
+def rebuild_subscription(facts: Iterable[Fact], withheld: Withheld, zone: str) -> SubscriptionHistory:
+    """A subscription without months and credits. `facts` begin with its start. A withheld start counts from
+    the day on which it was recorded, because it can take nothing away; all else from the day after."""
+    first, *others = facts
+    assert isinstance(first.event, events.SubscriptionStarted)  # noqa: S101
+    true, own = start_subscription(first.event), start_subscription(first.event)
+    if first.offset in withheld:
+        own.targets = _splice(
+            ByDate([own.starts_on], [()]), true.targets, local_date(first.recorded_at, zone)
+        )
+    for fact in others:
+        event, since = fact.event, _day_after(fact, zone) if fact.offset in withheld else None
+        if isinstance(event, events.SubscriptionCancelled) and (event.ends_on or date.max) >= own.starts_on:
+            own.ends_on = min(own.ends_on or since, since) if since else event.ends_on
+        elif isinstance(event, events.SubscriptionChanged) and (event.price or 0) >= 0:
+            change_subscription(true, event)
+            if since is None:
+                change_subscription(own, event)
+                continue
+            own.prices = _splice(own.prices, true.prices, since)
+            own.targets = _splice(own.targets, true.targets, since)
+            own.plans = true.plans and _splice(
+                own.plans or ByDate([own.starts_on], [None]), true.plans, since
+            )
+    return own
+
+
+def _splice(before: ByDate[T], after: ByDate[T], day: date) -> ByDate[T]:
+    """The values of `before` until `day`, and those of `after` from then on."""
+    old, new = bisect_left(before.days, day), bisect_left(after.days, day)
+    spliced = ByDate(before.days[:old] + after.days[new:], before.values[:old] + after.values[new:])
+    if not spliced.days or spliced.on(day) != after.on(day):
+        spliced.change(day, after.on(day))
+    return spliced
+
+
+def rebuild_terms(facts: Iterable[Fact], withheld: Withheld, true: TermsVersions) -> TermsVersions:
+    """The versions of the terms. One that is withheld takes effect on the day after it was recorded."""
+    terms, dated = TermsVersions(), []
+    for fact in facts:
+        assert isinstance(fact.event, events.TermsPublished)  # noqa: S101
+        with suppress(TermsRejected):
+            publish_terms(terms, fact.event, fact.recorded_at)
+            new = terms.accepted[-1]
+            dated.append((_day_after(fact, terms.zone) if fact.offset in withheld else new.effective_on, new))
+    in_force = dict(sorted(dated, key=lambda one: (one[0], one[1].effective_on)))
+    return replace(true, versions=[replace(one, effective_on=day) for day, one in in_force.items()])
+
+
+def is_deadline_missed(facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int) -> bool:
+    """Whether a ticket's first response was late, or is overdue at `now`. `facts` begin with its opening."""
+    first, *others = facts
+    opened = first.event
+    assert isinstance(opened, events.TicketOpened)  # noqa: S101
+    received_at = first.recorded_at if first.offset in withheld else opened.received_at
+    ticket = TicketHistory("", "", True, opened.kind, opened.severity, received_at)
+    deadlines.set_first_deadline("", ticket, terms)
+    for fact in [*others, Fact(-1, now, events.ClockAdvanced())]:
+        while ticket.timer_at is not None and ticket.timer_at <= fact.recorded_at:
+            deadlines.on_due("", ticket, terms)
+        at = fact.recorded_at if fact.offset in withheld else None
+        match event := fact.event:
+            case events.SeverityChanged():
+                deadlines.change_severity("", ticket, terms, event.severity, at or event.at)
+            case events.FirstResponseSent():
+                deadlines.record_response("", ticket, terms, at or event.at)
+            case events.TicketWithdrawn():
+                deadlines.withdraw(ticket)
+    return ticket.missed if ticket.response_at is None else ticket.response_at > ticket.due_at
+
+
+def _day_after(fact: Fact, zone: str) -> date:
+    return local_date(fact.recorded_at, zone) + timedelta(days=1)

@@ -1,0 +1,37 @@
+"""The `Facts` that are kept with a partition's checkpoints, which spare readers the whole journal."""
+
+from __future__ import annotations
+
+import zlib
+from contextlib import suppress
+
+from services.sla.audit.late_facts.facts import Facts
+from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, decoding
+from services.sla.fetching.range_reader import open_range_reader
+from shared.events.codec import state_decoder
+from shared.settings import KafkaSettings
+from shared.topics import JOURNAL
+
+_facts = state_decoder(Facts)
+
+
+def load_facts(reader: CheckpointReader, partition: int, catalog: Catalog) -> Facts:
+    """The facts as far as a checked catalog reaches. Raises CheckpointUnusable."""
+    if catalog.facts is None:
+        raise CheckpointUnusable("the catalog of checkpoints is damaged")
+    data = reader.load(partition, catalog.facts, bytes)
+    with decoding():
+        return _facts.decode(zlib.decompress(data))
+
+
+def read_saved_facts(settings: KafkaSettings) -> dict[int, Facts]:
+    """The facts of each partition that has usable checkpoints. Raises like `read_topic`."""
+    saved = {}
+    with open_range_reader(settings) as connection:
+        reader = CheckpointReader(connection)
+        for partition in reader.ends[JOURNAL]:
+            with suppress(CheckpointUnusable):
+                if (found := reader.find_catalog(partition)) is not None:
+                    reader.check_catalog(partition, found[1])
+                    saved[partition] = load_facts(reader, partition, found[1])
+    return saved

@@ -1,0 +1,51 @@
+"""What was recorded late, and what it changed."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Literal
+
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.fields import Money, Time
+
+LateKind = Literal[
+    "state", "correction", "import", "maintenance", "start", "price", "plan", "targets", "change", "end",
+    "terms", "ticket", "response",
+]  # fmt: skip
+"""`change`: of more than one of price, plan and targets. `ticket`: its receipt or its severity."""
+
+
+@dataclass(frozen=True)
+class LateFact:
+    """What a late event, or several that were recorded together, did to one month of a subscription or to one
+    ticket. "Before" is what would stand today without it and without the late facts after it."""
+
+    kind: LateKind
+    recorded_at: Time
+    stated_at: Time
+    """The earliest time that it states."""
+    subscription: str
+    month: str
+    missed_before: bool
+    missed_after: bool
+    """Whether the promised uptime, or the ticket's deadline, is missed."""
+    down_before_ms: int
+    down_after_ms: int
+    credit_before: Money
+    credit_after: Money
+    """The sum of the credits for the month and for the outages that began in it."""
+    currency: str
+    credits: tuple[str, ...] = ()
+    """The ids of the credits that it changed."""
+    ticket: str | None = None
+    targets: tuple[str, ...] = ()
+    authors: tuple[str, ...] = ()
+    reasons: tuple[str, ...] = ()
+
+
+def for_customer(fact: LateFact) -> LateFact:
+    """The fact without what only staff may see."""
+    return replace(fact, targets=(), authors=(), reasons=())
+
+
+LIST_LATE_FACTS = Endpoint("GET", "/accounts/{account}/late-facts", list[LateFact])
