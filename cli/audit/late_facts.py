@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from heapq import merge
 
 import click
 
@@ -14,14 +15,14 @@ HEADING = "Recorded late, or not by the probes"
 
 
 def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None = None) -> list[str]:
-    """A line for each event, oldest first, and below it what it did. `most` keeps the last so many events,
+    """A line for each event, and below it what it did. `most` keeps the last so many events,
     and as many effects of each."""
     if not facts:
         return []
     from shared.figures.late_wording import word_late_fact  # only now: it loads translations
 
     by_event: dict[object, list[LateFact]] = {}
-    for fact in sorted(facts, key=lambda one: one.recorded_at):
+    for fact in facts:
         key = fact.recorded_at // SECOND, fact.kind, fact.stated_at, fact.targets, fact.authors, fact.reasons
         by_event.setdefault(key, []).append(fact)
     shown = list(by_event.values())[-(most or 0) :]
@@ -44,7 +45,7 @@ def describe_late_facts(facts: Sequence[LateFact], zone: str, most: int | None =
 
 def print_late_facts(parts: Sequence[tuple[list[LateFact], str]], most: int | None, err: bool) -> None:
     """Prints those of several partitions, which come with their time zone, under one heading."""
-    if facts := [one for late, _ in parts for one in late]:
+    if facts := list(merge(*(late for late, _ in parts), key=lambda one: one.recorded_at)):
         click.echo(
             "\n  ".join([f"{HEADING}:", *describe_late_facts(facts, parts[0][1], most)]) + "\n", err=err
         )

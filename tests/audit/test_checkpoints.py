@@ -169,6 +169,27 @@ def test_the_command_says_what_was_checked(installation):
     assert f"Checkpoints on the way: {len(catalog_of(installation).checkpoints)}, each with the state" in text
 
 
+def test_explain_verify_and_replay_name_late_facts(installation, billing):
+    correction = "target shop; by anna; reason: late"
+    change = (
+        "Fri 20 Nov 2026 09:00:00 CET: Change of the monitored systems, effective 5 Oct 2026 S-2, October"
+    )
+    explained, verified = garant("explain", OUTAGE)[1], garant("verify", "--probe-days", "1")[1]
+    assert f"{correction} S-1, October 2026: Downtime" in explained
+    assert (change in explained, change in verified, correction in verified) == (False, True, True)
+    assert correction in CliRunner().invoke(app, ["replay", "--kafka"]).stderr
+    last = json.loads(garant("explain", OUTAGE, "--json")[1])["late_facts"][-1]
+    assert (last["recorded_at"], last["authors"]) == ("2026-12-30T12:00:00.000Z", ["anna"])
+
+
+def test_checkpoints_that_hide_late_facts_are_found(topics, monkeypatch, billing):
+    record(topics, RECORDS)
+    with monkeypatch.context() as patch:
+        patch.setattr(writer.Facts, "add_record", lambda *_: None)
+        update_checkpoints(topics, 0)
+    assert wrong_checkpoints() == ["changed-checkpoint:sla.journal/0/facts"]
+
+
 def test_what_is_read_does_not_grow_with_history(installation, monkeypatch):
     read, counts = RangeReader.read, []
 

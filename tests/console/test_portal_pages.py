@@ -33,7 +33,7 @@ from tests.console.portal_services import (
 from tests.console.test_invoices import others_away
 from tests.figures.replicas import replica_of
 from tests.sla.other_terms import publish
-from tests.sla.story import Story, instant, started, state, terms_with
+from tests.sla.story import Story, corrected, instant, november, started, state, terms_with
 from tests.sla.support_story import answered, opened
 
 pytestmark = [pytest.mark.usefixtures("kafka"), pytest.mark.smoke]  # Kafka cannot start after the browser
@@ -117,6 +117,20 @@ def test_a_late_response_is_not_rounded_down_to_its_deadline(services, read):
     story.at("2026-12-01 12:25").record(answered("2026-12-01 12:25", "T-000001"))
     with figures_of(story, services.clock):
         assert "Answered after 4 h 25 min · Due: 1 Dec 2026, 12:00 Late" in read("/")
+
+
+def test_a_late_fact_shows_in_its_month_and_in_the_month_that_it_was_recorded(services, read):
+    outage = "2026-11-10 08:00", "2026-11-10 20:00"
+    story = november(outage)
+    story.at("2026-12-02 09:00").record(corrected(*outage, "up"))
+    with figures_of(story, services.clock):
+        for words in read("/"), read("/months/2026-11"):
+            assert (
+                "Credit CHF 0.00 instead of CHF 3.29. S-1, November 2026 · Recorded 2 Dec 2026, 09:00"
+                in words
+            )
+            assert "staff-7" not in words
+            assert "checked by hand" not in words
 
 
 def test_a_breach_that_rests_on_an_unmeasured_target_promises_no_amount(services, read):

@@ -10,6 +10,7 @@ import pytest
 from msgspec import UNSET
 
 from cli.publish import publish_events
+from services.sla.checkpoints.writer import update_checkpoints
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.history import STATE_VERSION
 from services.sla.sla_snapshots import Snapshot
@@ -23,7 +24,7 @@ from shared.kafka.publish import service_broker
 from shared.terms.model import BUILT_IN
 from shared.topics import JOURNAL, SLA_STATE
 from tests.ordered_producer import ordered_producer
-from tests.sla.story import Story, started
+from tests.sla.story import Story, changed, november, started
 from tests.waiting import until
 
 
@@ -74,6 +75,22 @@ async def test_it_goes_on_from_the_snapshot_of_the_sla_service(topics):
         await until(lambda: applied == [1, 2])
         with replica.reading():
             assert [replica.ids_of(each)[0].subscriptions for each in ("A-1", "A-3")] == [["A-1"], ["A-3"]]
+
+
+@pytest.mark.parametrize("has_checkpoints", [False, True])
+async def test_late_facts_from_before_the_snapshot_are_known(topics, monkeypatch, has_checkpoints):
+    story = november(("2026-11-10 08:00", "2026-11-10 20:00"))
+    story.at("2027-01-10 09:00").record(changed("2026-11-01", targets=()))
+    write_journal(topics, story.entries)
+    if has_checkpoints:
+        monkeypatch.setattr("services.sla.checkpoints.store.INTERVAL", 2)
+        await asyncio.to_thread(update_checkpoints, topics, 0)
+        monkeypatch.delattr(JournalReplica, "apply")  # nothing has to be read again
+    await save_snapshot(topics, story)
+    async with following(topics) as (replica, applied):
+        await until(lambda: replica.problem is None)
+        found = [(one.kind, one.credit_after) for one in replica.late_facts("A-1")]
+        assert (found, applied) == ([("state", 329), ("targets", 0)], [])  # these states have no origin
 
 
 async def test_a_snapshot_that_is_ahead_of_the_journal_is_not_used(topics):

@@ -138,12 +138,15 @@ async def _apply_journal(
             replica.apply(record.partition, record.offset, record.value or b"", to_record(record))
 
     def note_progress() -> None:
+        if follower.caught_up and any(positions[name] <= one.position for name, one in by_name.items()):
+            raise TopicReplaced("a snapshot is ahead of the journal")
         # Without Kafka the last state of a target would seem to last, and use up budgets that are whole.
         behind = None if follower.caught_up else "the journal is still being read"
         replica.problem = follower.problem or behind
 
+    by_name = {f"{JOURNAL.name}/{one.partition}": one for one in histories}
     positions = {
-        f"{JOURNAL.name}/{one.partition}": min(one.position, facts.get(one.partition, Facts()).position) + 1
-        for one in histories
+        name: min(one.position, facts.get(one.partition, Facts()).position) + 1
+        for name, one in by_name.items()
     }
     await follower.run(positions, apply, note_progress, _RETRY_S, _CHECK_EVERY_S)

@@ -36,8 +36,15 @@ def find_late_facts(facts: Facts, history: History, account: str | None = None) 
         in_order = sorted(history.subscriptions.values(), key=lambda one: sorted(all_targets(one)))
         accounts = list(dict.fromkeys(one.account for one in in_order))
     finder = _Finder(facts, history)
-    found = [fact for one in accounts for fact in finder.of_account(one)]
-    return sorted(found, key=lambda one: one.recorded_at)
+    latest: dict[object, int] = {}
+
+    def place(one: LateFact) -> int:
+        """The facts of a month stay in the order of their steps, since each builds on the one before."""
+        key = one.subscription, one.month, one.ticket
+        latest[key] = max(latest.get(key, 0), one.recorded_at)
+        return latest[key]
+
+    return sorted((fact for one in accounts for fact in finder.of_account(one)), key=place)
 
 
 class _Finder:

@@ -1,0 +1,276 @@
+"""The rule for late facts: what counts as late, and what it is said to have done."""
+
+import json
+from collections import Counter
+from decimal import Decimal
+from itertools import product
+
+import pytest
+from click.testing import CliRunner
+from msgspec.structs import replace
+
+from cli.audit.replay import journal_entries, late_facts_of_file
+from cli.main import app
+from services.sla.audit.evidence.results import Results
+from services.sla.audit.late_facts import rebuild
+from services.sla.audit.late_facts.facts import Facts
+from services.sla.audit.late_facts.finder import find_late_facts
+from services.sla.figures.responses import response_outcome
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared import events
+from shared.calendar import local_date
+from shared.events.codec import decode_entry_with_event, encode_state, state_decoder
+from shared.events.terms import terms_event
+from shared.kafka.blocking_reader import Record
+from shared.money import format_amount
+from shared.terms.model import BUILT_IN_UPTIME, Plan
+from shared.time import HOUR, MINUTE, parse_instant
+from tests.effort import tries
+from tests.oracle.random_histories import history
+from tests.oracle.random_plan_histories import plan_history, plan_support_history
+from tests.oracle.random_support_histories import support_history
+from tests.sla.story import (
+    Story,
+    announced,
+    cancelled,
+    changed,
+    close_month,
+    corrected,
+    instant,
+    maintenance_cancelled,
+    november,
+    observed,
+    published,
+    started,
+    state,
+    terms_with,
+)
+
+OUTAGE = ("2026-11-10 08:00", "2026-11-10 20:00")
+LATER = "2027-01-10 09:00"
+TERMS = replace(
+    terms_with(excluded=True),
+    plans={"lax": Plan(uptime=replace(BUILT_IN_UPTIME, target_percent=Decimal(90)))},
+)
+ERASED = ("2026-11", 12, 0, "3.29", "0.00")
+PROBED = {"origin": "probe.results/0/0/0"}
+
+
+def begun():
+    story = Story().at("2026-11-01 00:00")
+    story.record(terms_event("t", started().starts_on, False, TERMS), started(), state(story.now, "up"))
+    return story
+
+
+def finish(story, *outages):
+    for start, end in outages:
+        story.at(start).record(state(start, "down"))
+        story.at(end).record(state(end, "up"))
+    story.at("2026-12-01 00:00").record(observed("2026-12-01 00:00"))
+    close_month(story)
+    return story
+
+
+def late(story, stated=()):
+    """The entries at the offsets `stated` were published by Olga, all others by the probes."""
+    facts = Facts()
+    for offset, entry in enumerate(story.entries):
+        facts.add_record(
+            Record(0, offset, 0, None, entry, {"author": "olga"} if offset in stated else PROBED)
+        )
+    return find_late_facts(facts, story.projection.history)
+
+
+def effects(facts):
+    return [
+        (
+            one.kind,
+            one.month,
+            one.down_before_ms / HOUR,
+            one.down_after_ms / HOUR,
+            *map(format_amount, amounts),
+        )
+        for one in facts
+        for amounts in [(one.credit_before, one.credit_after)]
+    ]
+
+
+@pytest.mark.parametrize(
+    ("recorded", "effect"),
+    [
+        ([announced(*OUTAGE)], ("maintenance", *ERASED)),
+        ([changed("2026-11-10", targets=()), changed("2026-11-11", targets=("app",))], ("targets", *ERASED)),
+        ([changed("2026-11-11", targets=("app",)), changed("2026-11-10", targets=())], ("targets", *ERASED)),
+        ([state(OUTAGE[0], "up")], ("state", *ERASED)),  # though it claims to be the probes'
+        ([corrected(*OUTAGE, "up")], ("correction", *ERASED)),
+        ([cancelled("2026-11-09")], ("end", *ERASED)),
+        ([changed("2026-11-01", plan="lax")], ("plan", "2026-11", 12, 12, "3.29", "0.00")),
+        ([changed("2026-11-01", price="365.00")], ("price", "2026-11", 12, 12, "3.29", "1.00")),
+    ],
+)
+def test_each_way_to_take_a_credit_away_is_named_with_its_cost(recorded, effect):
+    story = finish(begun(), OUTAGE)
+    assert late(story) == []
+    story.at(LATER).record(*recorded)
+    [fact] = late(story)
+    assert effects([fact]) == [effect]
+    assert (fact.recorded_at, fact.credits) == (instant(LATER), ("S-1/uptime/2026-11",))
+    assert (fact.missed_before, fact.missed_after) == (True, fact.kind == "price")
+
+
+def test_backdated_first_terms_are_late():
+    story = november(OUTAGE)
+    story.at(LATER).record(published(terms_with(target_percent="90"), effective_on="0001-01-01"))
+    assert effects(late(story)) == [("terms", "2026-11", 12, 12, "3.29", "0.00")]
+
+
+def test_what_changes_nothing_or_was_rejected_is_not_late():
+    story = finish(begun(), OUTAGE).at(LATER)
+    story.record(announced("2026-11-20 08:00", "2026-11-20 09:00"), changed("2026-11-20", price="1.00"))
+    story.record(
+        corrected(*reversed(OUTAGE), "up"), cancelled("2026-10-01"), changed("2026-11-01", price="-1.00")
+    )
+    assert late(story) == []
+
+
+def test_a_change_from_today_is_not_to_blame_for_the_days_after():
+    story = begun()
+    story.at("2026-11-09 14:00").record(changed("2026-11-09", targets=()))
+    assert late(finish(story, OUTAGE)) == []
+
+
+def test_results_that_an_agent_kept_on_disk_are_not_late():
+    assert late(finish(begun().at(LATER), OUTAGE)) == []
+
+
+@pytest.mark.parametrize(
+    ("delay_ms", "found"), [(15 * MINUTE, []), (15 * MINUTE + 1, [("maintenance", *ERASED)])]
+)
+def test_a_notice_is_late_after_a_quarter_of_an_hour_though_its_effect_comes_days_later(delay_ms, found):
+    story, last_chance = begun(), instant(OUTAGE[0]) - 48 * HOUR
+    story.at(last_chance + delay_ms).record(announced(*OUTAGE, last_chance))
+    assert effects(late(finish(story, OUTAGE))) == found
+
+
+def test_a_state_that_is_not_the_probes_is_late_at_once_and_for_all_that_it_hides():
+    story = begun()
+    story.at(OUTAGE[0]).record(state(OUTAGE[0], "down"), state(instant(OUTAGE[0]) + HOUR, "up"))
+    story.at(OUTAGE[1]).record(state(OUTAGE[1], "up"))
+    assert effects(late(story, {4})) == [("state", "2026-11", 12, 1, "0.00", "0.00")]  # the month is open
+    [fact] = late(finish(story), {4})
+    assert effects([fact]) == [("state", "2026-11", 12, 1, "3.29", "0.00")]
+    assert (fact.authors, fact.targets) == (("olga",), ("app",))
+
+
+def test_an_observation_that_turns_a_gap_into_uptime_is_late():
+    story = finish(begun(), ("2026-11-02 08:00", "2026-11-02 10:00"))
+    assert effects(late(story, {5})) == [("state", "2026-11", 2, 2, "3.29", "0.00")]
+
+
+def test_two_events_cannot_cover_for_each_other():
+    story = finish(begun(), OUTAGE)
+    story.at(LATER).record(announced(*OUTAGE), corrected(*OUTAGE, "up"))
+    assert effects(late(story)) == [("maintenance", *ERASED)]
+
+
+def test_what_is_taken_back_shows_twice():
+    story = finish(begun(), OUTAGE)
+    story.at(LATER).record(announced(*OUTAGE), maintenance_cancelled("2026-11-01 00:00"))
+    assert effects(late(story)) == [
+        ("maintenance", *ERASED),
+        ("maintenance", "2026-11", 0, 12, "0.00", "3.29"),
+    ]
+
+
+def test_the_reports_of_another_monitor_are_one_fact_a_month():
+    story = finish(begun(), OUTAGE, ("2026-11-20 08:00", "2026-11-20 09:00"))
+    assert effects(late(story, range(99))) == [("state", "2026-11", 0, 13, "0.00", "3.29")]
+
+
+@pytest.mark.parametrize(("recorded_at", "is_late"), [("09:59", False), ("10:01", True), ("16:00", True)])
+def test_a_response_is_late_if_only_its_date_keeps_the_deadline(recorded_at, is_late):
+    story = begun().at("2026-11-10 09:00")
+    story.record(events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", instant(story.now)))
+    story.at(f"2026-11-10 {recorded_at}").record(
+        events.FirstResponseSent("A-1", "T-1", instant("2026-11-10 09:10"))
+    )
+    found = [(one.kind, one.ticket, one.missed_before, one.missed_after) for one in late(story)]
+    assert found == [("response", "T-1", True, False)] * is_late
+
+
+def test_a_replay_file_says_which_states_are_not_the_probes():
+    lines = [json.loads(entry) for entry in finish(begun(), OUTAGE).entries]
+
+    def found(mark):
+        lines[3]["stated"] = mark
+        return effects(late_facts_of_file(json.dumps(line).encode() for line in lines))
+
+    assert found(True) == [("state", "2026-11", 0, 12, "0.00", "3.29")]
+    assert found(False) == found("a note that earlier releases ignored") == []
+
+
+def test_replay_says_when_it_was_recorded_and_what_it_did():
+    story = finish(begun(), OUTAGE)
+    story.at(LATER).record(replace(corrected(*OUTAGE, "up"), reason="false\x1b[2Jalarm"))
+    expected = (
+        "Recorded late, or not by the probes:\n"
+        "  Sun 10 Jan 2027 09:00:00 CET: Correction of the time from 10 Nov 2026, 08:00\n"
+        "    target app; by staff-7; reason: false [2Jalarm\n"
+        "    S-1, November 2026: No downtime instead of 12 h. The promised uptime no longer counts as "
+        "missed. Credit CHF 0.00 instead of CHF 3.29.\n"
+    )
+    file, run = b"\n".join(story.entries), CliRunner().invoke
+    assert expected in run(app, ["replay", "-", "--credits"], input=file).stdout
+    replayed = run(app, ["replay", "-"], input=file)
+    assert expected in replayed.stderr
+    assert replayed.stdout_bytes.splitlines() == story.emitted_bytes
+
+
+def test_late_facts_lead_to_what_the_projection_has_published():
+    compared = 0
+    for random_history, seed in product(
+        [history, plan_history, support_history, plan_support_history], range(tries(12))
+    ):
+        projection, facts, results = SlaProjection(History()), Facts(), Results()
+        lines = [json.dumps(line).encode() for line in random_history(seed)]
+        for offset, entry in enumerate(journal_entries(lines)):
+            facts.add(offset, decode_entry_with_event(entry))
+            for event, _ in projection.apply(offset, entry):
+                results.add(event)
+        true = projection.history
+        assert state_decoder(Facts).decode(encode_state(facts)) == facts
+        assert rebuild.rebuild_terms(facts.of_terms(), (), true.terms) == true.terms
+        for name, timeline in true.targets.items():
+            assert rebuild.rebuild_timeline(facts.of_target(name), (), timeline.through, 0) == timeline, seed
+        found = find_late_facts(facts, true)
+        for (name, month, ticket), last in {
+            (one.subscription, one.month, one.ticket): one for one in found
+        }.items():
+            compared += 1
+            if ticket:
+                assert last.missed_after == (response_outcome(true.tickets[ticket]) in ("late", "missed")), (
+                    seed
+                )
+                continue
+            closed = results.months.get((name, month))
+            assert last.missed_after == bool(closed and (closed.quarter or closed).met is False), seed
+            assert last.credit_after == credited(results, true.terms.zone)[name, month], seed
+    assert compared
+
+
+def credited(results, zone):
+    totals = Counter()
+    for one in results.credits.values():
+        month = one.period
+        if one.cause == "outage":
+            month = f"{local_date(parse_instant(month), zone):%Y-%m}"
+        elif "Q" in month and one.total:
+            judged = (
+                m
+                for (name, m), closed in results.months.items()
+                if name == one.subscription and closed.quarter
+            )
+            [month] = (m for m in judged if one.period == f"{m[:4]}-Q{(int(m[5:]) + 2) // 3}")
+        totals[one.subscription, month] += one.total
+    return totals
