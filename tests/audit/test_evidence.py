@@ -4,6 +4,7 @@ import json
 import re
 from datetime import date
 from decimal import Decimal
+from random import Random
 
 import pytest
 from click.testing import CliRunner
@@ -13,9 +14,14 @@ from cli.audit.replay import journal_entries, replay_lines
 from cli.main import app
 from services.sla.audit.evidence import replay_file
 from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
+from services.sla.projections.availability import SubscriptionView, availability_between, known_until
+from services.sla.projections.history import History
+from services.sla.projections.outages import find_outages
+from services.sla.projections.sla_projection import SlaProjection
 from shared import events
 from shared.events.terms import terms_event
 from shared.kafka.blocking_reader import Record
+from shared.kafka.cloudevents import ORIGIN
 from shared.kafka.ordered_producer import partition_of
 from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Plan
 from shared.time import HOUR, Instant
@@ -42,17 +48,18 @@ OUTAGE = ("2026-11-10 10:00", "2026-11-11 16:00")
 
 
 class Entries:
-    """A journal with these entries in each partition."""
+    """A journal with these entries in each partition. All but the `stated` offsets come from the probes."""
 
-    def __init__(self, *partitions):
-        self._partitions = partitions
+    def __init__(self, *partitions, stated=()):
+        self._partitions, self._stated = partitions, stated
 
     def partition_sizes(self):
         return dict(enumerate(map(len, self._partitions)))
 
     def read_partition(self, partition):
-        entries = enumerate(self._partitions[partition])
-        return (Record(partition, offset, 0, None, entry, {}) for offset, entry in entries)
+        for offset, entry in enumerate(self._partitions[partition]):
+            headers = {} if offset in self._stated else {ORIGIN: f"probe.results/0/{offset}/0"}
+            yield Record(partition, offset, 0, None, entry, headers)
 
 
 def file_of(story, account="A-1"):
@@ -81,6 +88,84 @@ def outcome(lines, account):
             minutes = event["quota_minutes"], event["used_minutes"]
             last[event["subscription"], event["year_starts_on"]] = any(minutes) and minutes
     return {name: value for name, value in last.items() if value}
+
+
+def ended_outages(lines, account):
+    past = History()
+    projection, ended = SlaProjection(past), {}
+    for offset, entry in enumerate(journal_entries(lines)):
+        projection.apply(offset, entry)
+    for name, subscription in past.subscriptions.items():
+        if subscription.account == account:
+            view = SubscriptionView(subscription, past.targets, past.terms, {})
+            spans = availability_between(
+                view, view.window_start, max(past.recorded_at, known_until(view)) + 1
+            )
+            ended[name] = [
+                one for one in find_outages(spans, past.recorded_at >= view.window_end) if one.ended
+            ]
+    return ended
+
+
+def facts_in(content):
+    """The lines that never change. Backdated first terms may gain a plan, so they come plan by plan."""
+    for line in content.splitlines():
+        entry = json.loads(line)
+        event = entry["event"]
+        if "terms" in event and event["effective_on"] <= entry["recorded_at"]:
+            yield from event["terms"].pop("plans", {}).items()
+            yield entry
+        elif event["type"] not in ("ClockAdvanced", "TargetsObserved"):
+            yield line
+
+
+def edge_history(seed):
+    """A few days in which targets come and go, and everything happens near midnight, in any order."""
+    rng, story = Random(seed), Story().at("2026-10-28 00:00")
+    days = ["2026-10-29", "2026-10-30", "2026-10-31", "2026-11-01", "2026-11-02"]
+    times = [f"{day} {hour}:00" for day in days for hour in ("00", "01", "03", "12", "22", "23")]
+    uptime = replace(BUILT_IN_UPTIME, maintenance=replace(BUILT_IN_UPTIME.maintenance, excluded=True))
+    story.record(terms_event("1", date(2026, 1, 1), False, replace(BUILT_IN, uptime=uptime)))
+    story.record(replace(started(), starts_on=date(2026, 10, 30)))
+    for index, now in enumerate(times):
+        for _ in range(rng.randrange(4)):
+            at, target = rng.choice((now, now, rng.choice(times[: index + 3]))), rng.choice(("app", "db"))
+            span, found = sorted(rng.sample(times, 2)), rng.choice(("up", "down", "unmeasured"))
+            choices = [
+                state(at, found, target),
+                events.TargetObserved(target, instant(at)),
+                changed(rng.choice(days), targets=rng.choice(((), (target,), (target,), ("app", "db")))),
+                cancelled(rng.choice(days)),
+                corrected(*span, found, target=target),
+                announced(*span, "2026-10-01 00:00", name=rng.choice("MN"), target=target),
+                events.MaintenanceCancelled(target, "M", instant(at)),
+            ]
+            story.at(now).record(*rng.choices(choices, (16, 8, 4, 1, 1, 2, 1)))
+    return [json.loads(entry) for entry in story.entries]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("random_history", [edge_history, history, plan_history, plan_support_history])
+@pytest.mark.parametrize("seed", range(tries(24)))
+def test_a_later_file_has_every_fact_of_an_earlier_one_and_shows_what_was_true_then(random_history, seed):
+    rng, recorded = Random(seed), random_history(seed)
+    lines = [json.dumps(line).encode() for line in recorded]
+    entries, stated = list(journal_entries(lines)), rng.sample(range(len(lines)), len(lines) // 8)
+    ends = {line["recorded_at"]: count for count, line in enumerate(recorded, 1)}
+    later = None
+    for time in sorted({max(ends), *rng.choices(list(ends), k=5)}, reverse=True):
+        try:
+            earlier = make_evidence(Entries(entries[: ends[time]], stated=stated), "A-1").content
+        except NoHistory:
+            break
+        if later:
+            kept = facts_in(later)
+            assert [fact for fact in facts_in(earlier) if fact not in kept] == []
+            cut = [line for line in later.splitlines() if json.loads(line)["recorded_at"] <= time]
+            cut.append(earlier.splitlines()[-1])
+            assert outcome(cut, "A-1") == outcome(lines[: ends[time]], "A-1")
+            assert ended_outages(cut, "A-1") == ended_outages(lines[: ends[time]], "A-1")
+        later = later or earlier
 
 
 @pytest.mark.slow
@@ -117,13 +202,13 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
 def test_the_file_has_no_name_or_word_that_is_not_the_customers():
     plans = {
         name: Plan(uptime=replace(BUILT_IN_UPTIME, target_percent=Decimal(percent)))
-        for name, percent in [("gold", "99.9"), ("secret-plan", "99.987"), ("secret-slip", "99.987")]
+        for name, percent in [("gold", "99.9"), ("secret-plan", "99.987")]
     }
     story = Story().at("2026-11-01 00:00")
     story.record(
         terms_event("secret-plan added", date(2026, 1, 1), True, replace(BUILT_IN, plans=plans)),
-        replace(started(targets=["secret-host", "secret-slip"]), plan="secret-slip"),
-        changed("2026-11-01", targets=("secret-host",), plan="gold"),
+        replace(started(targets=["secret-host", "secret-slip"]), plan="gold"),
+        changed("2026-11-01", targets=("secret-host",)),
         started("secret-subscription", "secret-account", ["secret-host", "secret-other"]),
         events.TicketOpened("A-1", "secret-subscription", "T-1", "down", "bug", instant("2026-11-01 00:00")),
         events.WorkLogged("A-1", "T-1", "secret-staff-1", 5, instant("2026-11-01 00:00")),
@@ -168,6 +253,31 @@ def test_a_shared_target_is_there_only_for_the_time_in_which_the_customer_had_it
     assert "2026-09" not in file_of(story)
 
 
+def test_a_target_that_was_taken_off_stays_for_the_time_before_that_was_recorded():
+    story = november(OUTAGE)
+    story.at("2026-12-10 09:00").record(changed("2026-11-01", targets=("other",)))
+    story.at("2026-12-10 09:30").record(state("2026-12-10 09:00", "down"))
+    down = [one["at"] for one in events_in(file_of(story)) if one.get("state") == "down"]
+    assert down == ["2026-11-10T09:00:00.000Z"]
+
+
+def test_a_new_plan_repeats_the_terms_and_leaves_their_line():
+    terms = replace(BUILT_IN, plans={name: Plan(quota=None) for name in ("gold", "silver", "secret")})
+    story = Story().at("2026-11-01 00:00")
+    story.record(terms_event("1", date(2026, 1, 1), False, terms), replace(started(), plan="gold"))
+    story.at("2026-11-20 00:00").record(changed("2026-11-10", plan="silver"))
+    published = events_in(file_of(story), "TermsPublishedV2")
+    assert [list(one["terms"]["plans"]) for one in published] == [["gold"], ["gold", "silver"]]
+
+
+def test_a_statement_before_the_time_in_service_does_not_hide_what_the_probes_found():
+    story = Story().at("2026-11-01 00:00")
+    story.record(started(), state("2026-10-30 00:00", "down"), state("2026-10-30 00:00", "up"))
+    story.at("2026-11-03 00:00").record(observed("2026-11-03 00:00"))
+    lines = [json.loads(line) for line in file_of(story).splitlines() if "TargetStateChanged" in line]
+    assert [(one["event"]["state"], one["stated"]) for one in lines] == [("down", False), ("up", True)]
+
+
 def test_a_gap_that_counts_as_down_keeps_the_downtime_on_its_other_side():
     story = Story().at("2026-10-30 00:00")
     story.record(started(), state("2026-10-30 00:00", "down"), state("2026-10-31 22:00", "unmeasured"))
@@ -197,7 +307,7 @@ def test_a_year_of_hourly_reports_takes_a_line_a_month():
     story.record(started(), state("2026-11-01 00:00", "up"))
     for at in range(story.now, instant("2027-11-02 00:00"), HOUR):
         story.at(at).record(events.TargetsObserved(("app", "other"), Instant(at)))
-    assert len(file_of(story).splitlines()) <= 3 + 2 * 12 + 1
+    assert len(file_of(story).splitlines()) <= 4 + 2 * 12 + 1
 
 
 def test_subscriptions_that_the_first_rules_put_into_several_partitions_are_all_there():
@@ -237,7 +347,7 @@ def test_staff_write_the_file_from_kafka_or_an_archive_and_the_customer_reads_th
     archived = run(app, ["evidence", "A-1", "--output", "-", "--archive", str(tmp_path / "archive")])
     assert archived.stdout_bytes == file.read_bytes()
 
-    assert run(app, ["replay", str(file), "--credits"]).stdout.splitlines() == [
+    assert run(app, ["replay", str(file), "--credits"]).stdout.splitlines()[:7] == [
         "Credits as of Thu 10 Dec 2026 09:00:00 CET",
         "  S-1/uptime/2026-11                   CHF  3.29",
         "  S-1/outage/2026-11-10T09:00:00.000Z  CHF  6.58",

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from services.sla.audit.evidence.results import Results, apply_entry
 from services.sla.audit.journal import Journal
@@ -16,6 +18,7 @@ from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.timeline import NEVER
 from shared import events
 from shared.events.codec import decode_entry_with_event
+from shared.time import Instant
 from shared.topics import SUBSCRIPTION_EVENTS
 
 
@@ -25,6 +28,10 @@ class Line(NamedTuple):
     recorded_at: int
     offset: int
     event: events.Event
+
+
+class StatedLine(Line):
+    """A change of state or an observation that is not the probes' own."""
 
 
 class AccountHistory(Struct):
@@ -87,3 +94,30 @@ def replay_account(journal: Journal, partition: int, account: str, results: Resu
         if may_be_rescheduled:
             due = min((one.uptime_due or NEVER for one in own.subscriptions), default=NEVER)
     return own
+
+
+def join_parts(parts: Sequence[AccountHistory]) -> AccountHistory:
+    """An account's parts as one. Each partition records terms and targets at times of its own, so they are
+    always taken from the first."""
+    first, *others = parts
+    if not others:
+        return first
+    return replace(
+        first,
+        subscriptions=[one for own in parts for one in own.subscriptions],
+        lines=sorted((line for own in parts for line in own.lines), key=lambda line: line[:2]),
+        conclusions=set(range(first.history.position + 1)),  # those of the others may be at any offset
+    )
+
+
+def replay_contracts(own: AccountHistory) -> Iterator[tuple[Line, AccountHistory]]:
+    """Yields each event of the subscriptions and the terms, with both as they stood right after it.
+    The second value is one object, which changes from step to step."""
+    then = AccountHistory(History())
+    projection = SlaProjection(then.history)
+    for offset, line in enumerate(sorted([*own.terms, *own.lines], key=lambda line: line[:2])):
+        if not isinstance(line.event, events.TicketEvent):
+            projection.apply(offset, b"", events.DecodedEntry(Instant(line.recorded_at), None, line.event))
+            then.subscriptions = list(then.history.subscriptions.values())
+            then.lines.append(line)
+            yield line, then

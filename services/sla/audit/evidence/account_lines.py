@@ -8,7 +8,7 @@ from datetime import date
 
 from msgspec.structs import replace
 
-from services.sla.audit.evidence.account_history import AccountHistory, Line
+from services.sla.audit.evidence.account_history import AccountHistory, Line, replay_contracts
 from shared import calendar, events
 
 
@@ -25,8 +25,8 @@ def name_targets(parts: Sequence[AccountHistory]) -> dict[str, str]:
     return {target: f"server-{number}" for number, target in enumerate(targets, 1)}
 
 
-def plans_by_version(parts: Sequence[AccountHistory]) -> dict[int, set[str | None]]:
-    """By the number of a version of the terms, the plans that the account has had under it."""
+def plans_by_version(parts: Sequence[AccountHistory], before: date = date.max) -> dict[int, set[str | None]]:
+    """By the number of a version of the terms, the account's plans under it on the days `before` a date."""
     plans: dict[int, set[str | None]] = {}
     for own in parts:
         terms = own.history.terms
@@ -40,42 +40,60 @@ def plans_by_version(parts: Sequence[AccountHistory]) -> dict[int, set[str | Non
             ends_on, told_on = subscription.ends_on or date.max, cancelled_on.get(subscription.subscription)
             changes = subscription.plans.days if subscription.plans else []
             for day in (subscription.starts_on, *changes, *(one.effective_on for one in terms.versions)):
-                if subscription.starts_on <= day and (day < ends_on or day <= (told_on or date.min)):
+                if subscription.starts_on <= day < before and (day < ends_on or day <= (told_on or date.min)):
                     plans.setdefault(terms.on(day).number, set()).add(subscription.plan_on(day))
-        for line in own.lines:
-            if isinstance(line.event, events.TicketOpened):
-                ticket = own.history.tickets[line.event.ticket]
-                plans.setdefault(ticket.terms, set()).add(ticket.plan)
     return plans
 
 
-def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]]) -> Iterator[Line]:
-    """Each version of the terms with these plans alone, named for its date: its name may contain a plan's."""
+def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None = None) -> Iterator[Line]:
+    """Each version of the terms, named for its date: its name may contain a plan's. It has only the plans
+    that the account ever had under it, and any other `plans`.
+
+    A plan that the account gets later repeats the publication, so that the first line keeps its bytes. But a
+    repeat cannot be backdated: a plan for days before the first terms were recorded joins their first line.
+    """
+    recorded_on = [calendar.local_date(line.recorded_at, own.history.terms.zone) for line in own.terms]
+    stages: dict[int, list[set[str | None]]] = {}
+    backdated: set[str | None] = set()
+    for line, then in replay_contracts(own):
+        if own.lines and line[:2] <= own.lines[0][:2]:  # no file is older than the account's first event
+            stages = {}
+        needed = plans_by_version([then])
+        for one in then.history.terms.accepted:
+            names = needed.get(one.number, set()) | (plans or {}).get(one.number, set())
+            names &= set(one.terms.plans)
+            known = stages.setdefault(one.number, [names])
+            if not names <= known[-1]:
+                known.append(known[-1] | names)
+        if stages:
+            backdated |= plans_by_version([then], recorded_on[0]).get(1, set())
+    if stages:
+        stages[1][0] |= backdated
     on_date: Counter[date] = Counter()
     for number, line in enumerate(own.terms, 1):
         event = line.event
         assert isinstance(event, events.TermsPublished)  # noqa: S101
-        on_date[event.effective_on] += 1
-        count = on_date[event.effective_on]
-        version = f"{event.effective_on}" if count == 1 else f"{event.effective_on}.{count}"
-        kept = {name: plan for name, plan in event.terms.plans.items() if name in plans.get(number, ())}
-        yield line._replace(event=replace(event, version=version, terms=replace(event.terms, plans=kept)))
+        day = event.effective_on
+        on_date[day] += 1
+        version = f"{day}" if on_date[day] == 1 else f"{day}.{on_date[day]}"
+        for names in stages[number]:
+            kept = {name: plan for name, plan in event.terms.plans.items() if name in names}
+            terms = replace(event.terms, plans=kept)
+            yield line._replace(event=replace(event, version=version, effective_on=day, terms=terms))
+            day = max(day, recorded_on[number - 1])
 
 
-def account_lines(
-    own: AccountHistory, targets: Mapping[str, str], plans: Mapping[int, set[str | None]]
-) -> Iterator[Line]:
-    """The events of the account's subscriptions and tickets."""
-    subscriptions = {one.subscription for one in own.subscriptions}
-    own_plans = {plan for names in plans.values() for plan in names}
+def account_lines(own: AccountHistory, targets: Mapping[str, str], plans: object = None) -> Iterator[Line]:  # noqa: ARG001
+    """The events of the account's subscriptions and tickets. `plans` is ignored: a later event can bring
+    any plan that they name into force."""
+    subscriptions: set[str] = set()
     entries: dict[tuple[str, str], str] = {}
     for line in own.lines:
         event = line.event
         if isinstance(event, events.SubscriptionStarted | events.SubscriptionChanged):
+            subscriptions.add(event.subscription)
             if isinstance(event.targets, tuple):
                 event = replace(event, targets=tuple(targets[one] for one in event.targets))
-            if isinstance(event.plan, str) and event.plan not in own_plans:
-                event = replace(event, plan=None)
         elif isinstance(event, events.TicketOpened) and event.subscription not in subscriptions:
             event = replace(event, subscription=None)
         elif isinstance(event, events.WorkLogged | events.WorkCorrected):  # its id may name who did it

@@ -7,13 +7,14 @@ from functools import partial
 
 from msgspec import Raw, Struct
 
-from services.sla.audit.evidence.account_history import Line, partitions_of, replay_account
-from services.sla.audit.evidence.account_lines import (
-    account_lines,
-    name_targets,
-    plans_by_version,
-    terms_lines,
+from services.sla.audit.evidence.account_history import (
+    Line,
+    StatedLine,
+    join_parts,
+    partitions_of,
+    replay_account,
 )
+from services.sla.audit.evidence.account_lines import account_lines, name_targets, terms_lines
 from services.sla.audit.evidence.results import Results, differences
 from services.sla.audit.evidence.target_lines import target_lines
 from services.sla.audit.journal import Journal, KafkaJournal
@@ -50,9 +51,10 @@ class Evidence(Struct, frozen=True):
     """By the id of a target, what the file calls it. For staff."""
 
 
-class _FileLine(Struct, frozen=True):
+class _FileLine(Struct, frozen=True, omit_defaults=True):
     recorded_at: Instant
     event: Raw
+    stated: bool | None = None
 
 
 def make_evidence(journal: Journal, account: str) -> Evidence:
@@ -67,19 +69,17 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
             f"The journal has no subscription and no ticket of account {account!r}. Check the id with "
             "`garant subscription list`."
         )
-    latest = max(parts, key=lambda own: own.history.recorded_at)  # each has all terms and targets
-    names, plans = name_targets(parts), plans_by_version(parts)
+    own = join_parts(parts)
+    names = name_targets([own])
     lines = [
-        *terms_lines(latest, plans),
-        *(line for own in parts for line in account_lines(own, names, plans)),
-        *target_lines(journal, latest, [one for own in parts for one in own.subscriptions], names),
+        *target_lines(journal, own, own.subscriptions, names),
+        *terms_lines(own),
+        *account_lines(own, names),
     ]
     lines.sort(key=lambda line: line[:2])
-    through = Instant(latest.history.recorded_at)
-    lines.append(Line(through, latest.history.position, events.ClockAdvanced()))
-    content = b"".join(
-        encode(_FileLine(Instant(line.recorded_at), Raw(encode(line.event)))) + b"\n" for line in lines
-    )
+    through = Instant(max(part.history.recorded_at for part in parts))
+    lines.append(Line(through, own.history.position, events.ClockAdvanced()))
+    content = b"".join(map(_encode_line, lines))
     replayed = _replay(content)
     if different := differences(true, replayed):
         raise EvidenceDiffers(
@@ -88,6 +88,13 @@ def make_evidence(journal: Journal, account: str) -> Evidence:
             "`garant explain` proves each from the journal. Please report this as a bug."
         )
     return Evidence(content, through, tuple(replayed.credits.values()), names)
+
+
+def _encode_line(line: Line) -> bytes:
+    """Every change of state says whether it is stated: an edge state can be out of order like a statement."""
+    is_stated = isinstance(line, StatedLine)
+    stated = is_stated if is_stated or isinstance(line.event, events.TargetStateChanged) else None
+    return encode(_FileLine(Instant(line.recorded_at), Raw(encode(line.event)), stated)) + b"\n"
 
 
 def _replay(content: bytes) -> Results:

@@ -1,27 +1,48 @@
-"""What the journal says about an account's targets, cut to the time in which the account had them."""
+"""What the journal says about an account's targets, cut to the time in which the account had them.
+
+Lines are only ever added. A backdated subscription brings older entries in, and nothing takes one out.
+"""
 
 from __future__ import annotations
 
-from bisect import bisect_right
+from bisect import bisect_left, insort
+from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import date
+from heapq import merge
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from services.sla.audit.evidence.account_history import AccountHistory, Line
+from services.sla.audit.evidence.account_history import AccountHistory, Line, StatedLine, replay_contracts
+from services.sla.audit.evidence.edge_states import EdgeStates
 from services.sla.audit.journal import Journal
+from services.sla.audit.late_facts.facts import ProbeWatch
 from services.sla.projections.availability import SubscriptionView, target_periods
+from services.sla.projections.credit_amounts import clip
 from services.sla.projections.spans import merge_overlaps
 from services.sla.projections.subscriptions import SubscriptionHistory
-from services.sla.projections.timeline import NEVER, Timeline, TimelineState, spans_between
+from services.sla.projections.timeline import NEVER, add_correction
 from shared import events
-from shared.events.codec import decode_entry_with_event
-from shared.time import Instant
+from shared.events.codec import decode_entry, decode_entry_with_event
+from shared.kafka.cloudevents import ORIGIN
+from shared.time import HOUR, Instant
 
 Spans = list[tuple[int, int]]
+_Maintenance = events.MaintenanceAnnounced | events.MaintenanceCancelled
 
 CORRECTED = "Corrected by a person"
 IMPORTED = "Imported from a former monitor"
 """In the place of a correction's reason, which staff write for one another."""
+
+
+class _Version(NamedTuple):
+    """The times in service by target, as they were known after an event."""
+
+    cause: Line
+    times: dict[str, Spans]
+    bridge_ms: int
+    """The longest gap in the measurements that any terms count as down."""
 
 
 def target_lines(
@@ -30,150 +51,177 @@ def target_lines(
     subscriptions: Sequence[SubscriptionHistory],
     names: Mapping[str, str],
 ) -> list[Line]:
-    """The events about the targets of `subscriptions`, each under its name in `names`, in no order. Raises
-    the errors of `journal`."""
-    history = own.history
-    targets = _Targets(own, _times_in_service(own, subscriptions), names)
-    recorded_at = 0
-    for record in journal.read_partition(history.partition):
-        if record.offset > history.position:
-            break
-        if concludes := record.offset in own.conclusions:
+    """The events about the targets of `subscriptions`, each under its name in `names`. Only the lines of one
+    entry are in order. Raises the errors of `journal`."""
+    versions = list(_times_in_service(own, {one.subscription for one in subscriptions}))
+    targets = _Targets(versions, names)
+    for line in merge(_read_lines(journal, own), (one.cause for one in versions), key=lambda line: line[:2]):
+        if concludes := line.offset in own.conclusions:
             targets.write_observations()
-        if (entry := decode_entry_with_event(record.value or b"")) is None:
-            continue
-        recorded_at = max(recorded_at, entry.recorded_at)
-        if record.offset not in own.ignored:
-            targets.add(Line(recorded_at, record.offset, entry.event))
+        targets.add(line)
         if concludes:
             targets.write_observations()
     return targets.finish()
 
 
-def _times_in_service(own: AccountHistory, subscriptions: Iterable[SubscriptionHistory]) -> dict[str, Spans]:
-    """By target, the times that the results depend on, as history stands now: a target that was assigned by
-    mistake and taken away again has none."""
+def _read_lines(journal: Journal, own: AccountHistory) -> Iterator[Line]:
+    """Every entry of the partition. A rejected or repeated one only advances the clock."""
+    recorded_at, watch = 0, ProbeWatch()
+    for record in journal.read_partition(own.history.partition):
+        if record.offset > own.history.position:
+            break
+        entry = decode_entry_with_event(record.value or b"")
+        recorded_at = max(recorded_at, (entry or decode_entry(record.value or b"")).recorded_at)
+        event = events.ClockAdvanced() if entry is None or record.offset in own.ignored else entry.event
+        kind = StatedLine if watch.is_stated(event, record.headers.get(ORIGIN)) else Line
+        yield kind(recorded_at, record.offset, event)
+
+
+def _times_in_service(own: AccountHistory, subscriptions: set[str]) -> Iterator[_Version]:
+    """A target that is taken off a subscription keeps the time before that was recorded."""
     times: dict[str, Spans] = {}
-    for subscription in subscriptions:
-        view = SubscriptionView(subscription, own.history.targets, own.history.terms, {})
-        for start, end, targets in target_periods(view, view.window_start, view.window_end):
-            for target in targets:
-                times.setdefault(target, []).append(_with_bridges(view, view.timeline(target), start, end))
-    return {target: merge_overlaps(spans) for target, spans in times.items()}
-
-
-def _with_bridges(view: SubscriptionView, timeline: Timeline, start: int, end: int) -> tuple[int, int]:
-    """Unmeasured time across an edge counts as down only with the downtime on its other side."""
-    reported = Timeline(timeline.changed_at, timeline.states, timeline.through)
-    changed_at, states = timeline.changed_at, timeline.states
-
-    def bridge_at(at: int) -> tuple[int, int]:
-        first = last = bisect_right(changed_at, at) - 1
-        if first < 0 or states[first] != "unmeasured":
-            return start, end
-        if spans_between(reported, at, at + 1, view.bridge_ms)[0][2] is not TimelineState.DOWN:
-            return start, end
-        while states[first - 1] == "unmeasured":
-            first -= 1
-        while states[last] == "unmeasured":
-            last += 1
-        return changed_at[first] - 1, changed_at[last] + 1
-
-    return min(start, bridge_at(start)[0]), max(end, bridge_at(end - 1)[1])
+    for line, then in replay_contracts(own):
+        times = {target: clip(spans, -NEVER, line.recorded_at) for target, spans in times.items()}
+        for subscription in (one for one in then.subscriptions if one.subscription in subscriptions):
+            view = SubscriptionView(subscription, {}, then.history.terms, {})
+            for start, end, targets in target_periods(view, view.window_start, view.window_end):
+                for target in targets:
+                    times[target] = merge_overlaps([*times.get(target, ()), (start, end)])
+        bridge_hours = max(one.terms.bridge_hours for one in then.history.terms.since(date.min))
+        yield _Version(line, times, bridge_hours * HOUR)
 
 
 class _Targets:
-    """Collects the lines. Of the hourly observations, only the last before something depends on it is one."""
+    """Collects the lines. Hourly observations are left out until something may depend on them."""
 
-    def __init__(self, own: AccountHistory, times: dict[str, Spans], names: Mapping[str, str]) -> None:
-        self._history, self._times, self._names = own.history, times, names
+    def __init__(self, versions: Iterable[_Version], names: Mapping[str, str]) -> None:
+        self._versions = deque([_Version(Line(0, -1, events.ClockAdvanced()), {}, 0), *versions])
+        """The current version and all later ones. An entry is visible within the times of any of them."""
+        self._names = names
+        self._visible = self._merge_versions()
+        self._states = {target: EdgeStates() for target in names}
+        self._next_start = NEVER
         self._lines: list[Line] = []
-        self._through: dict[str, int] = {}
-        self._unwritten: dict[str, Line] = {}
+        self._through: dict[tuple[str, type[Line]], int] = {}
+        self._unwritten: dict[tuple[str, type[Line]], Line] = {}
         """The entry that has last extended `_through`."""
-        self._not_up: set[str] = set()
-        self._maintenance: dict[tuple[str, str], list[Line]] = {}
-        """The last announcement, and its cancellations."""
-        self._first_states: dict[tuple[str, int], Line] = {}
-        """By target and the beginning of a time, the change that was in force then."""
+        edges = {
+            at for one in self._versions for spans in one.times.values() for span in spans for at in span
+        }
+        self._turns = sorted({*edges, NEVER})
+        """The instants at which an outage may end once they are observed."""
+        self._is_needed = False
+        """Whether an unwritten observation has passed one of them, or prolongs an outage."""
+        self._announced: set[tuple[str, str]] = set()
+        """Maintenance whose last announcement is visible."""
+        self._shown_since: dict[tuple[str, str], tuple[int, ...]] = {}
+        """When each maintenance first came into a file, which is the order of their numbers."""
 
     def add(self, line: Line) -> None:
-        event = line.event
-        if isinstance(event, events.TargetsObserved):
-            for target in self._times.keys() & event.targets:
+        event, public = line.event, list[events.Event]()
+        if len(self._versions) > 1 and line is self._versions[1].cause:
+            self.write_observations()
+            self._versions.popleft()
+            self._visible = self._merge_versions()
+        elif isinstance(event, events.TargetsObserved | events.TargetObserved):
+            observed = event.targets if isinstance(event, events.TargetsObserved) else [event.target]
+            for target in sorted(self._names.keys() & observed):
                 self._observe(line, target, event.through)
-        elif getattr(event, "target", None) not in self._times:
+        elif isinstance(event, events.TargetStateChanged) and event.target in self._names:
+            public += self._change_state(line, event)
+        elif isinstance(event, events.DowntimeCorrected) and event.target in self._names:
+            public += self._correct(event)
+        elif isinstance(event, _Maintenance) and event.target in self._names:
+            public += self._maintain(line, event)
+        elif line.recorded_at < self._next_start:
             return
-        elif isinstance(event, events.TargetObserved):
-            self._observe(line, event.target, event.through)
-        elif isinstance(event, events.TargetStateChanged):
-            self._change_state(line, event)
-        elif isinstance(event, events.DowntimeCorrected):
-            self._correct(line, event)
-        elif isinstance(event, events.MaintenanceAnnounced):
-            is_own = any(self._parts(event.target, event.starts_at, event.ends_at))
-            self._maintenance[event.target, event.maintenance] = [line] if is_own else []
-        elif isinstance(event, events.MaintenanceCancelled):
-            announced = self._maintenance[event.target, event.maintenance]
-            announced += [line] if announced else []
+        self._write_edges(line)
+        if public or self._is_needed:
+            self.write_observations()
+        if public:
+            self._lines += [line._replace(event=one) for one in public]
+            for name in {"at", "starts_at", "ends_at"}.intersection(event.__struct_fields__):
+                insort(self._turns, getattr(event, name))
 
-    def write_observations(self, targets: Iterable[str] | None = None) -> None:
-        """Writes how far these targets, or all, have been observed."""
-        together: dict[tuple[int, int, int], list[str]] = {}
-        for target in list(self._unwritten if targets is None else targets):
-            if (line := self._unwritten.pop(target, None)) is not None:
-                key = line.recorded_at, line.offset, self._through[target]
-                together.setdefault(key, []).append(self._names[target])
-        for (recorded_at, offset, through), names in together.items():
+    def write_observations(self) -> None:
+        """Writes how far the targets have been observed."""
+        together: dict[tuple[type[Line], int, int, int], list[str]] = {}
+        for (target, kind), line in self._unwritten.items():
+            key = kind, line.recorded_at, line.offset, self._through[target, kind]
+            together.setdefault(key, []).append(self._names[target])
+        for (kind, recorded_at, offset, through), names in together.items():
             event = events.TargetsObserved(tuple(sorted(names)), Instant(through))
-            self._lines.append(Line(recorded_at, offset, event))
+            self._lines.append(kind(recorded_at, offset, event))
+        self._unwritten, self._is_needed = {}, False
 
     def finish(self) -> list[Line]:
         self.write_observations()
-        for number, lines in enumerate(filter(None, self._maintenance.values()), 1):
-            for line in lines:
-                assert isinstance(line.event, events.MaintenanceAnnounced | events.MaintenanceCancelled)  # noqa: S101
-                target = self._names[line.event.target]
-                event = replace(line.event, target=target, maintenance=f"maintenance-{number}")
-                self._lines.append(line._replace(event=event))
-        return [*self._first_states.values(), *self._lines]
+        in_order = sorted(self._shown_since, key=self._shown_since.__getitem__)
+        numbers = {key: f"maintenance-{number}" for number, key in enumerate(in_order, 1)}
+        for index, line in enumerate(self._lines):
+            if isinstance(event := line.event, _Maintenance):
+                event = replace(event, maintenance=numbers[event.target, event.maintenance])
+                self._lines[index] = line._replace(event=event)
+        return self._lines
 
-    def _parts(self, target: str, start: int, end: int) -> Iterator[tuple[int, int]]:
-        parts = ((max(start, since), min(end, until)) for since, until in self._times[target])
-        return (part for part in parts if part[0] < part[1])
+    def _merge_versions(self) -> dict[str, Spans]:
+        return {
+            target: merge_overlaps(span for one in self._versions for span in one.times.get(target, ()))
+            for target in self._names
+        }
 
     def _observe(self, line: Line, target: str, through: int) -> None:
-        through = max((end for _, end in self._parts(target, -NEVER, through)), default=-NEVER)
-        if through > self._through.get(target, -NEVER):
-            self._through[target], self._unwritten[target] = through, line
+        self._states[target].report(through, None, isinstance(line, StatedLine))
+        through = max((end for _, end in clip(self._visible[target], -NEVER, through)), default=-NEVER)
+        if through > (before := self._through.get((target, type(line)), -NEVER)):
+            self._through[target, type(line)], self._unwritten[target, type(line)] = through, line
+            was_down = "down" in self._states[target].timeline.states[-1:]
+            self._is_needed |= was_down or self._turns[bisect_left(self._turns, before)] <= through
 
-    def _change_state(self, line: Line, event: events.TargetStateChanged) -> None:
-        target, name = event.target, self._names[event.target]
-        if any(self._parts(target, event.at, event.at + 1)):
-            if event.at >= self._through.get(target, -NEVER):  # it says as much as the observation
-                self._through[target] = event.at
-                self._unwritten.pop(target, None)
-            self._write(line, replace(event, target=name, because=()))
-            (self._not_up.discard if event.state == "up" else self._not_up.add)(target)
+    def _change_state(self, line: Line, event: events.TargetStateChanged) -> Iterator[events.Event]:
+        target, at = event.target, event.at
+        in_service = bool(clip(self._versions[0].times.get(target, []), at, at + 1))
+        self._states[target].report(at, event.state, isinstance(line, StatedLine), in_service)
+        if clip(self._visible[target], at, at + 1):
+            yield replace(event, target=self._names[target], because=())
         else:
-            self._observe(line, target, event.at)
-        timeline = self._history.targets[target]
-        following = bisect_right(timeline.changed_at, event.at)
-        until = timeline.changed_at[following] if following < len(timeline.changed_at) else NEVER
-        for start, _ in self._times[target]:
-            if event.at < start < until:
-                at = Instant(min(start, timeline.observed_until))
-                if at == start or event.state == "down":  # an outage without an end goes on in silence
-                    recorded_at = min(max(line.recorded_at, at), self._history.recorded_at)
-                    first = events.TargetStateChanged(name, at, event.state, at, ())
-                    self._first_states[target, start] = Line(recorded_at, line.offset, first)
+            self._observe(line, target, at)
 
-    def _correct(self, line: Line, event: events.DowntimeCorrected) -> None:
+    def _write_edges(self, line: Line) -> None:
+        """Edge states depend only on what was known at the entry, so no later event moves one."""
+        times = {target: spans for target, spans in self._versions[0].times.items() if spans}
+        known = [(self._states[target].timeline.known_until, spans[0][0]) for target, spans in times.items()]
+        # Silence can only prolong an outage, and there is none until something is known of a time in service.
+        now = max((max(until, line.recorded_at) for until, start in known if until >= start), default=-NEVER)
+        for target, spans in times.items():
+            for at, state, is_stated in self._states[target].missing(spans, now, self._versions[0].bridge_ms):
+                event = events.TargetStateChanged(self._names[target], Instant(at), state, Instant(at), ())
+                self._lines.append((StatedLine if is_stated else Line)(line.recorded_at, line.offset, event))
+        starts = (start for spans in times.values() for start, _ in spans if start > line.recorded_at)
+        self._next_start = min(starts, default=NEVER)
+
+    def _correct(self, event: events.DowntimeCorrected) -> Iterator[events.Event]:
+        """Each version adds pieces for the time that no earlier one has shown."""
+        add_correction(self._states[event.target].timeline, event)
         reason = IMPORTED if event.imported else CORRECTED
         public = replace(event, target=self._names[event.target], reason=reason, author="")
-        for start, end in self._parts(event.target, event.starts_at, event.ends_at):
-            self._write(line, replace(public, starts_at=Instant(start), ends_at=Instant(end)))
+        hidden: Spans = [(event.starts_at, event.ends_at)]
+        for _, times, _ in self._versions:
+            for since, until in times.get(event.target, ()):
+                for start, end in clip(hidden, since, until):
+                    yield replace(public, starts_at=Instant(start), ends_at=Instant(end))
+                hidden = clip(hidden, -NEVER, since) + clip(hidden, until, NEVER)
 
-    def _write(self, line: Line, event: events.Event) -> None:
-        self.write_observations(self._not_up)  # or their outage would seem to have paused
-        self._lines.append(line._replace(event=event))
+    def _maintain(self, line: Line, event: _Maintenance) -> Iterator[events.Event]:
+        """A visible announcement is shown with whatever cancels or replaces it."""
+        key = self._names[event.target], event.maintenance
+        was_visible = key in self._announced
+        if isinstance(event, events.MaintenanceAnnounced):
+            self._announced.discard(key)
+            for cause, times, _ in self._versions:
+                if clip(times.get(event.target, []), event.starts_at, event.ends_at):
+                    since = (*max(cause[:2], line[:2]), line.offset)
+                    self._shown_since[key] = min(since, self._shown_since.get(key, since))
+                    self._announced.add(key)
+        if was_visible or key in self._announced:
+            yield replace(event, target=key[0])
