@@ -69,13 +69,16 @@ def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp
         "99.444% 99.5% 4 h Missed",
         "CHF 3.29 Approved, not yet deducted",
         "20 Nov 2026, 08:00 * 20 Nov 2026, 12:00 app 4 h 4 h",
+        "Recorded late",
+        "Downtime 4 h instead of 5 h.",
         "First responses on time: 1 of 1.",
         f"2 Nov 2026 {ticket} #Login *fails* □□□ Привет 35",
         "Used in the subscription year: 35 min of 1 h. Remaining: 25 min.",
         "□ stands for",
     ):
         assert part in text
-    assert "SECRET" not in text + http.get(NOVEMBER).text
+    for private in "SECRET", "staff-7", "checked by hand":
+        assert private not in text + http.get(NOVEMBER).text
     assert "Monatsbericht November 2026" in read(http, language=None)
     assert "Provisional statement for December 2026" in read(http, f"{STATEMENTS}/2026-12")
 
