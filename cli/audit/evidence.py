@@ -9,12 +9,16 @@ import click
 
 from cli.audit.credit_totals import describe_credits
 from cli.audit.open_journal import open_journal
+from cli.commands import signing_keys
 from cli.format1.locations import readable_archive
-from services.sla.audit.evidence.replay_file import make_evidence
-from shared.events.codec import encode
+from services.sla.audit.evidence.replay_file import Evidence, make_evidence
+from shared.contracts.client import STATUS, RequestRefused
+from shared.contracts.status.evidence import GET_EVIDENCE, wait_for_evidence
+from shared.events.codec import decode_credit, encode
 from shared.locales.plurals import plural
 from shared.runtime import logs
-from shared.time import format_instant
+from shared.security.tokens import TokenMissing
+from shared.time import Instant, format_instant
 
 
 class _AccountOrCommand(click.Group):
@@ -43,7 +47,7 @@ class _AccountOrCommand(click.Group):
     "--archive",
     metavar="LOCATION",
     callback=readable_archive,
-    help="Read the journal in this archive instead of Kafka.",
+    help="Read the journal in this archive instead of Kafka. The file is then unsigned.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def evidence(account: str, output: str, archive: str | None, as_json: bool) -> None:
@@ -51,9 +55,12 @@ def evidence(account: str, output: str, archive: str | None, as_json: bool) -> N
 
     From it alone, `garant replay FILE --credits` gives the total of each credit of ACCOUNT. It has nothing of
     other customers or of staff. It is replayed before it is written: exit status 1 if the result differs.
+
+    The status service builds and signs the file. Without it, the file is built from Kafka and is unsigned.
     """
     logs.configure()
-    made = make_evidence(open_journal(archive), account)
+    signed = _fetch_signed(account, archive)
+    made = signed or make_evidence(open_journal(archive), account)
     if output == "-":
         click.echo(made.content, nl=False)
     else:
@@ -64,11 +71,14 @@ def evidence(account: str, output: str, archive: str | None, as_json: bool) -> N
             {"credit": one.credit, "total": one.total, "currency": one.currency} for one in made.credits
         ]
         summary = {"account": account, "file": output, "lines": lines, "through": made.through}
-        text = encode(summary | {"credits": credits, "targets": made.targets}).decode()
+        text = encode(
+            summary | {"credits": credits, "targets": made.targets, "signed": bool(signed)}
+        ).decode()
     else:
         text = "\n".join(
             [
                 f"Wrote {lines:,} events of {account} up to {format_instant(made.through)} to {output}.",
+                "It is signed. The public key is on your status page." if signed else "It is not signed.",
                 f"Checked: it gives the same results as the journal, with {len(made.credits) or 'no'} "
                 f"{plural(len(made.credits), 'credit')}.",
                 *describe_credits(made.credits),
@@ -76,3 +86,20 @@ def evidence(account: str, output: str, archive: str | None, as_json: bool) -> N
             ]
         )
     click.echo(text, err=output == "-")
+
+
+def _fetch_signed(account: str, archive: str | None) -> Evidence | None:
+    """The file from the status service, or None after a warning that says how to get it."""
+    why = "Leave out --archive to ask it."
+    if archive is None:
+        try:
+            signed = wait_for_evidence(STATUS, GET_EVIDENCE, account)
+            credits = tuple(decode_credit(one.encode()) for one in signed.credits)
+            return Evidence(signed.content.encode(), Instant(signed.through), credits, signed.targets)
+        except (RequestRefused, TokenMissing) as error:
+            why = "Upgrade it first." if getattr(error, "status", 0) == 404 else str(error)
+    click.echo(f"warning: the file will be unsigned, as only the status service can sign. {why}", err=True)
+    return None
+
+
+evidence.add_command(signing_keys.app)

@@ -222,6 +222,8 @@ status:
   publicUrl: ""
   # -- What is public (docs/how-to/status-page.md); empty in a trial is its demo application.
   config: {}
+  # -- A Secret whose `key.pem` is the Ed25519 key that signs evidence. Empty: the service keeps a key in its database.
+  signingKeySecret: ""
   settings: {}
   extraEnv: []
   extraIngress: []
@@ -234,7 +236,7 @@ status:
   terminationGracePeriodSeconds: 60
   resources:
     requests: {cpu: 50m, memory: 128Mi}
-    limits: {memory: 512Mi}
+    limits: {memory: 1Gi}
   public:
     # -- The pods that serve the page to visitors, behind the Service `RELEASE-status-public`. 0 is status.replicas. They
     # have the nodeSelector, tolerations and priorityClassName of status.

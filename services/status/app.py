@@ -25,6 +25,8 @@ from services.status.alerts.alert_api import alert_routes
 from services.status.alerts.alert_delivery import deliver_alerts
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api, only_when
+from services.status.evidence.builder import EvidenceBuilder
+from services.status.evidence.file_api import evidence_routes, portal_evidence_routes
 from services.status.evidence.signer import Signer
 from services.status.figures.account_api import account_routes, late_fact_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
@@ -158,6 +160,7 @@ async def _run(
     report = ReportStore(replica)
     budgets = BudgetBook(replica)
     signer = Signer(engine, clock, settings.signing_key_file)
+    builder = EvidenceBuilder(kafka, replica)
     more_routes = (
         only_when(consumer.check_caught_up, target_routes(projection, views, results, events, clock)),
         only_when(consumer.check_caught_up, maintenance_routes(engine, projection, written, events, clock)),
@@ -171,6 +174,7 @@ async def _run(
         report_routes(report, clock),
         account_budget_routes(replica, clock),
         budget_routes(budgets, lambda target: name_of_target(projection.state, target)),
+        evidence_routes(builder, signer, config.url, engine),
         alert_routes(engine, lambda: projection.state.terms.zone, settings.console_url, clock),
     )
     api = build_api(
@@ -186,6 +190,7 @@ async def _run(
         lacks_page,
     )
     add_portal_routes(api, account_routes(replica, clock), account_budget_routes(replica, clock))
+    add_portal_routes(api, portal_evidence_routes(builder, signer, config.url))
     dispatcher = Dispatcher(engine, clock)
     alerts = AlertDispatcher(engine, projection, replica, budgets, settings.console_url, clock)
     support = SupportClient(

@@ -33,6 +33,9 @@
 - {name: GARANT_STATUS_API_HOST, value: 0.0.0.0}
 - {name: GARANT_STATUS_ORIGIN_PORT, value: "28089"}
 - {name: GARANT_STATUS_FOLDER, value: /var/lib/garant-pages}
+{{- if .values.signingKeySecret }}
+- {name: GARANT_STATUS_SIGNING_KEY_FILE, value: /etc/garant/signing-key/key.pem}
+{{- end }}
 - {name: GARANT_STATUS_CONFIG, value: /etc/garant/status/status.yaml}
 - {name: GARANT_STATUS_PUBLIC_URL, value: {{ .values.publicUrl | default "http://127.0.0.1:28087" | quote }}}
 {{- include "garant.behindGatewayEnv" . }}

@@ -67,6 +67,9 @@ spec:
             {{- if or (eq $component "status") $values.seller }}
             - {name: config, mountPath: /etc/garant/{{ $component }}, readOnly: true}
             {{- end }}
+            {{- if $values.signingKeySecret }}
+            - {name: signing-key, mountPath: /etc/garant/signing-key, readOnly: true}
+            {{- end }}
         {{- if eq $component "status" }}
             - {name: pages, mountPath: /var/lib/garant-pages}
         {{- include "garant.statusPublicContainer" $root | nindent 8 }}
@@ -76,6 +79,10 @@ spec:
         - name: pages
           emptyDir:
             sizeLimit: 1Gi
+        {{- end }}
+        {{- with $values.signingKeySecret }}
+        - name: signing-key
+          secret: {secretName: {{ . | quote }}, items: [{key: key.pem, path: key.pem}]}
         {{- end }}
         {{- include "garant.volumes" $c | nindent 8 }}
         {{- include "garant.databaseCaVolume" $c | nindent 8 }}

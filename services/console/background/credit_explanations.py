@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from services.console.background.tasks import BackgroundTask, BackgroundTasks
 from services.sla.audit.quick_explanation import ExplainedCredit, explain_progressively
+from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 
 _KEPT_MOST = 500

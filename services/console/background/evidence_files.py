@@ -1,5 +1,5 @@
-"""Makes customers' replay files while people wait: one at a time and in a process of its own, because each
-takes a replay of a whole journal partition."""
+"""Fetches customers' signed replay files from the status service while people wait. If that service is away,
+or too old to sign, a file is built here and stays unsigned."""
 
 from __future__ import annotations
 
@@ -8,52 +8,75 @@ from collections.abc import Hashable
 from functools import partial
 from time import monotonic
 
+import structlog
 from fastapi.responses import Response
 
-from services.console.background.tasks import BackgroundTask, BackgroundTasks
 from services.sla.audit.evidence.replay_file import MEDIA_TYPE, Evidence, fetch_evidence
+from shared.contracts.client import STATUS, RequestRefused, ServiceClient
+from shared.contracts.endpoint import Endpoint
+from shared.contracts.status.evidence import GET_EVIDENCE, SignedEvidence, wait_for_evidence
+from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
+from shared.security.tokens import TokenMissing
 from shared.settings import KafkaSettings
-from shared.time import format_instant
+from shared.time import Instant, format_instant
+
+log = structlog.get_logger()
 
 _KEPT_MOST = 50
 _FRESH_S = 600.0
 
 
 class EvidenceTask(BackgroundTask):
-    """A file that is being made. Its `problem` is for staff only."""
+    """A file that is being made. Its `problem` and `why_unsigned` are for staff only."""
 
     def __init__(self) -> None:
         super().__init__()
         self.evidence: Evidence | None = None
         self.made_at = 0.0
+        self.status_page = self.why_unsigned = ""
 
 
 class EvidenceFiles:
     """The files that people have asked for."""
 
-    def __init__(self, kafka: KafkaSettings) -> None:
-        self._kafka = kafka
+    def __init__(
+        self,
+        kafka: KafkaSettings,
+        status: ServiceClient = STATUS,
+        endpoint: Endpoint[SignedEvidence | None] = GET_EVIDENCE,
+    ) -> None:
+        self._kafka, self._fetch = kafka, partial(wait_for_evidence, status, endpoint)
         self._tasks = BackgroundTasks[EvidenceTask]("evidence", _KEPT_MOST, 1)
 
-    def prepare(self, account: str, version: Hashable = None, wait_s: float = 0) -> EvidenceTask:
+    def prepare(
+        self, account: str, version: Hashable = None, wait_s: float = 0, *, again: bool = False
+    ) -> EvidenceTask:
         """Makes the account's file in the background, and waits up to `wait_s` for it. One of the last ten
-        minutes serves again, as long as `version` is the same: pass the revisions of the credits on show."""
+        minutes serves again, as long as `version` is the same: pass the revisions of the credits on show.
+        Pass `again` when a person first asks: only the status service knows of all changes."""
         request = partial(self._tasks.request, (account, version), EvidenceTask, partial(self._make, account))
-        task = request(wait_s=wait_s)
+        task = request(again=again, wait_s=wait_s)
         if task.evidence is not None and monotonic() - task.made_at > _FRESH_S:
             return request(again=True, wait_s=wait_s)
         return task
 
     def _make(self, account: str, task: EvidenceTask) -> None:
-        evidence = fetch_evidence(self._kafka, account)
+        try:
+            signed = self._fetch(account)
+            evidence = Evidence(signed.content.encode(), Instant(signed.through), (), {})
+            task.status_page = signed.status_page.rstrip("/")
+        except (RequestRefused, TokenMissing) as error:
+            log.warning("evidence.unsigned", account=account, error=str(error))
+            evidence, task.why_unsigned = fetch_evidence(self._kafka, account), str(error)
         with self._tasks.changed:
             task.evidence, task.made_at = evidence, monotonic()
 
 
-def evidence_download(account: str, evidence: Evidence) -> Response:
+def evidence_download(account: str, evidence: Evidence, *, unsigned: bool = False) -> Response:
     """The file as a download."""
     name = (
-        f"evidence-{re.sub(r'[^A-Za-z0-9_-]+', '-', account)}-{format_instant(evidence.through)[:10]}.jsonl"
+        f"evidence-{re.sub(r'[^A-Za-z0-9_-]+', '-', account)}-{format_instant(evidence.through)[:10]}"
+        f"{'-unsigned' if unsigned else ''}.jsonl"
     )
     headers = {"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"}
     return Response(evidence.content, media_type=MEDIA_TYPE, headers=headers)

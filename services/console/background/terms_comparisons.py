@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from functools import partial
 
-from services.console.background.tasks import BackgroundTask, BackgroundTasks
 from services.sla.audit.journal import KafkaJournal
 from services.sla.audit.terms_comparison import Comparison, compare_terms, overrule_terms
 from shared.events import TermsPublished
 from shared.events.codec import encode
+from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 
 _KEPT_MOST = 20

@@ -22,12 +22,13 @@ from services.console.background.credit_explanations import CreditExplanations
 from services.console.background.evidence_files import EvidenceFiles
 from services.console.pages.assets import Assets
 from services.console.portal import credit_links, pages, sign_in
-from services.console.portal.customer_request import Portal, read_customer
+from services.console.portal.customer_request import CustomerContext, Portal, read_customer
 from services.console.portal.error_pages import add_error_pages
 from services.console.portal.settings import PortalSettings
 from services.sla.audit.quick_explanation import MODULES
 from services.sla.audit.worker_processes import prepare_processes
 from shared.clock import Clock, wall_clock
+from shared.contracts.status.evidence import GET_OWN_EVIDENCE
 from shared.runtime import health
 from shared.runtime.metrics import register_process_metrics
 from shared.security.tokens import PORTAL_TOKEN, service_token
@@ -60,7 +61,7 @@ def build_app(
     # A redirect to the address without its last slash would be built from the request's Host.
     app = FastAPI(title="Garant portal", openapi_url=None, lifespan=lifespan, redirect_slashes=False)
     app.state.portal, app.state.kafka, app.state.explanations = portal, kafka, CreditExplanations(kafka)
-    app.state.evidence = EvidenceFiles(kafka)
+    app.state.evidence = EvidenceFiles(kafka, CustomerContext.status, GET_OWN_EVIDENCE)
     registry = CollectorRegistry()
     register_process_metrics(registry, "portal")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)

@@ -70,7 +70,7 @@ class SiteFiles:
         self._components = tuple(renderer.shown_values(one) for one in site.components.values())
         self._head = (site.vendor, site.product, site.url, site.contact, site.zone)
         self._frame = (
-            *(*self._head, site.silent, silence, site.decides_credits, bool(site.sla)),
+            *(*self._head, site.silent, silence, site.decides_credits, bool(site.sla), bool(site.keys)),
             *(asset_name("style.css"), site.month_at(site.written_at)),
         )
         """What every page shows."""
@@ -95,6 +95,7 @@ class SiteFiles:
                 yield from self._group_pages(group)
         yield from self._history_pages()
         yield from self._sla_pages()
+        yield from self._key_files()
         for incident in site.incidents:
             shows = (incident, self._names)
             folder = f"incidents/{incident.id}/"
@@ -204,6 +205,13 @@ class SiteFiles:
                 shows_day = (months, self._names, of_day)
                 folder_day, urgent = f"{folder}{day:%d}/", day == today
                 yield from self._pages(folder_day, "history.html", shows_day, urgent, **values)
+
+    def _key_files(self) -> Iterator[PageFile]:
+        """The signing keys in one file, and each in a file of its own: openssl reads only the first."""
+        if keys := self._site.keys:
+            yield PageFile("keys.pem", keys, "".join(one.pem for one in keys).encode)
+            yield from (PageFile(f"keys/{one.key}.pem", (), one.pem.encode) for one in keys)
+            yield from self._pages("keys/", "keys.html", keys, has_times=False, local_date=local_date)
 
     def _sla_pages(self) -> Iterator[PageFile]:
         """For the base and each public plan, the version in force, and every version under its first day."""

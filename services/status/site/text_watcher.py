@@ -16,9 +16,10 @@ from msgspec import DecodeError, Struct, json
 from sqlalchemy import Engine, select
 
 from services.status import metrics
+from services.status.evidence.signer import list_public_keys
 from services.status.incidents.store import incidents_since
 from services.status.maintenance.texts import read_maintenance_texts
-from services.status.site.model import Incident, MaintenanceText
+from services.status.site.model import Incident, MaintenanceText, PublicKey
 from services.status.tables import FEED_REVISIONS, announced
 from shared.database import Clock, read_transaction
 from shared.security.private_files import write_atomically
@@ -41,6 +42,7 @@ class WrittenTexts(Struct, frozen=True):
     maintenance: dict[str, MaintenanceText] = {}
     feed_revisions_since: int | None = None
     """See `Site`."""
+    keys: tuple[PublicKey, ...] = ()
 
 
 class TextWatcher:
@@ -103,4 +105,5 @@ def _read(engine: Engine, since_ms: int) -> WrittenTexts:
             incidents_since(connection, since_ms),
             read_maintenance_texts(connection, since_ms),
             connection.scalar(select(announced.c.at).where(announced.c.key == FEED_REVISIONS)) or 0,
+            list_public_keys(connection),
         )

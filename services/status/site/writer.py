@@ -147,7 +147,7 @@ class PageWriter:
         has_everything, sources = self.knows_everything, self._known_sources()
         texts = self._written.texts
         site = self._projection.site(self._clock(), texts.incidents, texts.maintenance)
-        self.site = replace(site, feed_revisions_since=texts.feed_revisions_since)
+        self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)
         if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
             self._note_sources(sources)
         paths = await asyncio.to_thread(self._pages.write, self.site, self._wake.is_set)

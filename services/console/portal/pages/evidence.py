@@ -18,17 +18,22 @@ _WAIT_S = 5.0
 @ROUTES.get("")
 def show(request: CustomerRequest) -> Response:
     is_asked_again = "hx-request" in request.request.headers
-    return request.render("evidence.html", task=_prepare(request, _WAIT_S if is_asked_again else 0))
+    task = _prepare(request, _WAIT_S if is_asked_again else 1, again=not is_asked_again)
+    return request.render("evidence.html", task=task)
 
 
 @ROUTES.get("/file")
 def download(request: CustomerRequest) -> Response:
-    evidence = _prepare(request, _WAIT_S).evidence
-    return request.redirect("/evidence") if evidence is None else evidence_download(request.account, evidence)
+    task = _prepare(request, _WAIT_S)
+    if task.evidence is None:
+        return request.redirect("/evidence")
+    return evidence_download(request.account, task.evidence, unsigned=bool(task.why_unsigned))
 
 
-def _prepare(request: CustomerContext, wait_s: float) -> EvidenceTask:
+def _prepare(request: CustomerContext, wait_s: float, *, again: bool = False) -> EvidenceTask:
     """Nothing that the customer sends is in the task's key, so they cannot have more than one file made."""
     files: EvidenceFiles = request.request.app.state.evidence
     credits = request.billing.read_all(LIST_OWN_CREDITS, *request.own_ids())
-    return files.prepare(request.account, tuple((one.credit, one.granted) for one in credits), wait_s)
+    return files.prepare(
+        request.account, tuple((one.credit, one.granted) for one in credits), wait_s, again=again
+    )

@@ -43,16 +43,18 @@ def show_explanation(request: StaffRequest, credit: str, after: int = 0) -> Resp
 
 
 @SCREEN.get("/{credit:path}/evidence")
-def download_evidence(request: StaffRequest, credit: str) -> Response:
-    """The replay file of the credit's customer; while it is being made, a page that asks again."""
+def download_evidence(request: StaffRequest, credit: str, step: str = "") -> Response:
+    """The replay file of the credit's customer; while it is being made, a page that asks again. An unsigned
+    file comes only after a warning."""
     record = request.billing.call(GET_CREDIT, credit)
     files: EvidenceFiles = request.request.app.state.evidence
-    task = files.prepare(record.account, (credit, read_last_revision(record).revision), _EVIDENCE_WAIT_S)
-    if task.evidence is not None:
-        return evidence_download(record.account, task.evidence)
+    version = credit, read_last_revision(record).revision
+    task = files.prepare(record.account, version, _EVIDENCE_WAIT_S, again=not step)
+    if task.evidence is not None and (step == "unsigned" or not task.why_unsigned):
+        return evidence_download(record.account, task.evidence, unsigned=bool(task.why_unsigned))
     response = request.render("evidence.html", 503 if task.problem else 200, record=record, task=task)
-    if not task.problem:
-        response.headers["Refresh"] = "0"
+    if not (task.problem or task.evidence):
+        response.headers["Refresh"] = "0; url=?step=waiting"
     return response
 
 

@@ -68,7 +68,7 @@ class BackgroundTasks(Generic[T]):
         except Exception as error:
             task.problem = str(error) or type(error).__name__
             if not isinstance(error, OperatorError):
-                log.error("console.task.failed", task=self._name, exc_info=error)
+                log.error("task.failed", task=self._name, exc_info=error)
         finally:
             with self.changed:
                 task.is_done = True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from threading import Event
 
-from services.console.background.tasks import BackgroundTask, BackgroundTasks
+from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 
 
 def test_a_page_is_made_from_a_task_that_does_not_change_meanwhile() -> None:

@@ -1,0 +1,82 @@
+"""Builds evidence files: one at a time and in a process of its own, because each takes a replay of a whole
+journal partition."""
+
+from __future__ import annotations
+
+import resource
+from collections.abc import Iterator, Sequence
+from functools import partial
+from time import monotonic
+
+import structlog
+
+from services.sla.audit.evidence.replay_file import Evidence, EvidenceDiffers, NoHistory, make_evidence
+from services.sla.audit.journal import KafkaJournal
+from services.sla.audit.worker_processes import ProcessKilled, run_tasks
+from services.sla.checkpoints.memory import spare_bytes
+from services.sla.figures.replica import JournalReplica
+from shared.errors import Conflict, Unavailable
+from shared.events import ClockAdvanced, DecodedEntry, EmittedEvent
+from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
+from shared.settings import KafkaSettings
+
+log = structlog.get_logger()
+
+_KEPT_MOST = 20
+_REUSE_S = 600.0
+_WAIT_S = 5.0
+"""A build can take minutes, and proxies end a request long before."""
+
+
+class _Build(BackgroundTask):
+    evidence: Evidence | None = None
+    began = 0.0
+    error: type[Exception] = Unavailable
+
+
+class EvidenceBuilder:
+    """Reuses a file for ten minutes, unless the journal records anything that may concern its account."""
+
+    def __init__(self, kafka: KafkaSettings, replica: JournalReplica) -> None:
+        self._kafka, self._replica = kafka, replica
+        self._builds = BackgroundTasks[_Build]("evidence", _KEPT_MOST, 1)
+        self._changed_at: dict[str | None, float] = {}
+        """By account. None is for events of targets and terms, which may concern any account."""
+        replica.listen(self._note_change)
+
+    def get(self, account: str, waited_s: float = 0) -> Evidence | None:
+        """The unsigned file, or None while it is being built. It has all that was recorded when the caller
+        first asked, `waited_s` ago. Raises Conflict if there can be no file, and Unavailable."""
+        asked_at = monotonic() - waited_s
+        request = partial(self._builds.request, account, _Build, partial(self._build, account))
+        build = request(wait_s=_WAIT_S)
+        if build.evidence and build.began < asked_at and not self._is_current(account, build.began):
+            build = request(again=True, wait_s=_WAIT_S)
+        if build.problem:
+            log.warning("status.evidence.failed", account=account, error=build.problem)
+            raise build.error(build.problem)
+        return build.evidence
+
+    def _is_current(self, account: str, began: float) -> bool:
+        changes = (self._changed_at.get(one, 0.0) for one in (account, None))
+        return self._replica.problem is None and began > max(monotonic() - _REUSE_S, *changes)
+
+    def _note_change(self, _: object, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]) -> None:
+        for event in (entry and entry.event, *emitted):
+            if not isinstance(event, ClockAdvanced):
+                self._changed_at[getattr(event, "account", None)] = monotonic()
+
+    def _build(self, account: str, build: _Build) -> None:
+        build.began = monotonic()
+        try:
+            [(_, build.evidence), _] = run_tasks([partial(_replay, self._kafka, account)], 2, (__name__,))
+        except (NoHistory, EvidenceDiffers) as error:
+            build.error, build.problem = Conflict, str(error)
+        except (MemoryError, ProcessKilled):
+            build.problem = "The status service's replay was cut short. Check its memory limit."
+
+
+def _replay(kafka: KafkaSettings, account: str) -> Iterator[Evidence]:
+    if (spare := spare_bytes()) is not None:  # at the container's limit the service would be killed, too
+        resource.setrlimit(resource.RLIMIT_DATA, (spare + 1, spare + 1))  # Linux ignores a limit of 0
+    yield make_evidence(KafkaJournal(kafka), account)
