@@ -11,7 +11,7 @@ from cli.commands.output import format_time, print_table
 from shared.contracts.client import STATUS
 from shared.contracts.status.evidence import LIST_KEYS, REPLACE_KEY, RESTORE_KEYS, SigningKey
 from shared.security.signatures import public_pem, read_public_keys
-from shared.user_input.text_files import decode_text
+from shared.user_input.text_files import find_encoding
 
 app = click.Group("keys", help="List, replace and restore the signing keys.")
 
@@ -33,7 +33,9 @@ def replace_key() -> None:
 @click.argument("file", type=click.File("rb"))
 def restore_keys(file: BinaryIO) -> None:
     """Publish earlier public keys again, from your copy of the status page's keys.pem."""
-    keys = read_public_keys(decode_text(file.read()))  # so that a private key is never sent by mistake
+    data = file.read()
+    text = data.decode(find_encoding(data), "replace")
+    keys = read_public_keys(text)  # so that a private key is never sent by mistake
     _print_keys(STATUS.call(RESTORE_KEYS, body={"pem": "".join(map(public_pem, keys))}))
 
 

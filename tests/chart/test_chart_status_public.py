@@ -112,3 +112,17 @@ def test_another_proxy_can_be_let_in() -> None:
     rule = {"from": [{"ipBlock": {"cidr": "10.9.0.0/16"}}], "ports": [{"protocol": "TCP", "port": 28087}]}
     objects = render("production", f"--set-json=status.public.extraIngress={json.dumps([rule])}")
     assert named(objects, "NetworkPolicy", "garant-status-public")["spec"]["ingress"] == [rule]
+
+
+def test_only_the_status_service_gets_the_signing_key() -> None:
+    holders = [
+        (container["name"], mount["mountPath"], container["env"])
+        for _, pod in pods(render("trial", "--set", "status.signingKeySecret=our-key"))
+        for container in pod["spec"]["containers"]
+        for mount in container.get("volumeMounts", ())
+        for volume in pod["spec"].get("volumes", ())
+        if volume["name"] == mount["name"] and "our-key" in json.dumps(volume)
+    ]
+    [(name, folder, env)] = holders
+    assert name == "status"
+    assert {"name": "GARANT_STATUS_SIGNING_KEY_FILE", "value": f"{folder}/key.pem"} in env

@@ -22,8 +22,12 @@ from services.billing.customers.store import put_customer
 from services.billing.statements.api import statement_routes
 from services.billing.statements.sources import Sources
 from services.billing.subscriptions.store import record_event
+from services.sla.audit.evidence.replay_file import make_evidence
+from services.status.evidence.file_api import portal_evidence_routes
+from services.status.evidence.signer import Signer
 from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
+from services.status.settings import DATABASE as STATUS_DATABASE
 from services.support.api import build_api as build_support
 from shared import events
 from shared.contracts.billing.customers import Customer
@@ -33,10 +37,11 @@ from shared.database import write_transaction
 from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Claim, CreditTerms, Plan
 from shared.topics import CREDITS, JOURNAL
 from shared.web.api import add_portal_routes, new_api
+from tests.audit.test_evidence import Entries
 from tests.billing.helper import Billing, billing_database
 from tests.billing.seller import rules_with_seller
 from tests.commands.helper import TOKEN, serve_api
-from tests.databases import SetClock
+from tests.databases import SetClock, migrated_database
 from tests.figures.replicas import replica_of
 from tests.ordered_producer import ordered_producer
 from tests.sla import other_terms
@@ -166,6 +171,9 @@ def portal_services(folder, **support_settings):
         add_portal_routes(
             apis["status"], account_routes(replica, clock), account_budget_routes(replica, clock)
         )
+        signer = Signer(stack.enter_context(migrated_database("sqlite", folder, STATUS_DATABASE)), clock)
+        builder = SimpleNamespace(get=lambda account, _: make_evidence(Entries(story.entries), account))
+        add_portal_routes(apis["status"], portal_evidence_routes(builder, signer, "https://status.example"))
         apis["status"].include_router(account_routes(replica, clock))  # for billing's statements
         for name, api in apis.items():
             stack.enter_context(serve_api(api, name))
@@ -177,5 +185,5 @@ def portal_services(folder, **support_settings):
         add_customers(engine, clock)
         _fill_support(inbox)
         yield SimpleNamespace(
-            story=story, clock=clock, billing=billing, inbox=inbox, replica=replica, apis=apis
+            story=story, clock=clock, billing=billing, inbox=inbox, replica=replica, apis=apis, signer=signer
         )

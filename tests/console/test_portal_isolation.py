@@ -71,7 +71,7 @@ APIS = {
         "GET /tickets/{ticket}": "ticket",
         "GET /tickets/{ticket}/emails/{email}/attachments/{number}": "file",
     },
-    "status": {"GET /months/{month}": "month", "GET /budgets": "account"},
+    "status": {"GET /months/{month}": "month", "GET /budgets": "account", "GET /evidence": "account"},
 }
 """The same for the services, below /portal/accounts/{account}."""
 SIGN_IN_API = {
@@ -80,7 +80,7 @@ SIGN_IN_API = {
 }
 WIRED = {
     "billing": ["portal_routes", "statements"],
-    "status": ["account_budget_routes", "account_routes"],
+    "status": ["account_budget_routes", "account_routes", "portal_evidence_routes"],
     "support": ["portal_ticket_routes", "sign_in_routes"],
 }
 """What the services pass to `add_portal_routes`; `portal_services` must do the same."""

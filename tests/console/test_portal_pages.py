@@ -15,6 +15,7 @@ from services.status.figures.account_api import account_routes
 from services.status.figures.budget_api import account_budget_routes
 from shared.contracts.client import send_request
 from shared.locales.locale import LANGUAGES
+from shared.security.signatures import verify
 from shared.web.api import add_portal_routes, new_api
 from tests.billing.helper import DEFAULT_LIMITS, RULES, credit
 from tests.commands.helper import TOKEN, garant, serve_api
@@ -35,6 +36,7 @@ from tests.figures.replicas import replica_of
 from tests.sla.other_terms import publish
 from tests.sla.story import Story, corrected, instant, november, started, state, terms_with
 from tests.sla.support_story import answered, opened
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.usefixtures("kafka"), pytest.mark.smoke]  # Kafka cannot start after the browser
 
@@ -341,3 +343,22 @@ def test_a_held_credit_is_being_reviewed_and_shows_its_revisions(services, read)
     assert "Being reviewed" in words
     assert "CHF 100,000.00 removed after recalculation" in words
     assert "limit" not in words
+
+
+@pytest.mark.slow
+def test_portal_and_console_cannot_sign_and_warn_while_the_status_service_does_not(
+    services, topics, tmp_path
+):
+    publish_story(topics, services.story)
+    portal, console = new_portal("A-1", clock=services.clock), new_console(tmp_path, services.clock)
+    sign_in(console)
+    eventually(lambda: 'href="https://status.example/en/keys/"' in portal.get("/evidence").text)
+    signed = verify(portal.get("/evidence/file").content, [services.signer.current_key().public_key()])
+    with serve_api(new_api("an earlier release"), "status"):
+        portal.get("/evidence")
+        eventually(lambda: "is unsigned" in portal.get("/evidence", headers={"HX-Request": "true"}).text)
+        address = f"/credits/{CLAIMABLE}/evidence?step="
+        eventually(lambda: "Download unsigned file" in console.get(f"{address}waiting").text)
+        for file in (portal.get("/evidence/file"), console.get(f"{address}unsigned")):
+            assert file.content == signed.content
+            assert "-unsigned.jsonl" in file.headers["Content-Disposition"]

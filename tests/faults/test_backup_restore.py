@@ -17,6 +17,7 @@ from cli.archive.manifest import read_manifest
 from cli.archive.storage import Storage
 from shared.events import Check, ProbeResult, TargetDeclared, TargetObserved
 from shared.kafka.blocking_reader import partition_offsets, read_topic
+from shared.security.signatures import read_public_keys, verify
 from shared.time import HOUR, MINUTE, Instant
 from shared.topics import BILLING_CREDITS, CREDITS, JOURNAL, PROBE_RESULTS, SUBSCRIPTION_EVENTS
 from tests.faults.backup_installation import DATABASES, Installation
@@ -146,6 +147,7 @@ def test_everything_is_lost_and_restored_from_an_archive_written_while_all_ran(i
     """What was published after the last run is lost; published again, it counts once. The digests of the
     journal are the same at the same positions."""
     ticket, folder = open_ticket(it), str(it.home / "archive")
+    keys = it.request("status", "POST", "/signing-keys/replace")
     with other_events(it):
         it.garant("archive", "write", folder)  # the first copies everything, the next what came since
         it.dump(*DATABASES)
@@ -177,6 +179,9 @@ def test_everything_is_lost_and_restored_from_an_archive_written_while_all_ran(i
     assert it.request("support", "GET", f"/tickets/{ticket}")["ticket"] == ticket
     start_subscription(it, "S-5")
     it.wait_for_credits("S-5", 2)
+    it.garant("evidence", "AS-1", "--output", str(it.home / "evidence"))
+    assert verify((it.home / "evidence").read_bytes(), read_public_keys(keys[0]["pem"]))
+    assert it.request("status", "GET", "/signing-keys") == keys
     publish_third_outage(it)
     for name in ("S-1", "S-5"):  # whether November is closed depends on today: only outages are compared
         eventually(lambda name=name: len(outage_credits(it, name)) >= 3)

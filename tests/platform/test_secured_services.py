@@ -295,6 +295,7 @@ def test_with_its_permissions_every_service_does_its_work_from_a_probe_result_to
     assert for_customer.explanation.replay_agrees
     assert for_customer.evidence
     assert fetch_evidence(secure.settings("portal", prefix), "A-1")
+    assert fetch_evidence(secure.settings("status", prefix), "A-1")
     archived = run(secure.environment("auditor", prefix), "archive", "write", str(tmp_path / "archive"))
     assert not archived.errors
     consumed = {

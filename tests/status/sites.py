@@ -20,6 +20,7 @@ from services.status.site.model import (
     Incident,
     MaintenanceWindow,
     Month,
+    PublicKey,
     Site,
     Texts,
     Update,
@@ -238,7 +239,12 @@ def usual() -> list[Component]:
 
 
 def all_up() -> Site:
-    return site(usual(), changes=OLD_CHANGES)
+    keys = (
+        PublicKey("3f" * 32, "", NOW, None),
+        PublicKey("a0" * 32, "", NOW - 90 * DAY, NOW),
+        PublicKey("7c" * 32, "", None, NOW),
+    )
+    return msgspec.structs.replace(site(usual(), changes=OLD_CHANGES), keys=keys)
 
 
 def one_down() -> Site:

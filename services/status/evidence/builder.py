@@ -53,7 +53,7 @@ class EvidenceBuilder:
         if build.evidence and build.began < asked_at and not self._is_current(account, build.began):
             build = request(again=True, wait_s=_WAIT_S)
         if build.problem:
-            log.warning("status.evidence.failed", account=account, error=build.problem)
+            log.warning("evidence.failed", account=account, error=build.problem)
             raise build.error(build.problem)
         return build.evidence
 

@@ -18,6 +18,7 @@ KINDS = {
     "component": "one-down/{}/components/api/",
     "history": "one-down/{}/history/2026-11/",
     "incident": "one-down/{}/incidents/i-2/",
+    "keys": "all-up/{}/keys/",
     "subscribe": "one-down/{}/subscribe/",
     "answer": "one-down/{}/answer.html",
 }

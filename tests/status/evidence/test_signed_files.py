@@ -1,0 +1,146 @@
+"""The status service builds and signs evidence, and keeps its keys."""
+
+import json
+import os
+import resource
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
+
+import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
+from services.status.evidence import builder
+from services.status.evidence.signer import Signer, list_public_keys
+from services.status.tables import signing_keys
+from shared.contracts.client import STATUS
+from shared.contracts.status.evidence import GET_OWN_EVIDENCE, wait_for_evidence
+from shared.database import read_transaction
+from shared.errors import Conflict, OperatorError, Unavailable
+from shared.events import ClockAdvanced
+from shared.security.signatures import public_pem, read_public_keys, verify
+from shared.security.tokens import PORTAL_TOKEN
+from tests.commands.helper import garant
+from tests.console.portal_services import CLAIMABLE, publish_story, write_story
+from tests.figures.replicas import replica_of
+from tests.sla.story import corrected, started
+from tests.status.helper import ON_BOTH, clock, rows
+from tests.status.test_service import TOKEN, start  # noqa: F401
+from tests.waiting import eventually
+
+
+def published(engine):
+    with read_transaction(engine) as connection:
+        return read_public_keys("".join(one.pem for one in list_public_keys(connection)))
+
+
+@ON_BOTH
+def test_instances_share_one_key_and_only_the_public_half_outlives_its_replacement(engine):
+    with ThreadPoolExecutor(4) as pool:
+        (old,) = set(pool.map(lambda _: Signer(engine, clock()).sign(b"{}\n"), range(4)))
+    new = Signer(engine, clock()).current_key(replace=True)
+    current, earlier = published(engine)
+    assert verify(old, [earlier])
+    assert verify(Signer(engine, clock()).sign(b"{}\n"), [current])
+    assert {row.private_key for row in rows(engine, signing_keys)} == {None, new.private_bytes_raw().hex()}
+
+
+def test_a_key_from_a_file_leaves_no_private_key_in_the_database(engine, tmp_path):
+    first, own, file = Signer(engine, clock()).current_key(), Ed25519PrivateKey.generate(), tmp_path / "key"
+    file.write_bytes(own.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
+    signer = Signer(engine, clock(), file)
+    assert verify(signer.sign(b"{}\n"), [own.public_key()])
+    signer.restore_keys(published(engine))
+    assert published(engine) == [own.public_key(), first.public_key()]
+    assert {row.private_key for row in rows(engine, signing_keys)} == {None}
+    with pytest.raises(Conflict, match="SIGNING_KEY_FILE"):
+        signer.current_key(replace=True)
+    file.write_text(public_pem(own.public_key()))
+    with pytest.raises(OperatorError, match="openssl genpkey"):
+        Signer(engine, clock(), file)
+
+
+def test_a_file_is_reused_until_something_may_concern_its_account(monkeypatch):
+    story, may_finish = write_story(), Event()
+    replica = replica_of(story)
+    files = builder.EvidenceBuilder(None, replica)
+    monkeypatch.setattr(builder, "run_tasks", lambda *_: may_finish.wait(60) and [(0, object()), (0, None)])
+    monkeypatch.setattr(builder, "_WAIT_S", 0.01)
+
+    def get_after(event, waited_s=0):
+        story.record(event)
+        replica.apply(0, len(story.entries) - 1, story.entries[-1])
+        return eventually(lambda: files.get("A-1", waited_s))
+
+    assert files.get("A-1") is None
+    may_finish.set()
+    first = get_after(ClockAdvanced())
+    assert get_after(started("S-8", "B-1", starts_on="2027-01-01")) is first
+    late = corrected("2026-12-03 14:05", "2026-12-03 14:06", "up")
+    assert get_after(late, waited_s=600) is first, "or nobody would get a file while the journal is busy"
+    assert (second := get_after(ClockAdvanced())) is not first
+    assert get_after(started("S-9", starts_on="2027-01-01")) is not second
+
+
+def test_a_build_gets_only_the_memory_that_the_container_has_left(monkeypatch):
+    def run_out(_journal, _account):
+        assert limits[resource.RLIMIT_DATA] == (1, 1)
+        raise MemoryError
+
+    limits = {}
+    monkeypatch.setattr(resource, "setrlimit", limits.__setitem__)
+    monkeypatch.setattr(builder, "spare_bytes", lambda: 0)
+    monkeypatch.setattr(builder, "run_tasks", lambda tasks, *_: tasks[0]())
+    monkeypatch.setattr(builder, "KafkaJournal", str)
+    monkeypatch.setattr(builder, "make_evidence", run_out)
+    with pytest.raises(Unavailable, match="memory limit"):
+        builder.EvidenceBuilder(None, replica_of(write_story())).get("A-1")
+
+
+@pytest.mark.slow
+def test_the_keys_on_the_page_check_a_file_after_a_replacement_and_a_lost_database(
+    topics,
+    start,  # noqa: F811
+    tmp_path,
+    monkeypatch,
+):
+    publish_story(topics, write_story())
+    monkeypatch.setenv("GARANT_PORTAL_TOKEN", os.urandom(20).hex())
+    page, file, saved = start(), tmp_path / "evidence.jsonl", tmp_path / "keys.pem"
+    monkeypatch.setenv("GARANT_STATUS_URL", f"http://127.0.0.1:{page.api_port}")
+    monkeypatch.setenv("GARANT_STATUS_TOKEN", TOKEN)
+
+    def keys_on_page(count):
+        eventually(lambda: page.get("/keys.pem").text.count("BEGIN") == count)
+        return read_public_keys(page.get("/keys.pem").text)
+
+    keys = keys_on_page(1)
+    summary = json.loads(garant("evidence", "A-1", "--output", str(file), "--json"))
+    assert (summary["signed"], summary["targets"]["app"]) == (True, "server-1")
+    assert CLAIMABLE in [one["credit"] for one in summary["credits"]]
+    first = verify(file.read_bytes(), keys)
+    with pytest.raises(OperatorError, match="no ticket of account 'keys'"):
+        garant("evidence", "keys", f"--output={file}")
+
+    garant("evidence", "keys", "replace")
+    portal = STATUS._replace(token=PORTAL_TOKEN)
+    answer = wait_for_evidence(portal, GET_OWN_EVIDENCE, "A-1")
+    assert set(answer) == {"content", "through", "status_page"}
+    assert verify(answer.content.encode(), keys_on_page(2)[:1]).content == first.content
+    with pytest.raises(OperatorError, match="log says why"):
+        wait_for_evidence(portal, GET_OWN_EVIDENCE, "A-9")
+    assert f"keys/{first.key}.pem" in page.get("/de/keys/").text
+    assert read_public_keys(page.get(f"/keys/{first.key}.pem").text) == keys
+
+    saved.write_bytes(page.get("/keys.pem").content)
+    page.stop()
+    assert "It is not signed" in garant("evidence", "A-1", "--output", str(tmp_path / "unsigned"))
+    assert (tmp_path / "unsigned").read_bytes() == first.content
+    for path in page.home.glob("status.db*"):
+        path.unlink()
+    page.start()
+    keys_on_page(1)
+    garant("evidence", "keys", "restore", str(saved))
+    assert verify(file.read_bytes(), keys_on_page(3))
+    listed = json.loads(garant("evidence", "keys", "list", "--json"))
+    assert [one["retired_at"] is None for one in listed] == [True, False, False]
