@@ -139,6 +139,7 @@ MAY_IMPORT = {
     "services.status": (
         *(f"{module(PROJECTIONS)}.", "services.sla.figures."),
         *("services.sla.sla_snapshots.", "services.sla.state_store."),
+        *("services.sla.audit.", "services.sla.checkpoints.memory."),  # it builds the evidence that it signs
     ),
     "services.console": (f"{module(PROJECTIONS)}.", "services.sla.audit."),
 }

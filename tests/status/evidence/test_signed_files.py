@@ -20,7 +20,7 @@ from shared.errors import Conflict, OperatorError, Unavailable
 from shared.events import ClockAdvanced
 from shared.security.signatures import public_pem, read_public_keys, verify
 from shared.security.tokens import PORTAL_TOKEN
-from tests.commands.helper import garant
+from tests.commands.helper import garant, refusal
 from tests.console.portal_services import CLAIMABLE, publish_story, write_story
 from tests.figures.replicas import replica_of
 from tests.sla.story import corrected, started
@@ -119,8 +119,7 @@ def test_the_keys_on_the_page_check_a_file_after_a_replacement_and_a_lost_databa
     assert (summary["signed"], summary["targets"]["app"]) == (True, "server-1")
     assert CLAIMABLE in [one["credit"] for one in summary["credits"]]
     first = verify(file.read_bytes(), keys)
-    with pytest.raises(OperatorError, match="no ticket of account 'keys'"):
-        garant("evidence", "keys", f"--output={file}")
+    assert "no ticket of account 'keys'" in refusal("evidence", "keys", f"--output={file}")
 
     garant("evidence", "keys", "replace")
     portal = STATUS._replace(token=PORTAL_TOKEN)
