@@ -3,12 +3,15 @@
 import json
 import os
 import resource
+import sqlite3
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from threading import Event
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from psutil import Process
 
 from services.status.evidence import builder
 from services.status.evidence.signer import Signer, list_public_keys
@@ -132,7 +135,15 @@ def test_the_keys_on_the_page_check_a_file_after_a_replacement_and_a_lost_databa
     assert read_public_keys(page.get(f"/keys/{first.key}.pem").text) == keys
 
     saved.write_bytes(page.get("/keys.pem").content)
+    with closing(sqlite3.connect(page.home / "status.db")) as database:
+        [(secret,)] = database.execute("SELECT max(private_key) FROM signing_keys")
+    [public] = [
+        one for one in Process(page.process.pid).children() if "services.status.public" in one.cmdline()
+    ]
+    assert not [name for name in public.environ() if name.startswith("GARANT_STATUS")]
     page.stop()
+    served = (path.read_text() for path in (page.home / "status").rglob("*") if path.is_file())
+    assert secret not in "".join([*served, page.log.read_text()])
     assert "It is not signed" in garant("evidence", "A-1", "--output", str(tmp_path / "unsigned"))
     assert (tmp_path / "unsigned").read_bytes() == first.content
     for path in page.home.glob("status.db*"):
