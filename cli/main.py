@@ -68,6 +68,7 @@ app = LazyGroup(
             "publish": ("cli.publish:publish", "Publish events from a file."),
         },
         "Audit": {
+            "activity": ("cli.commands.activity:activity", "List who changed what."),
             "explain": ("cli.audit.explain:explain", "Explain and verify a credit."),
             "evidence": ("cli.audit.evidence:evidence", "Write a customer's own history as a replay file."),
             "replay": ("cli.audit.replay:replay", "Replay a history and print the resulting events."),

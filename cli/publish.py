@@ -34,7 +34,7 @@ from shared.events import (
     TermsPublished,
 )
 from shared.events.codec import Undecodable, decode_event, encode
-from shared.kafka.cloudevents import event_headers
+from shared.kafka.cloudevents import PUBLISH_SOURCE, event_headers
 from shared.kafka.ordered_producer import count_partitions, split_by_partition
 from shared.kafka.permissions import PERMISSION_ERRORS, Access, explain_error
 from shared.kafka.publish import send_record, service_broker
@@ -86,7 +86,7 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
     ensure_topics(settings, Access("operator", "publishes", writes=writes))
     try:
-        count = asyncio.run(publish_events(settings, events, "/garant/publish"))
+        count = asyncio.run(publish_events(settings, events, PUBLISH_SOURCE))
     except PERMISSION_ERRORS as error:
         raise explain_error(settings, error) from error
     click.echo(f"{count} events published")

@@ -8,8 +8,15 @@ from typing import Any, cast
 import click
 
 from cli.commands.options import author_option, json_option
-from cli.commands.output import print_fields, print_json
-from shared.contracts.billing.seller import GET_SELLER, PREVIEW_SELLER, PUT_SELLER, Seller, SellerResponse
+from cli.commands.output import format_time, print_fields, print_json, print_table
+from shared.contracts.billing.seller import (
+    GET_SELLER,
+    LIST_IBAN_CHANGES,
+    PREVIEW_SELLER,
+    PUT_SELLER,
+    Seller,
+    SellerResponse,
+)
 from shared.contracts.client import BILLING
 
 app = click.Group(help="Set and see who sends the invoices.")
@@ -90,6 +97,21 @@ def show_seller(as_json: bool) -> None:
         rates = ", ".join(f"{one.percent} % from {one.since}" for one in seller.vat_rates)
         origin = {"source": found.source, "changed_at": found.changed_at, "author": found.author}
         print_fields(fields | accounts | {"vat_rates": rates if seller.vat_number else None} | origin)
+
+
+@app.command("history")
+@json_option
+def list_iban_changes(as_json: bool) -> None:
+    """List the changes of your IBANs, newest first."""
+    print_table(
+        BILLING.call(LIST_IBAN_CHANGES),
+        as_json,
+        at=lambda one: format_time(one.at),
+        by=lambda one: one.author or ("the settings file" if one.source == "file" else "a program"),
+        currency=lambda one: one.currency,
+        old=lambda one: one.old,
+        new=lambda one: one.new,
+    )
 
 
 def fetch_seller() -> SellerResponse:

@@ -26,7 +26,9 @@ from services.billing.restore.api import restore_routes
 from services.billing.settings import TOKEN
 from services.billing.statements.emails.api import customer_email_routes
 from services.billing.subscriptions.api import subscription_routes, taken_id_routes
+from services.billing.tables import activity, credit_notes, invoices, subscriptions
 from services.billing.transfers.connectors.connector import Connector
+from shared.activity.api import log_activity
 from shared.database import Clock
 from shared.web.api import (
     Check,
@@ -74,6 +76,7 @@ def build_api(
         waiting_invoice_routes(engine, rules, clock),
         seller_routes(engine, rules, clock),
         overview_routes(engine, rules, clock),
+        log_activity(api, engine, activity, clock, subscriptions, invoices, credit_notes),
     ):
         api.include_router(routes, dependencies=needs_token)
     add_portal_routes(api, portal_routes(engine, rules, clock))

@@ -24,6 +24,7 @@ from services.billing.consumer import CREDITS_ONLY_TOPICS, TOPICS, subscribe
 from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.jobs import IbanWatch
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
 from services.billing.imports.contact_handovers import hand_over_contacts
 from services.billing.invoices.credit_notes import issue_credit_notes
@@ -149,6 +150,8 @@ async def _run(
         restore_at_start(kafka, engine, current(), clock)
 
     api_in(terms.zone)  # ahead of the first request
+    status = SupportClient(settings.status_url.rstrip("/"), status_token, "GARANT_BILLING_STATUS", "status")
+    ibans = IbanWatch(engine, lambda: current().rules, support, status, clock)
     poller = WorkPoller(engine)
     tasks = {
         "poller": poller.run(),
@@ -159,6 +162,7 @@ async def _run(
         "customer emails": send_customer_emails(
             engine, current, sources, gate, clock, partial(heartbeat.beat, "customer emails")
         ),
+        "ibans": ibans.run(partial(heartbeat.beat, "ibans")),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }
     if settings.email_invoices:

@@ -28,6 +28,7 @@ from sqlalchemy import (
     text,
 )
 
+from shared.activity.store import activity_table
 from shared.database import PUBLISHING_CREDITS, DatabaseConfig
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
@@ -225,6 +226,21 @@ sellers = Table(
     author_column(),
 )
 """Each version of the seller as JSON. Earlier ones stay: they say who changed a bank account, and when."""
+
+iban_changes = Table(
+    "iban_changes",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("at", BigInteger, nullable=False),
+    Column("author", String(200)),
+    Column("source", String(20), nullable=False),
+    Column("currency", String(3), nullable=False),
+    Column("old", Text),
+    Column("new", Text),
+    Column("email_due", Boolean, nullable=False),
+    Column("chat_due", Boolean, nullable=False),
+)
+"""The history of the seller's IBANs, stored or in the file, and which alerts are still to be sent."""
 
 invoice_starts = Table(
     "invoice_starts",
@@ -619,3 +635,6 @@ quota_warnings = Table(
 def values_of(source: object, table: Table) -> dict[str, Any]:
     """The fields of an event, or of another struct, for which `table` has columns of the same name."""
     return {one.name: getattr(source, one.name) for one in table.c if hasattr(source, one.name)}
+
+
+activity = activity_table(metadata)

@@ -19,6 +19,8 @@ from services.status.site.api import page_routes
 from services.status.site.config import PageConfig
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.subscribers.webhook_api import webhook_routes
+from services.status.tables import activity
+from shared.activity.api import log_activity
 from shared.database import Clock
 from shared.web.api import Check, Health, add_health, guard_bodies, guarded, new_api
 from shared.web.api_document import Problem
@@ -72,6 +74,7 @@ def build_api(
     away = {"model": Problem, "description": _AWAY}
     for routes in (
         page_routes(page),
+        log_activity(api, engine, activity, clock),
         incident_routes(engine, clock, page, public_ids),
         webhook_routes(engine, clock, public_ids, rules, page().language),
         *more_routes,

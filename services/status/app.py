@@ -33,6 +33,7 @@ from services.status.figures.budget_api import account_budget_routes, budget_rou
 from services.status.figures.follow_journal import follow_journal
 from services.status.figures.report_api import keep_report_ready, report_routes
 from services.status.gauges import keep_gauges
+from services.status.history.activity import record_published
 from services.status.history.consumer import EventConsumer
 from services.status.history.snapshot import open_projection
 from services.status.maintenance.api import maintenance_routes
@@ -228,6 +229,7 @@ async def _run(
             settings.gather_s,
         ),
         "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),
+        "activity": partial(despite_faults, "activity", record_published, engine, kafka, clock),
         "webhooks": partial(deliver_calls, engine, rules, clock),
     }
     parts: dict[str, Task] = {

@@ -23,6 +23,8 @@ from sqlalchemy import (
     true,
 )
 
+from shared.activity.store import activity_table
+from shared.database.consumer_offsets import offsets_table
 from shared.web.author import author_column
 
 metadata = MetaData()
@@ -217,3 +219,8 @@ alert_checkpoints = Table(
 )
 """How far staff were alerted about each target, ticket and subscription: nothing is sent twice. `value` is
 JSON, and `at` when it was written."""
+
+activity = activity_table(metadata)
+
+positions = offsets_table(metadata)
+"""How far `uptime.changes` was read for the activity log."""

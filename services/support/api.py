@@ -22,12 +22,14 @@ from services.support.settings import TOKEN, SupportSettings
 from services.support.setup.api import setup_routes
 from services.support.sign_in.api import sign_in_routes
 from services.support.staff import staff_routes
+from services.support.tables import activity, contacts, tickets
 from services.support.tickets.api.attachments import attachment_routes
 from services.support.tickets.api.tickets import ticket_routes
 from services.support.tickets.api.worklist import worklist_routes
 from services.support.tickets.portal_api import portal_ticket_routes
 from services.support.tickets.reply_templates import reply_template_routes
 from services.support.zammad.webhook import BODY_BYTES, PATH, webhook_routes
+from shared.activity.api import log_activity
 from shared.clock import Clock
 from shared.web.api import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
 from shared.web.limits import MAX_BODY_BYTES
@@ -53,6 +55,7 @@ _TAGS = [
     },
     {"name": "portal", "description": "For the customers' portal, with its own token."},
     {"name": "zammad", "description": "Zammad's webhooks."},
+    {"name": "activity", "description": "Who changed what."},
     {"name": "health"},
 ]
 
@@ -83,6 +86,7 @@ def build_api(
         setup_routes(engine, settings, clock),
         rejection_routes(engine, clock),
         reply_template_routes(engine),
+        log_activity(api, engine, activity, clock, tickets, contacts),
     ):
         api.include_router(routes, dependencies=needs_token)
     add_portal_routes(api, portal_ticket_routes(engine, settings))

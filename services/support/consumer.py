@@ -28,7 +28,7 @@ from services.support.notifications.pending_notifications import (
     handle_event,
 )
 from services.support.settings import SupportSettings
-from services.support.tables import positions
+from services.support.tables import activity, positions
 from services.support.tickets.apply_events import (
     DeadlineEvent,
     QuotaEvent,
@@ -37,7 +37,8 @@ from services.support.tickets.apply_events import (
     apply_subscription_events,
 )
 from shared import events
-from shared.database import Clock, lock_names, read_transaction, write_transaction
+from shared.activity.published import find_published
+from shared.database import Clock, insert_missing, lock_names, read_transaction, write_transaction
 from shared.database.consumer_offsets import advance_offsets, consume_topics, partition_name, read_offsets
 from shared.events.codec import Undecodable, decode_emitted_event, decode_event
 from shared.kafka.dead_letters import send_to_dead_letters
@@ -99,10 +100,17 @@ def subscribe(
         timed = [(one.event, one.appended_at) for one in consumed if one.topic is SUBSCRIPTION_EVENTS]
         if timed:
             await asyncio.to_thread(store_missing_starts, engine, connection.kafka, timed)
+        if published := list(find_published(batch)):
+            await asyncio.to_thread(_record_activity, engine, published)
         await asyncio.to_thread(handle_events, engine, settings, consumed, clock)
         failpoint("support.log.handled")
 
     return consume_topics(connection, TOPICS, engine, positions, handle_batch, busy, _MOST_AT_ONCE)
+
+
+def _record_activity(engine: Engine, rows: list[dict[str, Any]]) -> None:
+    with write_transaction(engine) as connection:
+        insert_missing(connection, activity, rows)
 
 
 async def _decode(broker: KafkaBroker, kafka: KafkaSettings, record: KafkaRecord) -> ConsumedEvent:

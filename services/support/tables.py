@@ -26,6 +26,7 @@ from sqlalchemy import (
     false,
 )
 
+from shared.activity.store import activity_table
 from shared.database import DatabaseConfig
 from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
@@ -495,3 +496,5 @@ rejection_offsets = Table(
     Column("digest", String(64), nullable=False),
 )
 """The last record that was read of `sla.rejected` and of `dead.letters`."""
+
+activity = activity_table(metadata)

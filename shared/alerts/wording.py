@@ -14,6 +14,7 @@ from shared.contracts.support.staff_alerts import (
     AlertedTicket,
     BudgetsUsed,
     CreditSum,
+    IbanChanged,
     OutagesNearCredit,
     StaffAlert,
     TargetsChanged,
@@ -70,6 +71,16 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
             key = "outage_near" if about.subscriptions[0].earns_credit_at > alert.at else "outage_beyond"
             title, rows = writer.text(key, who=writer.customers(about)), writer.outages_rows(about)
             path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/budgets"
+        case IbanChanged():
+            title, path = writer.text("iban_changed", currency=about.currency), "/system/seller"
+            by = about.author or writer.text(f"iban_in_{about.source}")
+            values = {
+                "iban_old": about.old,
+                "iban_new": about.new,
+                "iban_by": by,
+                "iban_at": writer.time(about.at),
+            }
+            rows = ((writer.text(key), value or "–") for key, value in values.items())
         case TrialAlert():
             title, path = writer.text("test"), "/"
             rows = iter([(writer.text("test_sent"), writer.time(alert.at))])

@@ -19,6 +19,8 @@ ORIGIN = "origin"
 """The header that says which record this one was caused by: an `Origin` as text."""
 AUTHOR = "author"
 """The header with the staff id of whoever caused the event. Only staff see it."""
+PUBLISH_SOURCE = "/garant/publish"
+"""The `ce_source` of the events that commands publish."""
 DEAD_LETTER_REASON = "reason"
 """The header of dead letters that says why the record could not be used."""
 

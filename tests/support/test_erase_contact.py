@@ -348,6 +348,7 @@ NOT_PERSONAL = {
     "terms": "version document",
     "rejections": "digest kind reason type account subscription ticket target version topic resolved_by",
     "rejection_offsets": "topic digest",
+    "activity": "id action author subject account reason",
     "skipped_steps": "step author",
     "terms_records": "value",
 }

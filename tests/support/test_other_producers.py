@@ -9,7 +9,7 @@ from sqlalchemy import select
 
 from services.support.consumer import subscribe, wait_for_subscriptions
 from services.support.settings import SupportSettings
-from services.support.tables import subscriptions
+from services.support.tables import activity, subscriptions
 from shared.database import read_transaction, wall_clock
 from shared.events import SubscriptionCancelled
 from shared.events.codec import encode
@@ -40,4 +40,5 @@ async def test_support_catches_up_behind_a_transaction_and_misses_no_early_cance
         await connection.broker.stop()
     with read_transaction(engine) as transaction:
         stored = transaction.execute(select(subscriptions.c.subscription, subscriptions.c.ends_on)).all()
+        assert len(transaction.execute(select(activity)).all()) == len(starts + cancellations)
     assert dict(stored) == dict.fromkeys(names, ends_on)

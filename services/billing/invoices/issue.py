@@ -19,6 +19,7 @@ from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries, reverse_write_offs
 from services.billing.credits.search import read_last_revisions
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.seller.ibans import record_ibans
 from services.billing.customers.store import Parties, find_parties
 from services.billing.invoices.credit_notes import credit_voided_invoice
 from services.billing.invoices.documents.document import choose_language, encode_document, write_invoice
@@ -163,6 +164,8 @@ def issue_term(
     parties = find_parties(connection, rules, [subscription.payer], today).get(subscription.payer)
     if isinstance(parties, InvoiceBlocked):
         raise parties
+    if parties and rules.seller_file:  # the file may be changed back before the watch reads it
+        record_ibans(connection, parties.seller, clock(), in_file=True)
     return issue_for_parties(connection, subscription, term, parties, rules, clock, replaced)
 
 

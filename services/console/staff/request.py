@@ -135,7 +135,7 @@ class RequestContext(PageContext):
         return other
 
     def name_colleague(self, author: str | None) -> str:
-        """What people call the author of something; "Somebody" for a program."""
+        """What people call the author of something; "API client" for a program."""
         if author and author.startswith(CONTACT_PREFIX):
             name = read_contact_name(self.support, author.removeprefix(CONTACT_PREFIX))
             return self.locale.text("contact_in_portal", name=name)

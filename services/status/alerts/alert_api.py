@@ -6,7 +6,7 @@ import secrets
 from collections.abc import Callable
 from typing import Annotated
 
-from fastapi import APIRouter, Query
+from fastapi import APIRouter, Body, Query
 from sqlalchemy import Engine
 
 from services.status.alerts.alert_store import list_alerts, queue_alert
@@ -34,6 +34,13 @@ def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, cloc
             if not (found := list_alerts(connection, 1, alert)):
                 raise NotFound(f"no alert {alert}; `garant alert list` lists those of the last 30 days")
         return found[0]
+
+    @routes.post("/alerts", status_code=204)
+    def raise_alert(alert: Annotated[StaffAlert, Body()]) -> None:
+        """Sends an alert of another service, once for its id."""
+        with write_transaction(engine) as connection:
+            # Older alerts are deleted by this time, so it must not be in the future.
+            queue_alert(connection, alert.model_copy(update={"at": min(alert.at, clock())}), console_url)
 
     @routes.post("/alerts/test", status_code=202)
     def test() -> SentAlert:

@@ -15,6 +15,7 @@ from shared.contracts.answer import (
 )
 from shared.contracts.billing.customers import SWISS, Email, Party, TextLine, VatNumber
 from shared.contracts.endpoint import Endpoint
+from shared.contracts.fields import Time
 
 if TYPE_CHECKING:
     from pydantic import JsonValue
@@ -106,6 +107,15 @@ class SellerResponse(Answer):
     author: str | None = Field(description="Who stored it")
 
 
+class IbanChange(Answer):
+    at: Time = Field(description="When it was stored, or found in the file")
+    author: str | None = Field(description="A staff id; null: a program, or the file")
+    source: Literal["file", "database"]
+    currency: str
+    old: str | None
+    new: str | None = Field(description="null: the account was removed")
+
+
 class SellerPreviewResponse(Answer):
     invoices: int = Field(description="Of billing periods that have begun; they are issued automatically")
     credit_notes: int
@@ -122,3 +132,4 @@ GET_SELLER = Endpoint("GET", "/seller", SellerResponse)
 PUT_SELLER = Endpoint("PUT", "/seller", SellerResponse)
 PREVIEW_SELLER = Endpoint("POST", "/seller/preview", SellerPreviewResponse)
 GET_CURRENCIES = Endpoint("GET", "/seller/currencies", CurrenciesResponse)
+LIST_IBAN_CHANGES = Endpoint("GET", "/seller/iban-changes", list[IbanChange])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import NoneType
 from typing import Literal
 
 from shared.contracts.answer import (
@@ -35,3 +36,4 @@ class SentAlert(Answer):
 LIST_ALERTS = Endpoint("GET", "/alerts", list[SentAlert])
 GET_ALERT = Endpoint("GET", "/alerts/{alert}", SentAlert)
 SEND_TEST_ALERT = Endpoint("POST", "/alerts/test", SentAlert)
+RAISE_ALERT = Endpoint("POST", "/alerts", NoneType)

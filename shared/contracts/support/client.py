@@ -31,10 +31,10 @@ class Refusal(NamedTuple):
 
 class SupportClient:
     """Asks the support service at `url`; `token` gives its token. `settings` is the prefix of the settings
-    that have them, "GARANT_STATUS_SUPPORT"."""
+    that have them, "GARANT_STATUS_SUPPORT". With `service` it asks another service in the same way."""
 
-    def __init__(self, url: str, token: Callable[[], str], settings: str) -> None:
-        self._url, self._token, self._settings = url, token, settings
+    def __init__(self, url: str, token: Callable[[], str], settings: str, service: str = "support") -> None:
+        self._url, self._token, self._settings, self._service = url, token, settings, service
 
     async def call(
         self, endpoint: Endpoint[T], /, *ids: str, body: object = None, **query: object
@@ -60,9 +60,9 @@ class SupportClient:
         except TokenMissing as error:
             raise SupportAway(str(error)) from None
         except OSError as error:
-            reason = f"support does not answer ({type(error).__name__}); see {self._settings}_URL"
+            reason = f"{self._service} does not answer ({type(error).__name__}); see {self._settings}_URL"
             raise SupportAway(reason) from None
         if answer.status >= 300 and answer.status not in REFUSED:
             advice = f"see {self._settings}_TOKEN" if answer.status in (401, 403) else "see its log"
-            raise SupportAway(f"support answered {answer.status}; {advice}")
+            raise SupportAway(f"{self._service} answered {answer.status}; {advice}")
         return answer.status, answer.json()

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Annotated, Any, Literal, get_args, get_type_hints
 
 from shared.contracts.answer import Field
+from shared.contracts.billing.seller import IbanChange
 from shared.contracts.fields import Money, Time
 from shared.contracts.reading import ReadWith, read
 from shared.contracts.status.figures import Figures
@@ -113,13 +114,19 @@ class OutagesNearCredit(Figures):
     at_stake: list[CreditSum] = Field(description="The outages' own credits")
 
 
+class IbanChanged(IbanChange):
+    """Goes to all people who get any alerts."""
+
+    type: Literal["iban.changed"] = "iban.changed"
+
+
 class TrialAlert(Figures):
     """Goes to all who get any alerts."""
 
     type: Literal["test"] = "test"
 
 
-AlertSubject = TargetsChanged | UrgentTickets | BudgetsUsed | OutagesNearCredit | TrialAlert
+AlertSubject = TargetsChanged | UrgentTickets | BudgetsUsed | OutagesNearCredit | IbanChanged | TrialAlert
 
 
 def _read_subject(json: Any) -> Any:
@@ -141,4 +148,4 @@ class StaffAlert(Figures):
 
     def is_among(self, kinds: tuple[str, ...] | list[str]) -> bool:
         """Whether somebody who chose these kinds gets it."""
-        return bool(kinds) and self.about.type.partition(".")[0] in (*kinds, "test")
+        return bool(kinds) and self.about.type.partition(".")[0] in (*kinds, "iban", "test")

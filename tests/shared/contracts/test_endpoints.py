@@ -49,7 +49,7 @@ def build_api(service):
 def find_endpoints(service):
     return {
         f"{module(path)}.{name}": value
-        for path in sources(f"shared/contracts/{service}")
+        for path in sources(f"shared/contracts/{service}", "shared/contracts/activity.py")
         for name, value in vars(import_module(module(path))).items()
         if isinstance(value, Endpoint)
     }

@@ -9,8 +9,11 @@ from typing import Any
 
 import pytest
 
+from services.status.maintenance.texts import plan_maintenance
+from services.status.settings import DATABASE, StatusSettings
 from shared.calendar import local_date
-from shared.database import wall_clock
+from shared.contracts.status.requests.page import NewMaintenance
+from shared.database import open_engine, wall_clock, write_transaction
 from shared.events import MaintenanceAnnounced, MaintenanceCancelled, TermsPublished
 from shared.events.codec import decode_event
 from shared.kafka.blocking_reader import read_topic
@@ -130,6 +133,27 @@ def test_a_repeated_plan_does_not_announce_again_what_was_cancelled(
         MaintenanceAnnounced,
         MaintenanceCancelled,
     ]
+
+
+def test_a_late_repeat_is_not_backdated_and_each_announcement_has_its_author(
+    page: StatusPage, topics: KafkaSettings, tmp_path: Path
+) -> None:
+    now = wall_clock()
+    request = plan(now, -HOUR) | {"components": ["api"]}
+    engine = open_engine(StatusSettings().engine_url(tmp_path / "home"), DATABASE)
+    with write_transaction(engine) as connection:  # an attempt that never reached Kafka
+        plan_maintenance(connection, NewMaintenance.model_validate(request), now - 3 * DAY, None)
+    engine.dispose()
+    assert ask(page, "POST", "/maintenance", request).status_code == 200
+    assert on_topic(topics, UPTIME_CHANGES)[0].announced_at >= now
+    garant(
+        "--by olga target maintenance api-target M-7 --from",
+        request["starts_at"],
+        "--until",
+        request["ends_at"],
+    )
+    assert [one.headers["author"] for one in read_topic(topics, UPTIME_CHANGES)] == ["anna", "olga"]
+    eventually(lambda: [one["author"] for one in ask(page, "GET", "/activity").json()] == ["olga", "anna"])
 
 
 def test_a_plan_that_makes_no_sense_is_refused_with_its_field(page: StatusPage) -> None:

@@ -7,7 +7,7 @@ from typing import Annotated
 
 from fastapi import APIRouter, Body
 from fastapi.exceptions import RequestValidationError
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, select
 from stdnum import iban
 
 from services.billing.customers.parties import SELLER_SETTING, InvoiceBlocked, InvoicingRules, iso_country
@@ -15,8 +15,15 @@ from services.billing.customers.seller.store import LATEST, current_seller, has_
 from services.billing.invoices.seller_preview import SellerPreview, preview_seller
 from services.billing.subscriptions.currencies import choose_currency, list_account_currencies
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
+from services.billing.tables import iban_changes
 from shared.calendar import local_date
-from shared.contracts.billing.seller import CurrenciesResponse, Seller, SellerPreviewResponse, SellerResponse
+from shared.contracts.billing.seller import (
+    CurrenciesResponse,
+    IbanChange,
+    Seller,
+    SellerPreviewResponse,
+    SellerResponse,
+)
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import Conflict
 from shared.time import Instant, format_instant
@@ -37,6 +44,13 @@ def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
         """Shows who sends the invoices."""
         with read_transaction(engine) as connection:
             return _describe(connection, rules)
+
+    @routes.get("/iban-changes")
+    def list_iban_changes() -> list[IbanChange]:
+        """Lists each change of an IBAN, the newest first."""
+        with read_transaction(engine) as connection:
+            rows = connection.execute(select(iban_changes).order_by(iban_changes.c.sequence.desc()))
+            return [IbanChange.model_validate(row) for row in rows]
 
     @routes.get("/currencies")
     def currencies() -> CurrenciesResponse:

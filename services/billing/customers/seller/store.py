@@ -8,9 +8,11 @@ from pydantic import ValidationError
 from sqlalchemy import Connection, insert, select
 
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, find_seller
+from services.billing.customers.seller.ibans import record_ibans
 from services.billing.tables import sellers
 from shared.clock import Clock
 from shared.contracts.billing.seller import Seller
+from shared.web.author import current_author
 
 NO_SELLER = "there is no seller yet; enter one in the console, or with `garant seller set`"
 
@@ -25,6 +27,7 @@ def store_seller(connection: Connection, seller: Seller, clock: Clock) -> None:
     latest = connection.execute(LATEST).one_or_none()
     if latest is None or latest.details != details:
         connection.execute(insert(sellers).values(details=details, changed_at=clock()))
+        record_ibans(connection, seller, clock(), in_file=False, author=current_author())
 
 
 def has_seller(connection: Connection, rules: InvoicingRules) -> bool:

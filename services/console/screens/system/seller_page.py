@@ -12,6 +12,7 @@ from fastapi.responses import Response
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.contracts.billing.seller import (
     GET_SELLER,
+    LIST_IBAN_CHANGES,
     PREVIEW_SELLER,
     PUT_SELLER,
     Seller,
@@ -108,9 +109,16 @@ def _render(
     **values: Any,
 ) -> Response:
     seller = found.seller or _NEW
+    try:
+        history = request.billing.call(LIST_IBAN_CHANGES)
+    except RequestRefused as refusal:
+        if refusal.status != 404:  # billing may be of an earlier release
+            raise
+        history = []
     return request.render(
         "seller.html",
         found=found,
+        history=history,
         seller=seller,
         currencies=_list_currencies(seller),
         countries=country_names(request.locale.language),

@@ -1,0 +1,88 @@
+"""Watches the seller's IBANs, and alerts staff to each change."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from hashlib import sha256
+from typing import Any
+
+from sqlalchemy import Engine, Row, select, update
+
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
+from services.billing.customers.seller.ibans import IBAN_LOCK, record_ibans
+from services.billing.customers.seller.store import current_seller
+from services.billing.tables import iban_changes
+from shared.contracts.status.alerts import RAISE_ALERT
+from shared.contracts.support.client import Refusal, SupportAway, SupportClient
+from shared.contracts.support.handover import keep_handing_over
+from shared.contracts.support.notifications import QUEUE_STAFF_ALERT
+from shared.contracts.support.staff_alerts import IbanChanged, StaffAlert
+from shared.database import Clock, lock_name, read_transaction, write_transaction
+
+_CHECK_EVERY_S = 5.0
+
+
+class IbanWatch:
+    """Each alert goes to support for the email, and to status for chats and the list of alerts. Neither
+    waits for the other, and both know a repeated alert by its id."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        rules: Callable[[], InvoicingRules],
+        support: SupportClient,
+        status: SupportClient,
+        clock: Clock,
+    ) -> None:
+        self._engine, self._rules, self._clock = engine, rules, clock
+        self._receivers = (("email_due", support, QUEUE_STAFF_ALERT), ("chat_due", status, RAISE_ALERT))
+        self._seen: object = None
+
+    async def run(self, beat: Callable[[], None]) -> None:
+        """Runs until it is cancelled."""
+        await keep_handing_over(
+            "billing.iban-alerts", self.check, beat, lambda: asyncio.sleep(_CHECK_EVERY_S)
+        )
+
+    async def check(self) -> None:
+        """Records changes, and sends the alerts that are due. Raises SupportAway if one has to wait."""
+        problems: dict[str, str] = {}
+        for row in await asyncio.to_thread(self._find_due):
+            about = IbanChanged.model_validate(row)
+            id = sha256(f"iban {row.sequence} {row.at}".encode()).hexdigest()[:20]
+            alert = StaffAlert(alert=id, at=row.at, zone=self._rules().zone, about=about)
+            for due, client, endpoint in self._receivers:
+                if not getattr(row, due) or due in problems:
+                    continue
+                try:
+                    if isinstance(await client.call(endpoint, body=alert.model_dump(mode="json")), Refusal):
+                        raise SupportAway("the alert was refused; run the same release of all services")
+                    await asyncio.to_thread(self._mark_sent, row.sequence, due)
+                except SupportAway as error:
+                    problems[due] = str(error)
+        if problems:
+            raise SupportAway("; ".join(problems.values()))
+
+    def _find_due(self) -> Sequence[Row[Any]]:
+        rules, c = self._rules(), iban_changes.c
+        with suppress(InvoiceBlocked, OSError):
+            written_at = rules.seller_file and rules.seller_file.stat().st_ctime_ns
+            with read_transaction(self._engine) as connection:
+                seller = current_seller(connection, rules)
+            # Instances get a new file at different times. One that still has the old file must not undo it.
+            if seller is not None and (seller.accounts, written_at) != self._seen:
+                with write_transaction(self._engine) as connection:
+                    lock_name(connection, IBAN_LOCK)
+                    seller = current_seller(connection, rules) or seller  # it may have changed meanwhile
+                    record_ibans(connection, seller, self._clock(), in_file=rules.seller_file is not None)
+                self._seen = seller.accounts, written_at
+        with read_transaction(self._engine) as connection:
+            return connection.execute(
+                select(iban_changes).where(c.email_due | c.chat_due).order_by(c.sequence)
+            ).all()
+
+    def _mark_sent(self, sequence: int, due: str) -> None:
+        with write_transaction(self._engine) as connection:
+            connection.execute(update(iban_changes).filter_by(sequence=sequence).values({due: False}))

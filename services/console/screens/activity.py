@@ -1,0 +1,66 @@
+"""The activity log: who changed what, in all services."""
+
+from __future__ import annotations
+
+from urllib.parse import quote, urlencode
+
+from fastapi.responses import Response
+
+from services.console.pages.forms import Form
+from services.console.staff.request import StaffRequest
+from services.console.staff.screen import Screen
+from shared.activity.listing import between_days, name_action, read_activity
+from shared.contracts.activity import Activity
+from shared.user_input.dates import read_date
+
+SCREEN = Screen("activity", position=8, shortcut="a")
+
+_PAGE = 50
+_LINKS = {
+    **dict.fromkeys(("account", "subscription", "contact"), "/customers/{account}"),
+    **{kind: f"/{kind}s/{{id}}" for kind in ("invoice", "credit", "target", "ticket")},
+    "invoice.resent": "/invoices/{id}/pdf",  # a credit note has no page
+    "seller": "/system/seller",
+    "customer_emails": "/system/emails",
+    "incident": "/status-page/incidents/{id}",
+    "maintenance": "/status-page/maintenance/{id}",
+    "terms": "/terms/versions/{id}",
+    "message": "/tickets/quarantine/{id}",
+    "email": "/tickets/emails/sent/{id}",
+    "template": "/tickets/templates",
+}
+"""The page of each kind of object."""
+
+
+@SCREEN.get()
+def show(request: StaffRequest, after: str = "") -> Response:
+    """A page of changes, the newest first."""
+    filters = {name: value for name, value in request.request.query_params.items() if name != "after"}
+    form = request.form = Form(filters, request.locale)
+    account, author = (form.line(name, 200, required=False) for name in ("customer", "by"))
+    first, last = (form.read(name, read_date, required=False) for name in ("from", "to"))
+    if first and last and last < first:
+        form.refuse("to", "before_first_day")
+    changes, following = list[Activity](), None
+    if not form.errors:
+        found = request.start(lambda: request.customers.find_account(account))() if account else None
+        namesakes = [id for id, name in request.colleagues.items() if name.casefold() == author.casefold()]
+        if len(namesakes) == 1 and author not in request.colleagues:
+            author = namesakes[0]
+        query = {"account": found or account or None, "author": author or None, "after": after}
+        changes, following, missing = read_activity(_PAGE, **query, **between_days(first, last, request.zone))
+        request.away += [one for one in missing if one not in request.away]
+    request.customers.read_names(one.account for one in changes if one.account)
+    return request.render(
+        "list.html",
+        changes=[(one, name_action(one.action, request.locale.language), _link(one)) for one in changes],
+        filters=urlencode(filters),
+        more=following and urlencode(filters | {"after": following}),
+        is_first_page=not after,
+    )
+
+
+def _link(change: Activity) -> str:
+    page = _LINKS.get(change.action) or _LINKS.get(change.action.partition(".")[0], "")
+    url = page.format(id=quote(change.subject or ""), account=quote(change.account or ""))
+    return "" if url.endswith("/") else url

@@ -1,0 +1,56 @@
+"""Reads the activity log of all services as one list, for the console and the command line."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from datetime import date, timedelta
+from functools import cache
+
+from shared.calendar import day_start
+from shared.contracts.activity import LIST_ACTIVITY, Activity
+from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
+from shared.locales.locale import Language, read_translations
+from shared.security.tokens import TokenMissing
+from shared.time import FIRST_YEAR, LAST_YEAR, format_instant
+
+_TIMEOUT_S = 10.0
+
+
+def read_activity(limit: int, **query: str | None) -> tuple[list[Activity], str | None, dict[str, str]]:
+    """Returns the newest `limit` changes, the `after` of the next page if there is one, and for each service
+    whose changes are missing the reason. Raises RequestRefused for a wrong query."""
+    with ThreadPoolExecutor() as pool:
+        calls = {
+            one.name: pool.submit(
+                one.request,
+                "GET",
+                LIST_ACTIVITY.path,
+                query={**query, "limit": limit + 1},
+                timeout_s=_TIMEOUT_S,
+            )
+            for one in (BILLING, SUPPORT, STATUS)
+        }
+    changes, missing = list[Activity](), {}
+    for service, call in calls.items():
+        try:
+            changes += LIST_ACTIVITY.read(call.result().json())
+        except (RequestRefused, TokenMissing) as error:
+            if (status := getattr(error, "status", 0)) == 422:
+                raise
+            missing[service] = "It has no activity log yet: upgrade it." if status == 404 else str(error)
+    changes.sort(key=lambda one: one.position, reverse=True)
+    return changes[:limit], changes[limit - 1].position if len(changes) > limit else None, missing
+
+
+def between_days(first: date | None, last: date | None, zone: str) -> dict[str, str]:
+    """The query for the local dates from `first` through `last`."""
+    days = {"since": first, "before": last and last + timedelta(1)}
+    earliest, latest = date(FIRST_YEAR, 1, 2), date(LAST_YEAR, 12, 31)  # valid instants in every zone
+    days = {name: day and min(max(day, earliest), latest) for name, day in days.items()}
+    return {name: format_instant(day_start(day, zone)) for name, day in days.items() if day}
+
+
+@cache
+def name_action(action: str, language: Language) -> str:
+    """An action in words. One that only a newer service knows stays as it is."""
+    return str(read_translations("shared.activity", "translations", language).get(action, action))

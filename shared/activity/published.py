@@ -1,0 +1,33 @@
+"""Finds the changes that went straight to Kafka, past the services' APIs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from msgspec.structs import asdict
+
+from shared.activity.actions import ACTIONS
+from shared.activity.store import activity_row
+from shared.events.codec import Undecodable, decode_event
+from shared.kafka.cloudevents import PUBLISH_SOURCE, author_of
+from shared.kafka.topic_reader import KafkaRecord
+from shared.time import plausible_instant
+
+
+def find_published(records: Iterable[KafkaRecord]) -> Iterator[dict[str, Any]]:
+    """The activity log's rows for the events of commands and of other people's producers. Measurements
+    that name no author are left out: another monitor sends them all day."""
+    for record in records:
+        source = dict(record.headers).get("ce_source") or b""
+        if source.startswith(b"/garant/") and source != PUBLISH_SOURCE.encode():
+            continue
+        try:
+            event = decode_event(record.value or b"")
+        except Undecodable:  # it is listed among the rejections
+            continue
+        action, fields = ACTIONS.get(type(event).__name__), asdict(event)
+        fields["author"] = author_of(record.headers) or fields.get("author")
+        if action and (fields["author"] or action != "target.measured"):
+            identity = f"{record.partition} {record.timestamp} {record.value!r}"
+            yield activity_row(identity, record.offset, plausible_instant(record.timestamp), action, fields)

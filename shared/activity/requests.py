@@ -1,0 +1,159 @@
+"""Records the changes that an API accepts, so that no route has to do so itself."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import secrets
+from collections.abc import Mapping
+from contextlib import suppress
+from hashlib import sha256
+from typing import Any
+
+import structlog
+from pydantic import TypeAdapter
+from sqlalchemy import Connection, Engine, Table, select
+from sqlalchemy.exc import SQLAlchemyError
+from starlette.datastructures import Headers
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from shared.activity.actions import ACTIONS, id_field
+from shared.activity.store import activity_row
+from shared.database import Clock, insert_missing, write_transaction
+from shared.web.api import PORTAL_PREFIX
+from shared.web.author import CONTACT_PREFIX
+
+log = structlog.get_logger()
+
+_LISTS = {
+    "POST /invoices": "issued",
+    "POST /releases": "credits",
+    "POST /declines": "credits",
+    "POST /imports": "rows",
+    "POST /contact-imports": "contacts",
+    "POST /imported-corrections": "corrections",
+    "POST /rejections/resolve": "rejections",
+}
+"""Routes that change many objects, and the field that lists them."""
+LENIENT_ROUTES = {"POST /hooks", "POST /zammad"}
+"""These ignore unknown fields, so their bodies are not read: a stray `dry_run` would hide a change."""
+_KEY_FIELDS = {"settlement", "release", "claim"}
+"""Fields of a body that are idempotency keys."""
+_LONGEST_WAIT_S = 3.0
+"""The status service also takes changes while its database is away."""
+
+
+def record_requests(
+    app: ASGIApp, engine: Engine, table: Table, owners: tuple[Table, ...], clock: Clock
+) -> ASGIApp:
+    """Wraps `app`, so that each accepted change is in `table` before its answer is sent."""
+
+    def store(scope: Scope, route: str, status: int, body: bytes, answer: bytes) -> None:
+        sent = {} if route in LENIENT_ROUTES else _read_object(body)
+        action, now = ACTIONS[route], clock()
+        changes = _list_changes(scope, route, sent, _read_object(answer))
+        request = f"{route} {scope['path_params']} {sha256(body).hexdigest()}"
+        is_known = (scope["method"], scope["route"].status_code, status) == ("POST", 201, 200)
+
+        def rows(source: str) -> list[dict[str, Any]]:
+            return [activity_row(f"{source} {name!r}", 0, now, action, one) for name, one in changes.items()]
+
+        try:
+            with write_transaction(engine) as connection:
+                for one in changes.values():
+                    one["account"] = one.get("account") or _find_account(connection, owners, one)
+                # A repeat is recorded only if its first attempt ended before that was done.
+                first = rows(request)
+                added = set(insert_missing(connection, table, first))
+                if not is_known and _KEY_FIELDS.isdisjoint(sent):
+                    pairs = zip(first, rows(secrets.token_hex()), strict=True)
+                    insert_missing(connection, table, [new for old, new in pairs if old["id"] not in added])
+        except SQLAlchemyError:  # the change was made, and the caller has to learn that
+            for row in rows(request):
+                log.error(
+                    "activity.not-recorded", action=action, subject=row["subject"], author=row["author"]
+                )
+
+    async def application(scope: Scope, receive: Receive, send: Send) -> None:
+        if scope.get("method", "GET") == "GET":
+            return await app(scope, receive, send)
+        body: list[bytes] = []
+        held: list[Message] = []
+
+        async def read() -> Message:
+            message = await receive()
+            body.append(message.get("body", b""))
+            return message
+
+        async def hold(message: Message) -> None:
+            if held or (message.get("status", 300) < 300 and _name_route(scope) in ACTIONS):
+                held.append(message)
+            else:
+                await send(message)
+
+        await app(scope, read, hold)
+        if held:
+            answer = b"".join(one.get("body", b"") for one in held)
+            storing = asyncio.to_thread(
+                store, scope, _name_route(scope), held[0]["status"], b"".join(body), answer
+            )
+            with suppress(TimeoutError):
+                await asyncio.wait_for(asyncio.shield(storing), _LONGEST_WAIT_S)
+            for message in held:
+                await send(message)
+
+    return application
+
+
+def _name_route(scope: Scope) -> str:
+    """The route as `ACTIONS` names it. A ticket's `change` is a verb, so it stays in the name."""
+    prefix = PORTAL_PREFIX if scope["path"].startswith(f"{PORTAL_PREFIX}/") else ""
+    path = getattr(scope.get("route"), "path", "").removeprefix(prefix)
+    path = path.replace("{change}", scope["path_params"].get("change", ""))
+    return f"{scope['method']} {prefix}{re.sub(r'{[^}]*}', '{}', path)}"
+
+
+def _read_object(data: bytes) -> dict[str, Any]:
+    with suppress(ValueError):
+        if isinstance(value := json.loads(data), dict):
+            return value
+    return {}
+
+
+def _list_changes(
+    scope: Scope, route: str, sent: dict[str, Any], answer: dict[str, Any]
+) -> dict[object, dict[str, Any]]:
+    """The fields of each object that a request changed, by the object's id."""
+    if (route == "POST /zammad" and not answer["events"]) or TypeAdapter(bool).validate_python(
+        sent.get("dry_run", False)
+    ):
+        return {}
+    action, fields = ACTIONS[route], sent | scope["path_params"] | answer
+    fields["author"] = sent.get("author") or Headers(scope=scope).get("garant-author")
+    if route.startswith(f"POST {PORTAL_PREFIX}/"):
+        fields["author"] = CONTACT_PREFIX + sent["contact"]
+    # The reason for discarding an email may name its sender, and is erased with the email.
+    fields["reason"] = None if action == "message.discarded" else sent.get("reason") or sent.get("resolution")
+    name, items = id_field(action), fields[_LISTS[route]] if route in _LISTS else [{}]
+    changes = (one if isinstance(one, dict) else {name: one} for one in items)
+    return {one.get(name): fields | one for one in changes if _was_changed(one)}
+
+
+def _was_changed(item: Mapping[str, Any]) -> bool:
+    """False for a row or a contact that an import refused, or left as it was."""
+    if "is_new" in item:
+        return bool(item["is_new"] or item["changes"]) and not item["problems"]
+    return item.get("outcome", "new") in ("new", "renamed")
+
+
+def _find_account(connection: Connection, owners: tuple[Table, ...], fields: Mapping[str, Any]) -> str | None:
+    if credit := fields.get("credit"):
+        fields = {"subscription": credit.rsplit("/", 2)[0]}
+    for table in owners:
+        [key] = table.primary_key
+        if (id := fields.get(key.name)) and (
+            account := connection.scalar(select(table.c.account).where(key == id))
+        ):
+            return str(account)
+    return None

@@ -1,0 +1,40 @@
+"""The table in which a service keeps its part of the activity log. Rows are only added."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from hashlib import sha256
+from typing import Any
+
+from sqlalchemy import BigInteger, Column, Index, MetaData, String, Table
+
+from shared.activity.actions import id_field
+
+_LENGTHS = {"author": 200, "subject": 500, "account": 200, "reason": 1_000}
+
+
+def activity_table(metadata: MetaData) -> Table:
+    """The table `activity`."""
+    return Table(
+        "activity",
+        metadata,
+        Column("id", String(64), primary_key=True),
+        Column("at", BigInteger, nullable=False),
+        Column("action", String(100), nullable=False),
+        *(Column(name, String(length)) for name, length in _LENGTHS.items()),
+        Index("activity_by_time", "at", "id"),
+        Index("activity_by_account", "account", "at"),
+    )
+
+
+def activity_row(source: str, number: int, at: int, action: str, fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The row for a change at `at` (ms), which takes only ids, author and reason from `fields`. The same
+    `source` and `number` give the same id; `number` orders the changes of one millisecond."""
+    values = {**fields, "subject": fields.get(id_field(action))}
+    texts = {name: _printable(str(values.get(name) or "")[:length]) for name, length in _LENGTHS.items()}
+    digest = sha256(source.encode()).hexdigest()
+    return {"id": f"{number:016x}{digest[:24]}", "at": at, "action": action, **texts}
+
+
+def _printable(text: str) -> str | None:
+    return "".join(one if one.isprintable() else " " for one in text) or None
