@@ -1,5 +1,6 @@
 """A customer's replay file gives their results, and has nothing of anybody else."""
 
+import dataclasses
 import json
 import re
 from datetime import date
@@ -10,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
 
-from cli.audit.replay import journal_entries, replay_lines
+from cli.audit.replay import journal_entries, late_facts_of_file, replay_lines
 from cli.main import app
 from services.sla.audit.evidence import replay_file
 from services.sla.audit.evidence.replay_file import EvidenceDiffers, NoHistory, make_evidence
@@ -19,12 +20,13 @@ from services.sla.projections.history import History
 from services.sla.projections.outages import find_outages
 from services.sla.projections.sla_projection import SlaProjection
 from shared import events
+from shared.contracts.status.late_facts import for_customer
 from shared.events.terms import terms_event
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import ORIGIN
 from shared.kafka.ordered_producer import partition_of
 from shared.terms.model import BUILT_IN, BUILT_IN_UPTIME, Plan
-from shared.time import HOUR, Instant
+from shared.time import HOUR, Instant, format_instant
 from shared.topics import JOURNAL
 from tests.effort import tries
 from tests.oracle.random_histories import history
@@ -199,6 +201,21 @@ def test_each_account_of_a_random_history_gets_its_own_results_and_nothing_else(
     assert compared > len(seeds)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("random_history", [history, plan_history, plan_support_history])
+def test_the_file_gives_the_late_facts_of_the_journal(random_history):
+    """The file cuts the times that they state, and lacks the rest of the day on which a target left."""
+    for seed in range(tries(12)):
+        lines = [json.dumps(line).replace('"A-2"', '"A-1"').encode() for line in random_history(seed)]
+        own = make_evidence(Entries(list(journal_entries(lines))), "A-1").content.splitlines()
+        found, expected = (
+            {dataclasses.replace(for_customer(one), stated_at=0) for one in late_facts_of_file(file)}
+            for file in (own, lines)
+        )
+        left_in = {format_instant(one.recorded_at)[:7] for one in expected if one.kind in ("end", "targets")}
+        assert {one.month for one in found ^ expected} <= left_in, seed
+
+
 def test_the_file_has_no_name_or_word_that_is_not_the_customers():
     plans = {
         name: Plan(uptime=replace(BUILT_IN_UPTIME, target_percent=Decimal(percent)))
@@ -316,6 +333,9 @@ def test_subscriptions_that_the_first_rules_put_into_several_partitions_are_all_
     second.observe("2026-11-01 00:00", "2026-12-01 00:00", OUTAGE)
     evidence = make_evidence(Entries(first.entries, [], second.entries), "A-1")
     assert [one.subscription for one in evidence.credits] == ["S-1", "S-2"]
+    second.at(second.now + 1).record(changed("2026-11-01", subscription="S-2", targets=()))
+    kept = facts_in(make_evidence(Entries(first.entries, [], second.entries), "A-1").content)
+    assert all(fact in kept for fact in facts_in(evidence.content))
 
 
 def test_a_file_that_would_give_another_total_is_refused(monkeypatch):
