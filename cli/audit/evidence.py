@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from cli.audit.credit_totals import describe_credits
+from cli.audit.evidence_check import check
 from cli.audit.open_journal import open_journal
 from cli.commands import signing_keys
 from cli.format1.locations import readable_archive
@@ -102,4 +103,5 @@ def _fetch_signed(account: str, archive: str | None) -> Evidence | None:
     return None
 
 
+evidence.add_command(check)
 evidence.add_command(signing_keys.app)

@@ -170,7 +170,7 @@ async def _run(
         ),
         only_when(consumer.check_caught_up, measuring_routes(projection, views, clock)),
         preview_routes(engine, projection, lambda: writer.site, clock),
-        account_routes(replica, clock),
+        account_routes(replica, clock, signer),
         late_fact_routes(replica),
         report_routes(report, clock),
         account_budget_routes(replica, clock),

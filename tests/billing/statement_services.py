@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import socket
 from contextlib import ExitStack, contextmanager
+from functools import partial
+from types import SimpleNamespace
 
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from fastapi.testclient import TestClient
 
 from services.billing.credits.holds.store import store_closed_months
@@ -17,12 +20,14 @@ from shared import events
 from shared.contracts.client import STATUS
 from shared.contracts.support.client import SupportClient
 from shared.database import write_transaction
+from shared.security.signatures import sign
 from shared.web.api import new_api
 from tests.billing.helper import RULES
 from tests.commands import helper as commands
 from tests.sla.story import Story, instant
 from tests.support.helper import TOKEN, api_client, serve_api, support_database, support_settings
 
+KEY = Ed25519PrivateKey.from_private_bytes(bytes(32))
 PORTAL = "https://portal.vendor.example"
 
 
@@ -80,7 +85,7 @@ class Services:
 @contextmanager
 def _serve_figures(replica, clock):
     api = new_api("status")
-    api.include_router(account_routes(replica, clock))
+    api.include_router(account_routes(replica, clock, SimpleNamespace(sign=partial(sign, key=KEY))))
     with commands.serve_api(api, "status"):
         yield STATUS.url
 

@@ -34,7 +34,7 @@ class Sources:
 
     async def fetch_figures(self, account: str, month: date) -> AccountMonth:
         """Raises StatusAway, and Unavailable where the service does not know the account."""
-        url = self._url + GET_ACCOUNT_MONTH.path_to(account, f"{month:%Y-%m}")
+        url = self._url + GET_ACCOUNT_MONTH.path_to(account, f"{month:%Y-%m}") + "?signed=true"
         try:
             headers = {"Authorization": f"Bearer {self._token()}"}
             answer = await asyncio.to_thread(send_request, "GET", url, None, headers, _TIMEOUT_S)
@@ -48,7 +48,9 @@ class Sources:
                 "see that it is of this release, and `garant rejection list`."
             )
         if answer.status == 503:
-            raise StatusAway("has not caught up with the journal; try again in a minute")
+            raise StatusAway(
+                "has not caught up with the journal, or lacks its database; try again in a minute"
+            )
         if answer.status != 200:
             advice = "GARANT_BILLING_STATUS_TOKEN" if answer.status in (401, 403) else "its log"
             raise StatusAway(f"answered {answer.status}; see {advice}")

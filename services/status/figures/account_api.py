@@ -8,7 +8,9 @@ from typing import Annotated
 from fastapi import APIRouter, Path
 
 from services.sla.figures.account_month import read_account_month
+from services.sla.figures.monthly_list import list_month
 from services.sla.figures.replica import JournalReplica
+from services.status.evidence.signer import Signer
 from shared.clock import Clock
 from shared.contracts.status.account_month import AccountMonth
 from shared.contracts.status.late_facts import LateFact
@@ -17,15 +19,25 @@ from shared.web.api import AnyId
 MonthName = Annotated[str, Path(pattern=r"^(current|[12][0-9]{3}-(0[1-9]|1[0-2]))$", examples=["2027-01"])]
 
 
-def account_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
+def account_routes(replica: JournalReplica, clock: Clock, signer: Signer | None = None) -> APIRouter:
     """They show nothing that the customer may not see, so the portal has them, too."""
     routes = APIRouter(tags=["figures"])
 
     @routes.get("/accounts/{account}/months/{month}")
-    def show_month(account: AnyId, month: MonthName) -> AccountMonth:
-        """A customer's uptime, outages, first responses and quota in a month, or in the `current` one."""
+    def show_month(account: AnyId, month: MonthName, signed: bool = False) -> AccountMonth:
+        """A customer's uptime, outages, first responses and quota in a month, or in the `current` one.
+        `signed` adds the signed list for a statement, which needs the database."""
         first_day = None if month == "current" else date.fromisoformat(f"{month}-01")
-        return read_account_month(replica, account, first_day, clock())
+        with replica.reading() as histories:  # no entry may come between the figures and their list
+            figures = read_account_month(replica, account, first_day, clock())
+            if not (signed and signer):
+                return figures
+            owned = [
+                (histories[number], ids.subscriptions) for number, ids in replica.ids_of(account).items()
+            ]
+            listed = list_month(account, owned, date.fromisoformat(f"{figures.month}-01"))
+        signed_list = signer.sign(f"{listed.model_dump_json()}\n".encode())
+        return figures.model_copy(update={"signed_list": signed_list.decode()})
 
     return routes
 

@@ -110,7 +110,7 @@ class AccountMonth(Figures):
     subscriptions: list[SubscriptionMonth] = Field(description="Those in service in the month")
     responses: list[FirstResponse]
     signed_list: str | None = Field(
-        default=None, description="The month's outages and credits as a signed file; null without a key"
+        default=None, description="The month's outages and credits as a signed file, if asked for"
     )
     late_facts: list[LateFact] = Field(default=[], description="Those about the month, or recorded in it")
 

@@ -13,12 +13,13 @@ from services.billing.statements.wording import statement_locale
 from shared.contracts.support.client import SupportClient
 from shared.locales.locale import LANGUAGES
 from shared.money import parse_amount
+from tests.audit.test_evidence_check import check, evidence
 from tests.billing.helper import RULES, credit
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.invoices.test_invoice_documents import put, text_of
 from tests.billing.statement_services import closed_port, statement_services
 from tests.commands.helper import garant, refusal, run, serve_api
-from tests.sla.story import corrected, instant, lasting, started
+from tests.sla.story import changed, corrected, instant, lasting, started
 from tests.sla.support_story import answered, logged, opened
 from tests.support.helper import add_customers, open_ticket
 
@@ -81,6 +82,25 @@ def test_it_has_uptime_outages_responses_work_and_credits(services, billing, tmp
         assert private not in text + http.get(NOVEMBER).text
     assert "Monatsbericht November 2026" in read(http, language=None)
     assert "Provisional statement for December 2026" in read(http, f"{STATEMENTS}/2026-12")
+
+
+def test_a_statement_alone_exposes_a_journal_that_was_rebuilt_without_its_outage(services, tmp_path):
+    close_november(services, OUTAGE)
+    kept, entries = services.http.get(f"{NOVEMBER}/pdf").content, services.story.entries
+    assert "garant evidence check" in text_of(kept)
+    assert check(tmp_path, evidence(entries), kept)[0] == 0
+    status, text = check(tmp_path, evidence([one for one in entries if b"2026-11-20" not in one]), kept)
+    assert status == 1
+    assert "Missing: outage of S-1 on Fri 20 Nov 2026 08:00:00 CET (5 h down)." in text
+
+
+def test_it_waits_until_the_ledger_has_the_totals_of_its_signed_list(services):
+    close_november(services, OUTAGE)
+    services.story.record(changed("2026-11-01", price="600.00"))
+    services.catch_up(billing=False)
+    assert "do not agree on credit S-1/uptime/2026-11" in services.http.get(NOVEMBER).text
+    services.catch_up()
+    assert "CHF 1.64" in read(services.http)
 
 
 def test_what_became_of_each_credit_adds_up_and_nothing_held_is_promised(services, billing):

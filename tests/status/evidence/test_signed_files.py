@@ -122,6 +122,8 @@ def test_the_keys_on_the_page_check_a_file_after_a_replacement_and_a_lost_databa
     assert (summary["signed"], summary["targets"]["app"]) == (True, "server-1")
     assert CLAIMABLE in [one["credit"] for one in summary["credits"]]
     first = verify(file.read_bytes(), keys)
+    month = page.ask("GET", "/accounts/A-1/months/2026-11?signed=true").json()
+    assert CLAIMABLE.encode() in verify(month["signed_list"].encode(), keys).content
     assert "no ticket of account 'keys'" in refusal("evidence", "keys", f"--output={file}")
 
     garant("evidence", "keys", "replace")

@@ -1,0 +1,148 @@
+"""Finds what an evidence file has lost or changed since an earlier signed file or list.
+
+Honest corrections are recorded later, so the file is judged as it stood at the earlier time.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict, deque
+from collections.abc import Iterator, Sequence
+
+from msgspec import Raw
+from msgspec.structs import replace
+
+from services.sla.audit.evidence.signed_files import SignedFile, apply_lines
+from services.sla.audit.format_values import format_local_time
+from services.sla.figures.monthly_list import list_month
+from services.sla.projections.availability import Availability, SubscriptionView, availability_between
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared import events
+from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
+from shared.errors import OperatorError
+from shared.events import ReplayLine
+from shared.events.codec import decode_event, encode
+from shared.locales.durations import format_duration
+from shared.money import format_amount
+from shared.time import Instant
+
+_THINNED = events.ClockAdvanced | events.TargetObserved | events.TargetsObserved
+_WIDENING = (
+    events.SubscriptionStarted
+    | events.SubscriptionChanged
+    | events.SubscriptionCancelled
+    | events.TermsPublishedV2
+)
+"""These can give an account more targets or time, terms by their time zone. Old lines come in with them."""
+
+
+def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
+    """A sentence for each thing that is gone or changed. Raises OperatorError, which calls `earlier` "it", if
+    the files cannot be compared."""
+    signed = earlier.figures
+    if later.history is None:
+        raise OperatorError("It can be compared only with an evidence file. Give one as FILE.")
+    if signed.account != later.figures.account:
+        raise OperatorError(f"It is for account {signed.account}, but FILE is for {later.figures.account}.")
+    if signed.through > later.figures.through:
+        raise OperatorError("It is newer than FILE. Download a new evidence file, and give that as FILE.")
+    projection = SlaProjection(History())
+    apply_lines(projection, (one for one in later.lines if one.recorded_at < signed.through))
+    # The earlier file may have been signed between two entries of the same millisecond.
+    clock = ReplayLine(Instant(signed.through), Raw(encode(events.ClockAdvanced())))
+    candidates = [
+        list(_changed_figures(signed, apply_lines(projection, [line]), later.history))
+        for line in (clock, *(one for one in later.lines if one.recorded_at == signed.through))
+    ]
+    return [*min(candidates, key=len), *(_changed_lines(earlier, later) if earlier.lines else ())]
+
+
+def _changed_figures(signed: MonthlyList, then: History, now: History) -> Iterator[str]:
+    # A file keeps few observations: the one that covers an ongoing outage may have been recorded later.
+    timelines = {
+        name: replace(one, through=now.targets[name].observed_until) for name, one in then.targets.items()
+    }
+    for outage in signed.outages:
+        down_ms = 0
+        if subscription := then.subscriptions.get(outage.subscription):
+            view = SubscriptionView(subscription, timelines, then.terms.as_promised())
+            spans = availability_between(view, outage.starts_at, outage.ends_at)
+            down_ms = sum(end - start for start, end, state in spans if state is Availability.DOWN)
+        if down_ms < outage.down_ms:
+            yield _change(outage, f"{format_duration(down_ms)} down" if down_ms else None, signed.zone)
+    replayed = list_month(signed.account, [(then, then.subscriptions)], None)
+    values = dict(describe_figure(one, signed.zone) for one in replayed.verdicts + replayed.credits)
+    for figure in signed.verdicts + signed.credits:
+        if figure not in replayed.verdicts + replayed.credits:
+            yield _change(figure, values.get(describe_figure(figure, signed.zone)[0]), signed.zone)
+
+
+def _change(signed: SignedOutage | SignedVerdict | SignedCredit, now: str | None, zone: str) -> str:
+    name, before = describe_figure(signed, zone)
+    return f"Changed: {name} was {before}, and is now {now}." if now else f"Missing: {name} ({before})."
+
+
+def describe_figure(figure: SignedOutage | SignedVerdict | SignedCredit, zone: str) -> tuple[str, str]:
+    """The name and the value of an outage, a verdict or a credit, for people."""
+    if isinstance(figure, SignedCredit):
+        return f"credit {figure.credit}", f"{figure.currency} {format_amount(figure.total)}"
+    down = f"{format_duration(figure.down_ms)} down"
+    if isinstance(figure, SignedOutage):
+        return f"outage of {figure.subscription} on {format_local_time(figure.starts_at, zone)}", down
+    uptime = f"{figure.uptime_percent}%" if figure.uptime_percent else "unmeasured"
+    verdict = {True: ", promise met", False: ", promise missed", None: ""}[figure.met]
+    return f"uptime of {figure.subscription} in {figure.period}", f"{uptime} ({down}{verdict})"
+
+
+def _changed_lines(earlier: SignedFile, later: SignedFile) -> Iterator[str]:
+    through, zone = earlier.figures.through, earlier.figures.zone
+    unmatched = {number: event for number, event, _ in _facts(later.lines)}
+    numbers = defaultdict[bytes, deque[int]](deque)
+    for number, _, key in _facts(later.lines):
+        numbers[key].append(number)
+    previous = 0
+    for number, event, key in _facts(earlier.lines):
+        what = f"{_describe_line(earlier.lines[number], zone)} (line {number + 1} of the earlier file)"
+        if not numbers[key]:
+            yield f"Missing or changed: {what}."
+            continue
+        found = next((one for one in numbers[key] if one >= previous), numbers[key][0])
+        numbers[key].remove(found)
+        if found < previous:
+            yield f"Moved: {what}."
+        previous, kept = found, unmatched.pop(found)
+        if kept != event and not _only_adds_plans(earlier.lines[number], kept):
+            yield f"Missing or changed: a plan in {what}."
+    is_widened = any(isinstance(event, _WIDENING) for event in unmatched.values())
+    for number, event in unmatched.items():
+        may_come_in = hasattr(event, "target") or _only_adds_plans(later.lines[number - 1], event)
+        if later.lines[number].recorded_at < through and not (is_widened and may_come_in):
+            what = _describe_line(later.lines[number], zone)
+            yield f"Inserted with an old date: {what} (line {number + 1})."
+
+
+def _only_adds_plans(line: ReplayLine, new: events.Event) -> bool:
+    """Whether `new` publishes the same terms as `line`, with all of their plans and perhaps more."""
+    old = decode_event(line.event)
+    if not (isinstance(old, events.TermsPublished) and isinstance(new, events.TermsPublished)):
+        return False
+    return new.terms == replace(old.terms, plans=new.terms.plans | old.terms.plans)
+
+
+def _facts(lines: Sequence[ReplayLine]) -> Iterator[tuple[int, events.Event, bytes]]:
+    """The index, event and identity of each line that later files must keep. Terms may gain plans."""
+    for number, line in enumerate(lines):
+        event = bare = decode_event(line.event)
+        if isinstance(event, events.TermsPublished):
+            bare = replace(event, terms=replace(event.terms, plans={}))
+        if not isinstance(event, _THINNED):
+            yield number, event, encode(replace(line, event=Raw(encode(bare))))
+
+
+def _describe_line(line: ReplayLine, zone: str) -> str:
+    event = decode_event(line.event)
+    what = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(event).__name__.removesuffix("V2")).lower()
+    if isinstance(event, events.TargetStateChanged):
+        what = f"{event.target} {event.state}"
+    return f'"{what}", recorded {format_local_time(line.recorded_at, zone)}'

@@ -1,0 +1,79 @@
+"""Reads what a customer has kept: an evidence file, a monthly list, or the statement that carries one."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Sequence
+from io import BytesIO
+
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+from msgspec import Struct
+from pypdf import PdfReader
+
+from services.sla.figures.monthly_list import list_month
+from services.sla.projections.history import History
+from services.sla.projections.sla_projection import SlaProjection
+from shared.contracts.status.monthly_list import ATTACHMENT, MonthlyList
+from shared.errors import OperatorError
+from shared.events import EventRejected, ReplayLine
+from shared.events.codec import decode_line, encode_entry
+from shared.security.signatures import BadSignature, verify
+from shared.user_input.text_files import decode_text
+
+
+class SignedFile(Struct, frozen=True):
+    """A file with a good signature of the key with the id `key`. Only evidence has `lines` and `history`."""
+
+    key: str
+    figures: MonthlyList
+    lines: Sequence[ReplayLine] = ()
+    history: History | None = None
+
+
+def read_signed_file(data: bytes, keys: Sequence[Ed25519PublicKey]) -> SignedFile:
+    """Raises BadSignature, and TextUnreadable or OperatorError if the file cannot be read."""
+    text = decode_text(_attached_list(data) if data.startswith(b"%PDF-") else data)
+    if not text.lstrip().startswith("{"):
+        raise OperatorError("It is not an evidence file, a statement or a signed list.")
+    # An editor's encoding and line ends are no forgery. Only the bytes that pass the check are used.
+    rows = filter(None, map(bytes.strip, text.encode().splitlines()))
+    content, key = verify(b"".join(row + b"\n" for row in rows), keys)
+    try:
+        if content.startswith(b'{"type":"MonthlyList"'):
+            return SignedFile(key, MonthlyList.model_validate_json(content))
+        lines = [decode_line(row) for row in content.splitlines()]
+        history = apply_lines(SlaProjection(History()), lines)
+        accounts = {one.account for one in history.subscriptions.values()}
+        [account] = accounts | {one.account for one in history.tickets.values()}
+    except ValueError as error:
+        raise OperatorError(
+            f"Its signature is good, but its content is not valid ({error}). Install the version of Garant "
+            "that your vendor runs. If that does not help, ask the vendor to explain the file."
+        ) from None
+    return SignedFile(key, list_month(account, [(history, history.subscriptions)], None), lines, history)
+
+
+def apply_lines(projection: SlaProjection, lines: Iterable[ReplayLine]) -> History:
+    """Replays lines of an evidence file. Raises ValueError for a line that Garant would not have written."""
+    history = projection.history
+    for offset, line in enumerate(lines, history.position + 1):
+        if line.recorded_at < history.recorded_at or line.source:
+            raise ValueError(f"line {offset + 1} goes back in time or has a source")
+        for event, _ in projection.apply(offset, encode_entry(line.recorded_at, line.event)):
+            if isinstance(event, EventRejected):
+                raise ValueError(f"line {offset + 1}: {event.reason}")
+    return history
+
+
+def _attached_list(pdf: bytes) -> bytes:
+    logging.getLogger("pypdf").setLevel(logging.CRITICAL)
+    try:
+        attached = PdfReader(BytesIO(pdf)).attachments.get(ATTACHMENT)
+    except Exception:  # pypdf raises many kinds of error for a damaged file
+        raise OperatorError("This PDF is damaged. Use the statement as you received it.") from None
+    if not attached:
+        raise BadSignature(
+            "This PDF has no signed list. Statements from before your vendor began to sign have none, and "
+            "printing to PDF drops it. Use the original, or download the statement again."
+        )
+    return attached[0]
