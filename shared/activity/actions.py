@@ -49,6 +49,8 @@ _CAUSES = {
     "target.corrected": ["POST /targets/{}/corrections", "DowntimeCorrected"],
     "target.imported": ["POST /imported-corrections"],
     "target.measured": ["TargetStateChanged", "TargetObserved", "TargetsObserved"],
+    "signing.replaced": ["POST /signing-keys/replace"],
+    "signing.restored": ["POST /signing-keys/restore"],
     "terms.published": ["POST /terms", "TermsPublished", "TermsPublishedV2"],
     "ticket.opened": ["POST /tickets", "POST /messages/{}/split", "TicketOpened"],
     "ticket.answered": ["POST /tickets/{}/response", "FirstResponseSent"],

@@ -36,7 +36,7 @@ _LISTS = {
     "POST /rejections/resolve": "rejections",
 }
 """Routes that change many objects, and the field that lists them."""
-LENIENT_ROUTES = {"POST /hooks", "POST /zammad"}
+LENIENT_ROUTES = {"POST /hooks", "POST /signing-keys/restore", "POST /zammad"}
 """These ignore unknown fields, so their bodies are not read: a stray `dry_run` would hide a change."""
 _KEY_FIELDS = {"settlement", "release", "claim"}
 """Fields of a body that are idempotency keys."""
