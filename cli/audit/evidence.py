@@ -98,7 +98,7 @@ def _fetch_signed(account: str, archive: str | None) -> Evidence | None:
             credits = tuple(decode_credit(one.encode()) for one in signed.credits)
             return Evidence(signed.content.encode(), Instant(signed.through), credits, signed.targets)
         except (RequestRefused, TokenMissing) as error:
-            why = "Upgrade it first." if getattr(error, "status", 0) == 404 else str(error)
+            why = str(error)
     click.echo(f"warning: the file will be unsigned, as only the status service can sign. {why}", err=True)
     return None
 

@@ -100,6 +100,8 @@ def test_a_service_takes_every_setting_but_what_the_chart_decides(service: str) 
         *("GARANT_SUPPORT_OAUTH_CLIENT_SECRET", "GARANT_SUPPORT_OAUTH_REFRESH_TOKEN"),
         # It is said where billing.seller has the file's content.
         "GARANT_BILLING_SELLER_FILE",
+        # It follows from status.signingKeySecret.
+        "GARANT_STATUS_SIGNING_KEY_FILE",
         # Ports are the container's; where the command line finds a service is not for the service.
         *(f"GARANT_{service.upper()}_{name}" for name in ("PORT", "URL", "API_PORT", "FOLDER")),
         *(f"GARANT_SUPPORT_{name}" for name in ("MAIL_LISTEN_HOST", "SMTP_LISTEN_PORT", "LMTP_LISTEN_PORT")),
