@@ -32,7 +32,7 @@ def replace_key() -> None:
 @app.command("restore")
 @click.argument("file", type=click.File("rb"))
 def restore_keys(file: BinaryIO) -> None:
-    """Publish earlier public keys again, from your copy of the status page's keys.pem."""
+    """Publish earlier public keys again, from a saved keys.pem."""
     data = file.read()
     text = data.decode(find_encoding(data), "replace")
     keys = read_public_keys(text)  # so that a private key is never sent by mistake
