@@ -140,6 +140,7 @@ MAY_IMPORT = {
         *(f"{module(PROJECTIONS)}.", "services.sla.figures."),
         *("services.sla.sla_snapshots.", "services.sla.state_store."),
         *("services.sla.audit.", "services.sla.checkpoints.memory."),  # it builds the evidence that it signs
+        "services.sla.checkpoints.saved_facts.",
     ),
     "services.console": (f"{module(PROJECTIONS)}.", "services.sla.audit."),
 }

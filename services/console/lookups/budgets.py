@@ -20,12 +20,13 @@ TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
 """The query for the budgets that need attention."""
 _NEARLY_GONE_PERCENT = 90
 
-Shape = TypeVar("Shape")
+Shape = TypeVar("Shape", Budget, BudgetCause)
+_Row = TypeVar("_Row")
 
 
 def fetch_budgets(
-    status: ServiceClient, endpoint: Endpoint[list[Shape]], *ids: str, **query: Any
-) -> list[Shape] | None:
+    status: ServiceClient, endpoint: Endpoint[list[_Row]], *ids: str, **query: Any
+) -> list[_Row] | None:
     """None where the status service works but has none to give: it is older, or still reads the journal."""
     try:
         return status.call(endpoint, *ids, **query)
