@@ -183,6 +183,7 @@ def late_facts_of_file(lines: Iterable[bytes]) -> list[LateFact]:
     """Returns the late facts of the history in `lines`. Raises InvalidLine."""
     projection, facts = SlaProjection(History()), Facts()
     deque(_replay_lines(projection, lines, facts), 0)
+    projection.history.terms = projection.history.terms.as_promised()  # as the portal shows them
     return find_late_facts(facts, projection.history)
 
 

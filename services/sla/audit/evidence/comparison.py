@@ -46,7 +46,10 @@ def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
     if signed.account != later.figures.account:
         raise OperatorError(f"It is for account {signed.account}, but FILE is for {later.figures.account}.")
     if signed.through > later.figures.through:
-        raise OperatorError("It is newer than FILE. Download a new evidence file, and give that as FILE.")
+        raise OperatorError(
+            "It is newer than FILE. Give a newer evidence file as FILE; the portal can take twenty minutes "
+            "to offer one."
+        )
     projection = SlaProjection(History())
     apply_lines(projection, (one for one in later.lines if one.recorded_at < signed.through))
     # The earlier file may have been signed between two entries of the same millisecond.
