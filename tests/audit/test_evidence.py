@@ -110,11 +110,12 @@ def ended_outages(lines, account):
 
 
 def facts_in(content):
-    """The lines that never change. Backdated first terms may gain a plan, so they come plan by plan."""
+    """The lines that never change. The first terms may gain a plan, so they come plan by plan."""
+    first = None
     for line in content.splitlines():
         entry = json.loads(line)
         event = entry["event"]
-        if "terms" in event and event["effective_on"] <= entry["recorded_at"]:
+        if "terms" in event and event["version"] == (first := first or event["version"]):
             yield from event["terms"].pop("plans", {}).items()
             yield entry
         elif event["type"] not in ("ClockAdvanced", "TargetsObserved"):

@@ -50,7 +50,7 @@ def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None
     that the account ever had under it, and any other `plans`.
 
     A plan that the account gets later repeats the publication, so that the first line keeps its bytes. But a
-    repeat cannot be backdated: a plan for days before the first terms were recorded joins their first line.
+    repeat cannot be backdated: a plan for days before the first terms were recorded joins all their lines.
     """
     recorded_on = [calendar.local_date(line.recorded_at, own.history.terms.zone) for line in own.terms]
     stages: dict[int, list[set[str | None]]] = {}
@@ -67,8 +67,8 @@ def terms_lines(own: AccountHistory, plans: Mapping[int, set[str | None]] | None
                 known.append(known[-1] | names)
         if stages:
             backdated |= plans_by_version([then], recorded_on[0]).get(1, set())
-    if stages:
-        stages[1][0] |= backdated
+    for names in stages.get(1, ()):
+        names.update(backdated)
     on_date: Counter[date] = Counter()
     for number, line in enumerate(own.terms, 1):
         event = line.event

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 
-from services.sla.projections.timeline import Timeline, extend_observation, record_state
+from services.sla.projections.timeline import Timeline, record_state
 from shared.events import State
 
 
@@ -24,7 +24,7 @@ class EdgeStates:
     def report(self, at: int, state: State | None, is_stated: bool, is_written: bool = False) -> None:
         """Notes a change of state, or without a `state` an observation."""
         for timeline in (self.timeline,) if is_stated else (self.timeline, self._probed):
-            extend_observation(timeline, at)
+            timeline.through = max(timeline.through, at)
             if state is not None:
                 record_state(timeline, at, state)
         if state is not None and is_written:

@@ -123,10 +123,11 @@ class _Targets:
             self.write_observations()
             self._versions.popleft()
             self._visible = self._merge_versions()
-        elif isinstance(event, events.TargetsObserved | events.TargetObserved):
-            observed = event.targets if isinstance(event, events.TargetsObserved) else [event.target]
-            for target in sorted(self._names.keys() & observed):
+        elif isinstance(event, events.TargetsObserved) and (observed := self._names.keys() & event.targets):
+            for target in sorted(observed):
                 self._observe(line, target, event.through)
+        elif isinstance(event, events.TargetObserved) and event.target in self._names:
+            self._observe(line, event.target, event.through)
         elif isinstance(event, events.TargetStateChanged) and event.target in self._names:
             public += self._change_state(line, event)
         elif isinstance(event, events.DowntimeCorrected) and event.target in self._names:
