@@ -13,7 +13,7 @@ from msgspec import Raw
 from cli.audit.late_facts import HEADING, describe_late_facts
 from cli.audit.replay import late_facts_of_file
 from cli.commands.output import one_line, print_json
-from services.sla.audit.evidence.comparison import describe_figure, find_changes
+from services.sla.audit.evidence.comparison import describe_figure, find_changes, find_revised
 from services.sla.audit.evidence.signed_files import SignedFile, read_signed_file
 from services.sla.audit.format_values import format_local_time
 from shared.contracts.status.late_facts import LateFact
@@ -64,7 +64,11 @@ def check(file: str, key_files: Sequence[str], since: Sequence[str], as_json: bo
     is_intact = not any(changes.values())
     if as_json:
         report = {"intact": is_intact} | _as_json(file, files[file], late)
-        earlier = [_as_json(name, files[name], new[name]) | {"changes": changes[name]} for name in changes]
+        earlier = [
+            _as_json(name, files[name], new[name])
+            | {"changes": changes[name], "revised": find_revised(files[name], files[file])}
+            for name in changes
+        ]
         click.echo(encode(report | {"since": earlier}))
     else:
         for line in _describe(files, file, changes, late, new):
@@ -122,7 +126,12 @@ def _describe(
         return
     yield ""
     for name, found in changes.items():
-        yield f"History was REWRITTEN since {name}:" if found else f"Nothing of {name} is gone or changed."
+        if found:
+            yield f"History was REWRITTEN since {name}:"
+        elif found := find_revised(files[name], files[file]):
+            yield f"The history of {name} is intact, but later entries have changed its results:"
+        else:
+            yield f"Nothing of {name} is gone or changed."
         yield from (f"  {change}" for change in found)
     if any(changes.values()):
         yield "Keep these files, and ask your vendor to explain."

@@ -137,11 +137,19 @@ def test_an_open_erasure_is_intact_and_named_with_its_cost(story, tmp_path, eras
     story.at("2027-01-10 09:00").record(*erasure)
     after = evidence(story.entries)
     status, text = check(tmp_path, after, before)
-    assert status == 0
+    assert (status, re.findall(r"Missing: .*", text)) == (0, MISSING)
     assert re.search(r"(?s)Sun 10 Jan 2027 09:00:00 CET: .*CHF 3.29 of credit taken away.*All of that", text)
     report = json.loads(check(tmp_path, after, before, after, options=["--json"])[1])
     assert [one["credit_taken"] for one in report["since"]] == [{"CHF": "3.29"}, {}]
     assert report["late_facts"][0]["recorded_at"] == "2027-01-10T08:00:00.000Z"
+
+
+def test_an_erasure_cannot_pass_for_the_probes_own(story):
+    earlier = read(signed_list(story.projection.history))
+    story.at("2027-01-10 09:00").record(state(OUTAGE[0], "up"))
+    forged = make_evidence(Entries(story.entries), "A-1").content.replace(b'"stated":true', b'"stated":false')
+    [change] = find_changes(earlier, read(sign(forged, KEY)))
+    assert change.startswith('Passed off as measured: "server-1 up", recorded Sun 10 Jan 2027')
 
 
 @pytest.mark.slow

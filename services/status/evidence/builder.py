@@ -4,7 +4,7 @@ journal partition."""
 from __future__ import annotations
 
 import resource
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from functools import partial
 from time import monotonic
 
@@ -16,14 +16,12 @@ from services.sla.audit.worker_processes import ProcessKilled, run_tasks
 from services.sla.checkpoints.memory import spare_bytes
 from services.sla.figures.replica import JournalReplica
 from shared.errors import Conflict, Unavailable
-from shared.events import ClockAdvanced, DecodedEntry, EmittedEvent
 from shared.runtime.background_tasks import BackgroundTask, BackgroundTasks
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()
 
 _KEPT_MOST = 20
-_REUSE_S = 600.0
 _WAIT_S = 5.0
 """A build can take minutes, and proxies end a request long before."""
 
@@ -35,13 +33,12 @@ class _Build(BackgroundTask):
 
 
 class EvidenceBuilder:
-    """Reuses a file for ten minutes, unless the journal records anything that may concern its account."""
+    """Reuses a file until the journal grows: an older one could not be compared with a new statement."""
 
     def __init__(self, kafka: KafkaSettings, replica: JournalReplica) -> None:
         self._kafka, self._replica = kafka, replica
         self._builds = BackgroundTasks[_Build]("evidence", _KEPT_MOST, 1)
-        self._changed_at: dict[str | None, float] = {}
-        """By account. None is for events of targets and terms, which may concern any account."""
+        self._changed_at = 0.0
         replica.listen(self._note_change)
 
     def get(self, account: str, waited_s: float = 0) -> Evidence | None:
@@ -50,21 +47,18 @@ class EvidenceBuilder:
         asked_at = monotonic() - waited_s
         request = partial(self._builds.request, account, _Build, partial(self._build, account))
         build = request(wait_s=_WAIT_S)
-        if build.evidence and build.began < asked_at and not self._is_current(account, build.began):
+        if build.evidence and build.began < asked_at and not self._is_current(build.began):
             build = request(again=True, wait_s=_WAIT_S)
         if build.problem:
             log.warning("evidence.failed", account=account, error=build.problem)
             raise build.error(build.problem)
         return build.evidence
 
-    def _is_current(self, account: str, began: float) -> bool:
-        changes = (self._changed_at.get(one, 0.0) for one in (account, None))
-        return self._replica.problem is None and began > max(monotonic() - _REUSE_S, *changes)
+    def _is_current(self, began: float) -> bool:
+        return self._replica.problem is None and began > self._changed_at
 
-    def _note_change(self, _: object, entry: DecodedEntry | None, emitted: Sequence[EmittedEvent]) -> None:
-        for event in (entry and entry.event, *emitted):
-            if not isinstance(event, ClockAdvanced):
-                self._changed_at[getattr(event, "account", None)] = monotonic()
+    def _note_change(self, *_: object) -> None:
+        self._changed_at = monotonic()
 
     def _build(self, account: str, build: _Build) -> None:
         build.began = monotonic()

@@ -63,7 +63,7 @@ def test_a_key_from_a_file_leaves_no_private_key_in_the_database(engine, tmp_pat
         Signer(engine, clock(), file)
 
 
-def test_a_file_is_reused_until_something_may_concern_its_account(monkeypatch):
+def test_a_file_is_reused_until_the_journal_grows(monkeypatch):
     story, may_finish = write_story(), Event()
     replica = replica_of(story)
     files = builder.EvidenceBuilder(None, replica)
@@ -78,11 +78,11 @@ def test_a_file_is_reused_until_something_may_concern_its_account(monkeypatch):
     assert files.get("A-1") is None
     may_finish.set()
     first = get_after(ClockAdvanced())
-    assert get_after(started("S-8", "B-1", starts_on="2027-01-01")) is first
+    assert files.get("A-1") is first
     late = corrected("2026-12-03 14:05", "2026-12-03 14:06", "up")
     assert get_after(late, waited_s=600) is first, "or nobody would get a file while the journal is busy"
     assert (second := get_after(ClockAdvanced())) is not first
-    assert get_after(started("S-9", starts_on="2027-01-01")) is not second
+    assert get_after(started("S-8", "B-1", starts_on="2027-01-01")) is not second
 
 
 def test_a_build_gets_only_the_memory_that_the_container_has_left(monkeypatch):

@@ -6,6 +6,7 @@ Honest corrections are recorded later, so the file is judged as it stood at the 
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 
@@ -18,7 +19,9 @@ from services.sla.figures.monthly_list import list_month
 from services.sla.projections.availability import Availability, SubscriptionView, availability_between
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
+from services.sla.projections.timeline import Timeline, record_state
 from shared import events
+from shared.calendar import local_date
 from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
 from shared.errors import OperatorError
 from shared.events import ReplayLine
@@ -46,10 +49,7 @@ def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
     if signed.account != later.figures.account:
         raise OperatorError(f"It is for account {signed.account}, but FILE is for {later.figures.account}.")
     if signed.through > later.figures.through:
-        raise OperatorError(
-            "It is newer than FILE. Give a newer evidence file as FILE; the portal can take twenty minutes "
-            "to offer one."
-        )
+        raise OperatorError("It is newer than FILE. Download a new evidence file, and give that as FILE.")
     projection = SlaProjection(History())
     apply_lines(projection, (one for one in later.lines if one.recorded_at < signed.through))
     # The earlier file may have been signed between two entries of the same millisecond.
@@ -58,7 +58,32 @@ def find_changes(earlier: SignedFile, later: SignedFile) -> list[str]:
         list(_changed_figures(signed, apply_lines(projection, [line]), later.history))
         for line in (clock, *(one for one in later.lines if one.recorded_at == signed.through))
     ]
-    return [*min(candidates, key=len), *(_changed_lines(earlier, later) if earlier.lines else ())]
+    lines = _changed_lines(earlier, later) if earlier.lines else ()
+    return [*min(candidates, key=len), *lines, *_false_probes(signed, later, projection.history)]
+
+
+def find_revised(earlier: SignedFile, later: SignedFile) -> list[str]:
+    """A sentence for each signed figure that no longer stands at the end of the later file."""
+    return list(_changed_figures(earlier.figures, later.history, later.history)) if later.history else []
+
+
+def _false_probes(signed: MonthlyList, later: SignedFile, then: History) -> Iterator[str]:
+    """Probes never go back on an outage that they saw end. A state that claims to would not count as late."""
+    probed = defaultdict[str, Timeline](Timeline)
+    for number, line in enumerate(later.lines, 1):
+        event = decode_event(line.event)
+        if line.stated is True or not isinstance(event, events.TargetStateChanged):
+            continue
+        timeline = probed[event.target]
+        after = bisect_right(timeline.changed_at, event.at)
+        had_ended = timeline.states[after - 1 : after] == ["down"] and "up" in timeline.states[after:]
+        record_state(timeline, event.at, event.state)
+        if not had_ended or event.state == "down" or line.recorded_at < signed.through:
+            continue
+        cut = (one.subscription for one in signed.outages if one.starts_at <= event.at < one.ends_at)
+        owners = filter(None, map(then.subscriptions.get, cut))
+        if any(event.target in one.targets.on(local_date(event.at, signed.zone)) for one in owners):
+            yield f"Passed off as measured: {_describe_line(line, signed.zone)} (line {number})."
 
 
 def _changed_figures(signed: MonthlyList, then: History, now: History) -> Iterator[str]:
