@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import uuid
 from contextlib import suppress
 
@@ -13,6 +14,7 @@ from tests.plugins.shared_servers import until_the_end
 
 _RUN = "PYTEST_GARANT_RUN"
 """Processes inherit this variable, so it finds also those whose parent has ended."""
+_HELPER = re.compile(r"multiprocessing\.(resource_tracker|forkserver)")
 _ENDS_WITHIN_S = 5
 _left: list[str] = []
 
@@ -47,6 +49,6 @@ def _processes_of_run() -> list[psutil.Process]:
         process
         for process in psutil.process_iter(["environ", "cmdline"])
         if (process.info["environ"] or {}).get(_RUN) == os.environ[_RUN]
-        # Python's own helper of `multiprocessing` ends with this process.
-        and "multiprocessing.resource_tracker" not in " ".join(process.info["cmdline"] or ())
+        # Python's own helpers of `multiprocessing` end with this process.
+        and not _HELPER.search(" ".join(process.info["cmdline"] or ()))
     ]

@@ -107,15 +107,6 @@ def read_surface_now() -> Surface:
 def test_everything_that_a_release_offered_is_still_there() -> None:
     """If this fails, put it back: what has moved stays importable where it was."""
     now = read_surface_now()
-    # The surface merges the alternatives of a union. Only the alert about an IBAN requires these fields.
-    now["route support POST /staff-alerts body.about"] -= {
-        "!at",
-        "!author",
-        "!currency",
-        "!new",
-        "!old",
-        "!source",
-    }
     assert "0.1.0" in RELEASES
     breaks = [f"{one}: {text}" for one in RELEASES for text in find_breaks(recorded_surface(one), now)]
     assert not breaks, "\n".join(breaks)
