@@ -32,7 +32,8 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
     locale, effects = late_locale(language), []
     if fact.down_before_ms != fact.down_after_ms:
         old, new = (nowrap(format_duration(ms)) for ms in (fact.down_before_ms, fact.down_after_ms))
-        effects.append(locale.text("downtime" if fact.down_after_ms else "no_downtime", old=old, new=new))
+        key = "downtime" if fact.down_before_ms else "new_downtime"
+        effects.append(locale.text(key if fact.down_after_ms else "no_downtime", old=old, new=new))
     if fact.missed_before != fact.missed_after:
         promise = "response" if fact.ticket else "uptime"
         effects.append(locale.text(f"{promise}_{'missed' if fact.missed_after else 'not_missed'}"))

@@ -10,9 +10,9 @@ from shared.contracts.fields import Money, Time
 
 LateKind = Literal[
     "state", "correction", "import", "maintenance", "start", "price", "plan", "targets", "change", "end",
-    "terms", "ticket", "response",
+    "terms", "severity", "response",
 ]  # fmt: skip
-"""`change`: of more than one of price, plan and targets. `ticket`: its receipt or its severity."""
+"""`change`: of more than one of price, plan and targets."""
 
 
 @dataclass(frozen=True)

@@ -112,8 +112,7 @@ def is_deadline_missed(facts: Iterable[Fact], withheld: Withheld, terms: Respons
     first, *others = facts
     opened = first.event
     assert isinstance(opened, events.TicketOpened)  # noqa: S101
-    received_at = first.recorded_at if first.offset in withheld else opened.received_at
-    ticket = TicketHistory("", "", True, opened.kind, opened.severity, received_at)
+    ticket = TicketHistory("", "", True, opened.kind, opened.severity, opened.received_at)
     deadlines.set_first_deadline("", ticket, terms)
     for fact in [*others, Fact(-1, now, events.ClockAdvanced())]:
         while ticket.timer_at is not None and ticket.timer_at <= fact.recorded_at:

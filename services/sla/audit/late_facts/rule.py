@@ -52,8 +52,8 @@ def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
     match event := fact.event:
         case events.TargetStateChanged(at=at) | events.TargetsObserved(through=at):
             return ("state", at) if fact.stated else None
-        case events.TicketOpened(received_at=at) | events.SeverityChanged(at=at):
-            return "ticket", at
+        case events.SeverityChanged():
+            return "severity", event.at
         case events.FirstResponseSent():
             return "response", event.at
         case events.DowntimeCorrected():
@@ -88,13 +88,10 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
     steps: list[Step] = []
     latest: dict[str, tuple[Step, dict[str | None, Candidate]]] = {}
     for one in sorted(candidates, key=lambda one: (one.kind != "start", one.fact.offset)):
-        key, target = (
-            "ticket" if one.kind == "response" else one.kind,
-            getattr(one.fact.event, "target", None),
-        )
-        step, by_target = latest.get(key, ([], {}))
+        target = getattr(one.fact.event, "target", None)
+        step, by_target = latest.get(one.kind, ([], {}))
         if not step or not _continues(one, step[-1]) or _goes_back(one, by_target.get(target)):
-            step, by_target = latest[key] = [], {}
+            step, by_target = latest[one.kind] = [], {}
             steps.append(step)
         step.append(one)
         by_target[target] = one
