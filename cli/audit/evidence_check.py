@@ -98,7 +98,7 @@ def _new_since(earlier: SignedFile, late: Sequence[LateFact]) -> list[LateFact]:
 def _cost(late: Sequence[LateFact], sign: int = 1) -> dict[str, Amount]:
     """By currency, the credit that late facts took away; with a `sign` of -1, the credit that they added."""
     sums = Counter[str]()
-    for one in late:
+    for one in (one for one in late if one.kind != "start"):  # its credits are no gain to set against a loss
         sums[one.currency] += max(sign * (one.credit_before - one.credit_after), 0)
     return {currency: Amount(total) for currency, total in sums.items()}
 

@@ -13,7 +13,7 @@ from services.sla.projections.uptime_projection import UptimeEvent
 from shared.events import DowntimeCorrected, Event, TargetObserved, TargetsObserved, TargetStateChanged
 from shared.events.codec import Undecodable, decode_event
 from shared.kafka.blocking_reader import Record
-from shared.kafka.cloudevents import ORIGIN, Origin, parse_origin
+from shared.kafka.cloudevents import AUTHOR, ORIGIN, Origin, parse_origin
 from shared.time import format_instant, plausible_instant
 from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
 
@@ -80,7 +80,7 @@ def _add_caused(changes: PublishedChanges, record: Record, origin: Origin, event
 
 
 def _add_stated(changes: PublishedChanges, record: Record, event: Event | None) -> None:
-    by = record.headers.get("ce_source") or "an unnamed producer"
+    by = record.headers.get(AUTHOR) or record.headers.get("ce_source") or "an unnamed producer"
     if isinstance(event, TargetStateChanged):
         what = f"{event.target} is {event.state} from {format_instant(event.at)}"
     elif isinstance(event, DowntimeCorrected):

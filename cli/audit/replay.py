@@ -150,10 +150,10 @@ def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_t
         late = find_late_facts(facts, projection.history)
     out.write(b"\n" if as_totals and late else b"")
     out.flush()
+    progress.print_summary({0: projection.history.digest})
     print_late_facts(
         [(late, projection.history.terms.zone)], None if as_totals else _LATEST, err=not as_totals
     )
-    progress.print_summary({0: projection.history.digest})
 
 
 @contextmanager
@@ -313,8 +313,8 @@ def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | N
                 late += [replayed.late] if replayed.late else []
                 progress.advance(replayed.entries)
     out.flush()
-    print_late_facts(late, _LATEST, err=True)
     progress.print_summary(digests)
+    print_late_facts(late, _LATEST, err=True)
 
 
 class PartitionOutput:

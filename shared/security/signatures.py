@@ -72,10 +72,7 @@ def verify(signed: bytes, keys: Iterable[Ed25519PublicKey]) -> Verified:
         if last != _signature_line(content, signer, signature):  # nothing unsigned may hide in that line
             raise InvalidSignature
     except InvalidSignature:
-        raise BadSignature(
-            "It has changed since it was signed. Use the file as you received it: even saving it in an "
-            "editor can change its bytes."
-        ) from None
+        raise BadSignature("It has changed since it was signed. Use the file as you received it.") from None
     return Verified(content, signer)
 
 

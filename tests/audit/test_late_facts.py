@@ -183,6 +183,26 @@ def test_what_is_taken_back_shows_twice():
     ]
 
 
+def test_a_loss_is_not_netted_against_a_gain_just_before_it():
+    story = finish(begun()).at(LATER)
+    down = replace(corrected(*OUTAGE, "down"), imported=True)
+    story.record(down, replace(down, state="up"))
+    assert effects(late(story))[-1] == ("import", *ERASED)
+    story = finish(begun())
+    story.at(LATER).record(corrected(*OUTAGE, "down"))
+    story.at(story.now + MINUTE).record(corrected("2026-11-10 09:00", OUTAGE[1], "up"))
+    assert [one.credit_after for one in late(story)] == [329, 0]
+
+
+def test_a_response_is_late_although_its_ticket_was_recorded_with_it():
+    story, at = begun().at(LATER), instant("2026-11-10 09:00")
+    story.record(
+        events.TicketOpened("A-1", "S-1", "T-1", "down", "bug", at),
+        events.FirstResponseSent("A-1", "T-1", at),
+    )
+    assert [(one.kind, one.missed_after) for one in late(story)] == [("response", False)]
+
+
 def test_the_reports_of_another_monitor_are_one_fact_a_month():
     story = finish(begun(), OUTAGE, ("2026-11-20 08:00", "2026-11-20 09:00"))
     assert effects(late(story, range(99))) == [("state", "2026-11", 0, 13, "0.00", "3.29")]

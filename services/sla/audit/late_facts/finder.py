@@ -157,7 +157,7 @@ def _late_fact(
     step: Step, subscription: SubscriptionHistory, ticket: str | None, month: date, old: Outcome, new: Outcome
 ) -> LateFact:
     def named(field: str) -> tuple[str, ...]:
-        values = (getattr(one.fact.event, field, "") or getattr(one.fact, field, "") for one in step)
+        values = (getattr(source, field, "") for one in step for source in (one.fact, one.fact.event))
         return tuple(dict.fromkeys(filter(None, values)))[:_MOST_NAMED]
 
     only_counting = old.down_ms == new.down_ms and old.counted_ms != new.counted_ms

@@ -19,9 +19,11 @@ from services.sla.audit.late_facts.facts import Fact
 from shared import events
 from shared.calendar import day_start
 from shared.contracts.status.late_facts import LateKind
-from shared.time import DAY, MINUTE
+from shared.time import DAY, MINUTE, SECOND
 
 GRACE_MS = 15 * MINUTE
+_TOGETHER_MS = SECOND
+"""The events of one command are recorded within this time of one another."""
 _NOT_THE_PROBES = ("state", "correction", "import")
 
 
@@ -100,10 +102,14 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
 
 def _continues(one: Candidate, last: Candidate) -> bool:
     is_running_report = one.kind == "state" and max(one.delay_ms, last.delay_ms) < DAY
-    return is_running_report or one.fact.recorded_at - last.fact.recorded_at <= GRACE_MS
+    return is_running_report or one.fact.recorded_at - last.fact.recorded_at <= _TOGETHER_MS
 
 
 def _goes_back(one: Candidate, last: Candidate | None) -> bool:
     """An import states its whole period and then its outages; an observation only ever adds time."""
-    only_adds = one.kind == "import" or isinstance(one.fact.event, events.TargetsObserved)
+    event = one.fact.event
+    is_imported_outage = (
+        isinstance(event, events.DowntimeCorrected) and event.imported and event.state == "down"
+    )
+    only_adds = is_imported_outage or isinstance(event, events.TargetsObserved)
     return last is not None and one.stated_at <= last.stated_at and not only_adds
