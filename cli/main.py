@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import sys
+from copy import copy
 from typing import NoReturn
 
 import click
@@ -13,22 +14,46 @@ from cli.format1.successors.dispatch import run_command_line
 from cli.lazy_group import LazyGroup
 from shared.errors import OperatorError
 from shared.runtime.checkout import link_docs
-from shared.web.author import set_author
+from shared.web.author import escape_author, set_author
 
 _WITHOUT_AUTHOR = ("up", "run", "trial", "demo")
 """The work of services and simulations must not be recorded in the name of whoever started them."""
 
 
+def _take_author(_context: object, _option: object, by: str | None) -> None:
+    if by is not None:
+        if not (by.isprintable() and 0 < len(by.strip()) <= 200):
+            raise click.BadParameter("give a staff ID of 1 to 200 printable characters", param_hint="--by")
+        set_author(escape_author(by.strip()))
+
+
 @click.pass_context
 def _name_author(context: click.Context, /, by: str | None) -> None:
-    if by is not None and not (by.isprintable() and 0 < len(by.strip()) <= 200):
-        raise click.BadParameter("give a staff ID of 1 to 200 printable characters", param_hint="--by")
     if context.invoked_subcommand not in _WITHOUT_AUTHOR:
-        set_author(by.strip() if by else default_author())
+        _take_author(context, None, default_author() if by is None else by)
         context.call_on_close(lambda: set_author(None))
 
 
-app = LazyGroup(
+def _accepting_author(original: click.Command) -> click.Command:
+    """A copy that takes `--by`. Some commands have one of their own, so people expect it everywhere."""
+    command = copy(original)
+    if isinstance(command, click.Group):
+        command.commands = {name: _accepting_author(one) for name, one in command.commands.items()}
+    elif all("--by" not in one.opts for one in command.params):
+        option = click.Option(["--by"], hidden=True, expose_value=False, callback=_take_author)
+        command.params = [*command.params, option]
+    return command
+
+
+class _Garant(LazyGroup):
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        name, command, rest = super().resolve_command(ctx, args)
+        return name, _accepting_author(command) if command and name not in _WITHOUT_AUTHOR else command, rest
+
+
+app = _Garant(
     {
         "On this machine": {
             "up": ("cli.local.up:up", "Run everything here, until Ctrl-C."),

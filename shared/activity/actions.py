@@ -76,7 +76,6 @@ _CAUSES = {
     "contact.saved": ["PUT /contacts/{}"],
     "contact.removed": ["POST /contacts/{}/remove"],
     "contact.erased": ["DELETE /contacts/{}"],
-    "person.named": ["PUT /staff/{}"],
     "person.erased": ["DELETE /staff/{}"],
     "step.skipped": ["PUT /setup/skipped/{}"],
     "rejection.resolved": ["POST /rejections/resolve"],

@@ -21,6 +21,7 @@ class ActivityQuery(PageById):
 
     after: str = Field(default="", pattern=r"^([0-9]{15}-[0-9a-f]+)?$", description="A change's position")
     account: AnyId | None = None
+    target: list[AnyId] = Field(default=[], description="With `account`: also the changes of these targets")
     author: AnyId | None = None
     since: RequestTime | None = None
     before: RequestTime | None = None
@@ -35,7 +36,10 @@ def log_activity(api: FastAPI, engine: Engine, table: Table, clock: Clock, *owne
     @routes.get("/activity", responses=PAGED, response_model=list[Activity])
     def list_activity(page: Annotated[ActivityQuery, Query()], cut: CutPage) -> Any:
         """Lists who changed what, the newest first."""
-        query = select(table).filter_by(**page.model_dump(include={"account", "author"}, exclude_none=True))
+        query = select(table).filter_by(**page.model_dump(include={"author"}, exclude_none=True))
+        if page.account is not None:
+            of_targets = c.action.startswith("target.") & c.subject.in_(page.target)
+            query = query.where((c.account == page.account) | of_targets)
         if page.since is not None:
             query = query.where(c.at >= page.since)
         if page.before is not None:

@@ -8,10 +8,12 @@ from functools import cache
 
 from shared.calendar import day_start
 from shared.contracts.activity import LIST_ACTIVITY, Activity
+from shared.contracts.billing.subscriptions import LIST_SUBSCRIPTION_EVENTS
 from shared.contracts.client import BILLING, STATUS, SUPPORT, RequestRefused
 from shared.locales.locale import Language, read_translations
 from shared.security.tokens import TokenMissing
 from shared.time import FIRST_YEAR, LAST_YEAR, format_instant
+from shared.web.author import escape_author
 
 _TIMEOUT_S = 10.0
 
@@ -19,13 +21,16 @@ _TIMEOUT_S = 10.0
 def read_activity(limit: int, **query: str | None) -> tuple[list[Activity], str | None, dict[str, str]]:
     """Returns the newest `limit` changes, the `after` of the next page if there is one, and for each service
     whose changes are missing the reason. Raises RequestRefused for a wrong query."""
+    if author := query.get("author"):
+        query["author"] = escape_author(author)
+    targets = _targets_of(account) if (account := query.get("account")) else []
     with ThreadPoolExecutor() as pool:
         calls = {
             one.name: pool.submit(
                 one.request,
                 "GET",
                 LIST_ACTIVITY.path,
-                query={**query, "limit": limit + 1},
+                query={**query, "limit": limit + 1, "target": targets},
                 timeout_s=_TIMEOUT_S,
             )
             for one in (BILLING, SUPPORT, STATUS)
@@ -40,6 +45,15 @@ def read_activity(limit: int, **query: str | None) -> tuple[list[Activity], str 
             missing[service] = "It has no activity log yet: upgrade it." if status == 404 else str(error)
     changes.sort(key=lambda one: one.position, reverse=True)
     return changes[:limit], changes[limit - 1].position if len(changes) > limit else None, missing
+
+
+def _targets_of(account: str) -> list[str]:
+    """Every target that the account has had. Empty while billing is away, which the list reports."""
+    try:
+        recorded = BILLING.read_all(LIST_SUBSCRIPTION_EVENTS, account=account)
+    except (RequestRefused, TokenMissing):
+        return []
+    return sorted({target for one in recorded for target in one.event.get("targets") or ()})
 
 
 def between_days(first: date | None, last: date | None, zone: str) -> dict[str, str]:

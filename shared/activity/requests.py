@@ -99,7 +99,8 @@ def record_requests(
                 store, scope, _name_route(scope), held[0]["status"], b"".join(body), answer
             )
             with suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.shield(storing), _LONGEST_WAIT_S)
+                async with asyncio.timeout(_LONGEST_WAIT_S):
+                    await asyncio.shield(storing)
             for message in held:
                 await send(message)
 

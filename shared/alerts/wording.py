@@ -72,7 +72,8 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
             title, rows = writer.text(key, who=writer.customers(about)), writer.outages_rows(about)
             path = _page("customers", about.subscriptions[0].account) if about.customers == 1 else "/budgets"
         case IbanChanged():
-            title, path = writer.text("iban_changed", currency=about.currency), "/system/seller"
+            key = "iban_changed" if about.old else "iban_added"
+            title, path = writer.text(key, currency=about.currency), "/system/seller"
             by = about.author or writer.text(f"iban_in_{about.source}")
             values = {
                 "iban_old": about.old,

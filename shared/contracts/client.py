@@ -17,7 +17,7 @@ from urllib.parse import quote, urlencode, urljoin, urlsplit
 from shared.contracts.endpoint import Endpoint
 from shared.errors import OperatorError
 from shared.security.tokens import Token, environment_token
-from shared.web.author import current_author
+from shared.web.author import current_author, escape_author
 
 T = TypeVar("T")
 
@@ -25,7 +25,6 @@ _TIMEOUT_S = 60
 _PAGE = 1_000
 """Rows that are asked for at once."""
 
-_NOT_IN_HEADER = re.compile(r"[^ -~\xa0-\xff]")
 _NEXT_PAGE = re.compile(r'<([^>]*)>;\s*rel="?next"?')
 
 
@@ -172,7 +171,7 @@ class ServiceClient(NamedTuple):
         """Sends a request with the service's token. Raises RequestRefused for any answer but a good one."""
         headers = {"Authorization": f"Bearer {self._token()}"} if self.needs_token else {}
         if author := self.author or (method != "GET" and current_author()):
-            headers["Garant-Author"] = _NOT_IN_HEADER.sub(lambda one: quote(os.fsencode(one[0])), author)
+            headers["Garant-Author"] = escape_author(author)
         if key is not None:
             headers["Idempotency-Key"] = key
         url = self.url + path

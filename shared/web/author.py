@@ -6,8 +6,11 @@ The header `Garant-Author` names that person by staff id. `shared/web/api.py` re
 
 from __future__ import annotations
 
+import os
+import re
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
 
 if TYPE_CHECKING:  # every command imports this module
     from sqlalchemy import Column
@@ -28,6 +31,11 @@ def current_author() -> str | None:
 def set_author(author: str | None) -> None:
     """Notes who sent this request. It holds in the threads that handle the request, and nowhere else."""
     _author.set(author and author[:_AUTHOR_LENGTH])
+
+
+def escape_author(author: str) -> str:
+    """A staff id as it is stored: what an HTTP header cannot hold is percent-encoded."""
+    return re.sub(r"[^ -~\xa0-\xff]", lambda one: quote(os.fsencode(one[0])), author)
 
 
 def author_column() -> Column[Any]:

@@ -9,9 +9,11 @@ from fastapi.routing import iter_route_contexts
 
 from services.billing.tables import EVENT_OUTBOX, activity
 from services.sla.journal_entries import encode_record, read_entry
+from services.status import tables as status_tables
 from shared.activity.actions import ACTIONS
 from shared.activity.published import find_published
 from shared.activity.requests import LENIENT_ROUTES
+from shared.activity.store import activity_row
 from shared.contracts.client import BILLING, SUPPORT
 from shared.events.codec import encode
 from shared.locales.locale import LANGUAGES, read_translations
@@ -29,7 +31,7 @@ CHANGE_NOTHING = ("/check", "/preview", "/warnings", "/trials", "/viewers", "/al
 SIGN_IN = ("/portal/sessions", "/portal/sign-in-links")
 BETWEEN_SERVICES = {
     *("POST /notifications", "POST /staff-alerts", "POST /alerts", "POST /invoice-emails"),
-    *("POST /statement-emails", "POST /credit-emails"),
+    *("POST /statement-emails", "POST /credit-emails", "PUT /staff/{}"),
     *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}"),
 }
 
@@ -80,7 +82,7 @@ def test_changes_are_listed_once_by_customer_person_and_date(engines):
     add_subscription(engines["support"])
     garant("--by anna ticket open --account A-1 --severity serious")
     for verb in ("close", "reopen", "close"):
-        garant(f"--by anna ticket {verb} T-000001")
+        garant(f"ticket {verb} T-000001 --by anna")
     by_anna = [(f"ticket.{verb}", "T-000001", "anna") for verb in ("closed", "closed", "opened", "reopened")]
     assert listed("--account A-1 --from 15.01.2026 --to 2026-01-15") == [
         ("credit.settled", CREDIT, "bruno"),
@@ -95,6 +97,14 @@ def test_changes_are_listed_once_by_customer_person_and_date(engines):
     first = run("activity --limit 5 --json")
     rest = garant_json("activity --after", first.stderr.split()[-1])
     assert json.loads(first.stdout) + rest == garant_json("activity")
+
+
+def test_a_customers_changes_include_those_of_its_targets(engines):
+    BILLING._replace(author="Łuk").post("/subscriptions", SUBSCRIPTION | {"targets": ["own"]})
+    rows = [activity_row(one, 0, 1, "target.corrected", {"target": one}) for one in ("own", "other")]
+    with engines["status"].begin() as connection:
+        connection.execute(status_tables.activity.insert(), rows)
+    assert listed("--account A-1") == [*listed("--by Łuk"), ("target.corrected", "own", None)]
 
 
 def test_neither_addresses_nor_dry_runs_are_recorded(engines):
