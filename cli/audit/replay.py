@@ -53,8 +53,6 @@ _PROBE_TYPE = re.compile(rb'"(TargetDeclared|ProbeResults?)"')
 _PROBE_EVENTS = frozenset(get_args(ProbeEvent))
 _BUFFER_BYTES = 256 * 1024
 _OBJECTS_PER_COLLECTION = 100_000
-_LATEST = 20
-"""So many late facts go to standard error."""
 _EXAMPLE = '{"recorded_at": "2026-11-01T00:00:00.000Z", "event": {"type": ...}}'
 
 
@@ -79,6 +77,9 @@ class InvalidLine(ValueError):
 @click.option(
     "--credits", "as_totals", is_flag=True, help="With a FILE: print each credit's total, not the events."
 )
+@click.option(
+    "--late-facts", "with_late", is_flag=True, help="List what was recorded late, even outside a terminal."
+)
 @processes_option
 def replay(
     file: str | None,
@@ -87,12 +88,13 @@ def replay(
     from_snapshot: bool,
     processes: int | None,
     as_totals: bool = False,
+    with_late: bool = False,
 ) -> None:
     """Replay a history and print the resulting events.
 
     FILE has one journal entry a line, as JSON; - reads standard input. Events are printed as JSON, too.
-    Standard error gets what was recorded late, and the digest of each partition: whoever replays the same
-    history gets the same one. Exit status 2 if a line is invalid.
+    Standard error gets the digest of each partition: whoever replays the same history gets the same one. In
+    a terminal it also lists what was recorded late. Exit status 2 if a line is invalid.
     """
     if [file is not None, kafka, archive is not None].count(True) != 1:
         raise click.UsageError("Give either a FILE (- for standard input), --kafka or --archive.")
@@ -100,18 +102,21 @@ def replay(
         raise click.UsageError("Only --kafka has snapshots.")
     if as_totals and file is None:
         raise click.UsageError("--credits needs a FILE. `garant credit list` has this installation's.")
+    with_late = (
+        with_late or as_totals or sys.stderr.isatty()
+    )  # programs compare the digests on standard error
     out: IO[bytes] = sys.stdout.buffer
     if isinstance(out, FileIO) and (file is None or Path(file).is_file()):
         # With PYTHONUNBUFFERED, as in our images, each event would take a system call.
         out = open(out.fileno(), "wb", _BUFFER_BYTES, closefd=False)  # noqa: SIM115
     try:
         if file is None:
-            _replay_journal(archive, from_snapshot, processes, out)
+            _replay_journal(archive, from_snapshot, processes, out, with_late)
         elif file == "-":
-            _replay_file(_read_lines(sys.stdin.buffer), None, out, as_totals)
+            _replay_file(_read_lines(sys.stdin.buffer), None, out, as_totals, with_late)
         else:
             with Path(file).open("rb", _BUFFER_BYTES) as lines:
-                _replay_file(_read_lines(lines), Path(file), out, as_totals)
+                _replay_file(_read_lines(lines), Path(file), out, as_totals, with_late)
     except BrokenPipeError:
         raise SystemExit(1) from None
     except (InvalidLine, JournalCorrupted, OSError) as error:
@@ -130,8 +135,10 @@ def _read_lines(file: IO[bytes]) -> Iterator[bytes]:
         raise InvalidLine(str(error)) from None
 
 
-def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_totals: bool) -> None:
-    projection, facts = SlaProjection(History()), Facts()
+def _replay_file(
+    lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_totals: bool, with_late: bool
+) -> None:
+    projection, facts = SlaProjection(History()), Facts() if with_late else None
     with _rare_collections(), ReplayProgress(hidden=out.isatty()) as progress:
         if progress.is_shown and file is not None and file.is_file():  # counting would read a pipe to its end
             progress.expect(count_lines(file))
@@ -147,13 +154,11 @@ def _replay_file(lines: Iterable[bytes], file: Path | None, out: IO[bytes], as_t
             out.write(totals.describe().encode())
         else:
             out.writelines(data + b"\n" for data in _replay_lines(projection, progress.count(lines), facts))
-        late = find_late_facts(facts, projection.history)
+        late = find_late_facts(facts, projection.history) if facts else []
     out.write(b"\n" if as_totals and late else b"")
     out.flush()
     progress.print_summary({0: projection.history.digest})
-    print_late_facts(
-        [(late, projection.history.terms.zone)], None if as_totals else _LATEST, err=not as_totals
-    )
+    print_late_facts([(late, projection.history.terms.zone)], None, err=not as_totals)
 
 
 @contextmanager
@@ -284,7 +289,9 @@ def _probe_event(event: Raw) -> ProbeEvent | None:
         return None
 
 
-def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | None, out: IO[bytes]) -> None:
+def _replay_journal(
+    archive: str | None, from_snapshot: bool, processes: int | None, out: IO[bytes], with_late: bool
+) -> None:
     # A file is replayed without a Kafka client, other processes and logs.
     from cli.audit.open_journal import open_journal
     from services.sla.audit.journal import KafkaJournal
@@ -314,7 +321,7 @@ def _replay_journal(archive: str | None, from_snapshot: bool, processes: int | N
                 progress.advance(replayed.entries)
     out.flush()
     progress.print_summary(digests)
-    print_late_facts(late, _LATEST, err=True)
+    print_late_facts(late if with_late else [], None, err=True)
 
 
 class PartitionOutput:

@@ -177,7 +177,7 @@ def test_explain_verify_and_replay_name_late_facts(installation, billing):
     explained, verified = garant("explain", OUTAGE)[1], garant("verify", "--probe-days", "1")[1]
     assert f"{correction} S-1, October 2026: Downtime" in explained
     assert (change in explained, change in verified, correction in verified) == (False, True, True)
-    assert correction in CliRunner().invoke(app, ["replay", "--kafka"]).stderr
+    assert correction in CliRunner().invoke(app, ["replay", "--kafka", "--late-facts"]).stderr
     last = json.loads(garant("explain", OUTAGE, "--json")[1])["late_facts"][-1]
     assert (last["recorded_at"], last["authors"]) == ("2026-12-30T12:00:00.000Z", ["anna"])
 

@@ -106,7 +106,7 @@ def test_a_credit_is_explained_from_a_snapshot_first_and_proved_after_that(
     quick = next(explain_from_snapshot(installation, credit)).explanation
     assert complete.replay_agrees
     assert replace(proved, target_periods=complete.target_periods) == complete
-    assert quick == replace(proved, replay_agrees=None, replayed_entries=0)
+    assert quick == replace(proved, replay_agrees=None, replayed_entries=0, late_facts=())
     down = [one for one in quick.target_periods if one.state == "down"]
     assert down == [one for one in complete.target_periods if one.state == "down"] != []
 

@@ -242,7 +242,7 @@ def test_replay_says_when_it_was_recorded_and_what_it_did():
     )
     file, run = b"\n".join(story.entries), CliRunner().invoke
     assert expected in run(app, ["replay", "-", "--credits"], input=file).stdout
-    replayed = run(app, ["replay", "-"], input=file)
+    replayed = run(app, ["replay", "-", "--late-facts"], input=file)
     assert expected in replayed.stderr
     assert replayed.stdout_bytes.splitlines() == story.emitted_bytes
 
