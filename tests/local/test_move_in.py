@@ -175,7 +175,8 @@ def test_a_vendor_moves_in_and_nothing_follows_that_a_preview_did_not_show(
         issued = BILLING.get_all("/invoices")
         assert {(one["subscription"], one["term_start"], one["total"]) for one in issued} == shown_invoices
         assert BILLING.get("/drafts") == SUPPORT.get("/notifications/pending") == []
-        shown_emails = sorted(one["to"] for one in customers["emails"])
+        iban_alert = "eve@vendor.example"  # staff are told of the seller's first IBAN
+        shown_emails = sorted([iban_alert, *(one["to"] for one in customers["emails"])])
         assert sorted(one["recipient"] for one in SUPPORT.get("/outbox")) == shown_emails
         assert sorted(to for one in relay.accepted for to in one.recipients) == shown_emails
         assert garant("subscription", "import", "customers.xlsx").count(": unchanged") == CUSTOMERS
