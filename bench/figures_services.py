@@ -33,7 +33,7 @@ from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_store import ReportStore
 from services.status.alerts.alert_dispatch import AlertDispatcher
 from services.status.api import build_api as build_status
-from services.status.figures.account_api import account_routes
+from services.status.figures.account_api import account_routes, late_fact_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes
 from services.status.figures.report_api import report_routes
 from services.status.history.projection import PageProjection
@@ -189,6 +189,7 @@ class Services:
             measuring_routes(projection, views, clock),
             report_routes(self.report, clock),
             budget_routes(self.budgets),
+            late_fact_routes(self.replica),
             *of_accounts,
         )
         api = build_status(
