@@ -21,7 +21,13 @@ from shared.events import (
     MaintenanceCancelled,
     TargetStateChanged,
 )
-from shared.events.codec import Undecodable, decode_credit, decode_entry, decode_event
+from shared.events.codec import (
+    Undecodable,
+    decode_credit,
+    decode_entry,
+    decode_entry_with_event,
+    decode_event,
+)
 from shared.kafka.blocking_reader import OffsetLookup, Record, read_topic
 from shared.kafka.cloudevents import ORIGIN
 from shared.settings import KafkaSettings
@@ -149,10 +155,11 @@ def replay_records(
     found, facts = EventFinder(revisions), Facts()
     replayed: list[bytes] = []
     for record in found.read(records):
-        for event, data in projection.apply(record.offset, record.value or b""):
+        entry = decode_entry_with_event(record.value or b"")
+        for event, data in projection.apply(record.offset, record.value or b"", entry):
             if isinstance(event, CreditGranted) and event.credit == last.credit:
                 replayed.append(data)
-        facts.add_record(record)
+        facts.add_record(record, entry)
         applied(record)
     return ReplayedCredit(
         projection.history, found.entries, found.target_events, found.causes, replayed, (), facts

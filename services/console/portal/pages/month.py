@@ -11,11 +11,10 @@ from starlette.exceptions import HTTPException
 
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.tickets import read_tickets
-from shared.calendar import local_date, month_of, next_month
+from shared.calendar import local_date, month_of
 from shared.contracts.billing.portal import (
     GET_OWN_ACCOUNT,
     LIST_OWN_CREDITS,
-    OwnCredit,
 )
 from shared.contracts.client import RequestRefused
 from shared.contracts.endpoint import Endpoint
@@ -23,8 +22,7 @@ from shared.contracts.status.account_month import GET_PORTAL_MONTH, AccountMonth
 from shared.contracts.status.budgets import LIST_PORTAL_BUDGETS
 from shared.locales.durations import format_downtime
 from shared.money import format_amount
-from shared.terms.credit_periods import period_dates
-from shared.time import parse_instant
+from shared.terms.credit_periods import is_for_month, period_dates
 
 ROUTES = APIRouter()
 
@@ -70,7 +68,7 @@ def _render(request: CustomerContext, month: date) -> Response:
         budgets={(one.subscription, one.period): one for one in budgets},
         responses=responses,
         tickets=read_tickets(request, _list_ticket_ids(responses, figures)),
-        credits=[one for one in credits if _is_about(one, month, request.zone)],
+        credits=[one for one in credits if is_for_month(one.period, month, request.zone)],
         claimable=[one for one in credits if one.status == "claimable" and is_present],
         format_amount=format_amount,
         downtime=format_downtime,
@@ -93,11 +91,3 @@ def _list_ticket_ids(responses: list[FirstResponse], figures: AccountMonth | Non
     quotas = [quota for one in (figures.subscriptions if figures else ()) for quota in one.quotas]
     work = [one for quota in quotas for one in reversed(quota.work)]
     return list(dict.fromkeys(one.ticket for rows in (responses, work) for one in rows))
-
-
-def _is_about(credit: OwnCredit, month: date, zone: str) -> bool:
-    """Whether a credit is for the month, for its quarter, or for an outage that began in it."""
-    if credit.cause == "outage":
-        return month_of(local_date(parse_instant(credit.period), zone)) == month
-    dates = period_dates(credit.period)
-    return dates is not None and dates[0] < next_month(month) and month < dates[1]

@@ -9,6 +9,7 @@ from typing import Any
 
 from fastapi.responses import Response
 
+from services.console.screens.customers.screen import unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.contracts.billing.seller import (
     GET_SELLER,
@@ -109,12 +110,7 @@ def _render(
     **values: Any,
 ) -> Response:
     seller = found.seller or _NEW
-    try:
-        history = request.billing.call(LIST_IBAN_CHANGES)
-    except RequestRefused as refusal:
-        if refusal.status != 404:  # billing may be of an earlier release
-            raise
-        history = []
+    history = unless_missing(lambda: request.billing.call(LIST_IBAN_CHANGES)) or []  # billing may be older
     return request.render(
         "seller.html",
         found=found,

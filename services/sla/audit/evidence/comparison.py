@@ -125,9 +125,10 @@ def describe_figure(figure: SignedOutage | SignedVerdict | SignedCredit, zone: s
 
 def _changed_lines(earlier: SignedFile, later: SignedFile) -> Iterator[str]:
     through, zone = earlier.figures.through, earlier.figures.zone
-    unmatched = {number: event for number, event, _ in _facts(later.lines)}
+    unmatched: dict[int, events.Event] = {}
     numbers = defaultdict[bytes, deque[int]](deque)
-    for number, _, key in _facts(later.lines):
+    for number, event, key in _facts(later.lines):
+        unmatched[number] = event
         numbers[key].append(number)
     previous = 0
     for number, event, key in _facts(earlier.lines):
