@@ -11,6 +11,7 @@ from sqlalchemy import Engine
 
 from services.support import metrics
 from services.support.backlog.api import backlog_routes
+from services.support.backups.api import backup_routes
 from services.support.contacts.api import contact_routes
 from services.support.contacts.import_contacts import contact_import_routes
 from services.support.email.api import outbox_routes
@@ -77,6 +78,7 @@ def build_api(
         message_routes(engine, settings, clock),
         quarantine_routes(engine, settings, clock),
         backlog_routes(engine, settings),
+        backup_routes(engine, clock),
         outbox_routes(engine, clock, settings.sending_limits().per_day),
         notification_routes(engine, settings, clock),  # before /contacts/{contact}
         statement_routes(engine, settings, clock),

@@ -32,7 +32,7 @@ SIGN_IN = ("/portal/sessions", "/portal/sign-in-links")
 BETWEEN_SERVICES = {
     *("POST /notifications", "POST /staff-alerts", "POST /alerts", "POST /invoice-emails"),
     *("POST /statement-emails", "POST /credit-emails", "PUT /staff/{}"),
-    *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}"),
+    *("DELETE /contacts/status-{}", "DELETE /contact-handovers/{}", "POST /backups"),
 }
 
 

@@ -1,0 +1,1 @@
+"""The last backup, and the review that follows a restore."""
