@@ -14,6 +14,7 @@ from cli.format1.successors.dispatch import run_command_line
 from cli.lazy_group import LazyGroup
 from shared.errors import OperatorError
 from shared.runtime.checkout import link_docs
+from shared.runtime.settings_file import load_settings_file
 from shared.web.author import escape_author, set_author
 
 _WITHOUT_AUTHOR = ("up", "run", "trial", "demo")
@@ -124,6 +125,7 @@ click.version_option(package_name="garant", message="%(version)s")(app)
 def run() -> None:
     """Runs the command line. An error that an operator can mend ends it with a message and exit status 1."""
     try:
+        load_settings_file()
         run_command_line(app, sys.argv[1:])
     except OperatorError as error:
         _exit_with(str(error))

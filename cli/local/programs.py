@@ -97,6 +97,9 @@ def garant_programs(
         billing |= _SELLER
         if "bootstrap" not in KafkaSettings().model_fields_set:
             billing |= _LOW_LIMIT
+    pages = {settings.status_port: "GARANT_STATUS_PORT"}
+    if settings.public_apart:
+        pages = {settings.status_origin_port: "GARANT_STATUS_ORIGIN_PORT"}
     return [
         *([] if empty else [Program("demo", ("garant", "demo", "serve"), demo_ports)]),
         _service("sla", settings.sla_port, {"GARANT_SLA_INSTANCE": _instance(home)}),
@@ -105,12 +108,12 @@ def garant_programs(
         Program(
             "status",
             ("garant", "run", "status"),
-            {settings.status_port: "GARANT_STATUS_PORT", settings.status_api_port: "GARANT_STATUS_API_PORT"},
+            {**pages, settings.status_api_port: "GARANT_STATUS_API_PORT"},
             f"http://{HOST}:{settings.status_api_port}/ready",
             _unless_set(_status_environment(home, settings, empty=empty)),
         ),
         _service("console", settings.console_port, console),
-        _service("portal", settings.portal_port),
+        *([] if settings.public_apart else [_service("portal", settings.portal_port)]),
         Program(
             "probe",
             ("garant", "run", "probe", "--config", str(probes), "--port", str(settings.probe_port), *where),
@@ -185,6 +188,8 @@ def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> 
         "GARANT_STATUS_CONSOLE_URL": os.environ.get("GARANT_SUPPORT_CONSOLE_URL")
         or f"http://{HOST}:{settings.console_port}",
     }
+    if settings.public_apart:
+        env["GARANT_STATUS_ORIGIN_PORT"] = str(settings.status_origin_port)
     if settings.probes:
         env["GARANT_STATUS_CONFIG"] = str(_write_status_page(home, settings.probes))
     elif empty:

@@ -30,6 +30,10 @@ class LocalSettings(Settings):
     """The public status page."""
     status_api_port: int = Field(default=28088, ge=1, le=65_535)
     """The API with which staff write on the status page."""
+    public_apart: bool = False
+    """Leaves out the portal and the status page's public process, so that another user can run them."""
+    status_origin_port: int = Field(default=28089, ge=1, le=65_535)
+    """Where that process then gets the pages."""
     probe_port: int = Field(default=28091, ge=1, le=65_000)
     """The port of the first agent; the others have the ports after it."""
     empty: bool = False

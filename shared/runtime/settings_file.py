@@ -1,0 +1,89 @@
+"""`GARANT_HOME/garant.env`, the file in which operators keep environment variables.
+
+Every command reads it, so this module imports little. Unlike a shell or python-dotenv, it expands nothing and
+skips no line: a password stays as it was pasted.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from pathlib import Path
+
+from shared.errors import OperatorError
+from shared.security.private_files import home_folder, make_private_file, write_atomically
+from shared.user_input.text_files import TextUnreadable, decode_text
+
+SETTINGS_FILE = "garant.env"
+_LOADED = "_GARANT_SETTINGS_FILE"
+"""Tells child processes which file their environment already holds."""
+_ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(\w+)\s*=([^\0]*)")
+_VALUE = re.compile(r"""(?:\s*'(.*?)'|\s*"(.*?)"|(?!\s*['"“”„‘’])(.*?))(?:\s+#.*|\s*)""")
+_NAME = re.compile(r"(GARANT_|AWS_|OTEL_|PG|SSL_CERT_)[A-Z0-9_]+|(?i:(https?|no)_proxy)|FORWARDED_ALLOW_IPS")
+"""The default home is in the current folder, so the file must not be able to set PATH or LD_PRELOAD."""
+
+
+class SettingsFileInvalid(OperatorError):
+    """The file has mistakes. The message names their lines, and never a value."""
+
+
+def load_settings_file() -> None:
+    """Adds the file's variables to the environment, unless it has them. A service that is restarted by
+    `garant up` keeps what that has read, so a half-edited file stops nothing. Raises SettingsFileInvalid."""
+    path = home_folder().absolute() / SETTINGS_FILE
+    if os.environ.get(_LOADED) == str(path):
+        return
+    for name, value in read_settings_file(path).items():
+        if value and not os.environ.get(name):
+            os.environ[name] = value
+    if os.access(path, os.W_OK):
+        make_private_file(path)
+    os.environ[_LOADED] = str(path)
+
+
+def read_settings_file(path: Path) -> dict[str, str]:
+    """The file's variables, if it exists. Of two lines the later counts. Raises SettingsFileInvalid."""
+    values, mistakes = {}, []
+    for number, line in enumerate(_read_lines(path), 1):
+        if line.strip()[:1] in ("", "#"):
+            continue
+        if not (assignment := _ASSIGNMENT.fullmatch(line)):
+            mistake = "write NAME=value, or begin the line with # to make it a comment"
+        elif assignment[1] == "GARANT_HOME":
+            mistake = "GARANT_HOME says where this file is, so set it in the environment"
+        elif not _NAME.fullmatch(assignment[1]):
+            mistake = "this is not one of Garant's settings; see docs/reference/settings.md"
+        elif not (value := _VALUE.fullmatch(assignment[2])):
+            mistake = "put the value between two straight quotes, on one line"
+        else:
+            values[assignment[1]] = value[1] or value[2] or (value[3] or "").strip()
+            continue
+        mistakes.append(f"{path}, line {number}: {mistake}")
+    if mistakes:
+        raise SettingsFileInvalid("\n".join(mistakes))
+    return values
+
+
+def update_settings_file(path: Path, values: Mapping[str, str]) -> None:
+    """Sets these variables, and keeps all other lines. Raises SettingsFileInvalid."""
+    new = {name: f"{name}={_quote(value)}" for name, value in values.items()}
+    lines = [
+        new.get(assignment[1], line) if (assignment := _ASSIGNMENT.fullmatch(line)) else line
+        for line in _read_lines(path)
+    ]
+    lines += [line for line in new.values() if line not in lines]
+    write_atomically(path, "".join(f"{line}\n" for line in lines).encode())
+
+
+def _quote(value: str) -> str:
+    if re.fullmatch(r"[\w@%+=:,./-]*", value):
+        return value
+    return f'"{value}"' if "'" in value else f"'{value}'"
+
+
+def _read_lines(path: Path) -> list[str]:
+    try:
+        return decode_text(path.read_bytes()).splitlines() if os.access(path, os.F_OK) else []
+    except TextUnreadable as error:
+        raise SettingsFileInvalid(f"{path} {error}") from None
