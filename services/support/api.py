@@ -18,6 +18,7 @@ from services.support.email.api import outbox_routes
 from services.support.inbox.api import message_routes, quarantine_routes
 from services.support.notifications.api import notification_routes
 from services.support.notifications.statement_api import statement_routes
+from services.support.profile.api import profile_routes
 from services.support.rejections.api import rejection_routes
 from services.support.settings import TOKEN, SupportSettings
 from services.support.setup.api import setup_routes
@@ -86,6 +87,7 @@ def build_api(
         contact_import_routes(engine, clock),
         staff_routes(engine),
         setup_routes(engine, settings, clock),
+        profile_routes(engine),
         rejection_routes(engine, clock),
         reply_template_routes(engine),
         log_activity(api, engine, activity, clock, tickets, contacts),

@@ -33,6 +33,7 @@ _CAUSES = {
     "account.contacts_imported": ["POST /contact-imports"],
     "customer_emails.switched": ["PUT /customer-emails"],
     "seller.saved": ["PUT /seller"],
+    "settings.saved": ["PATCH /profile"],
     "incident.opened": ["POST /incidents"],
     "incident.updated": ["POST /incidents/{}/updates"],
     "hook.added": ["POST /hooks"],

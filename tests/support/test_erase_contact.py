@@ -350,6 +350,7 @@ NOT_PERSONAL = {
     "rejection_offsets": "topic digest",
     "activity": "id action author subject account reason",
     "skipped_steps": "step author",
+    "profile": "field value",
     "terms_records": "value",
 }
 """Columns of text that hold ids, or words and names of our own."""

@@ -52,11 +52,16 @@ class SupportClient:
     async def request(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
         """The status and the JSON of the answer: a good one, or one of REFUSED. Raises SupportAway for
         others."""
+        return await asyncio.to_thread(self._send, method, path, body, _TIMEOUT_S)
+
+    def get(self, endpoint: Endpoint[T], timeout_s: float) -> T:
+        """Like `call` for an endpoint without parameters, but it blocks."""
+        return endpoint.read(self._send("GET", endpoint.path, None, timeout_s)[1])
+
+    def _send(self, method: str, path: str, body: object, timeout_s: float) -> tuple[int, Any]:
         try:
             headers = {"Authorization": f"Bearer {self._token()}"}
-            answer = await asyncio.to_thread(
-                send_request, method, self._url + path, body, headers, _TIMEOUT_S
-            )
+            answer = send_request(method, self._url + path, body, headers, timeout_s)
         except TokenMissing as error:
             raise SupportAway(str(error)) from None
         except OSError as error:

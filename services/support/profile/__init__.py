@@ -1,0 +1,1 @@
+"""The vendor's profile: what an administrator sets on the Settings screen."""

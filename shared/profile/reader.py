@@ -1,0 +1,33 @@
+"""Reads the vendor's profile from support."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from shared.clock import Clock, wall_clock
+from shared.contracts.client import RequestRefused
+from shared.contracts.support.client import SupportAway
+from shared.contracts.support.profile import GET_PROFILE, Profile
+from shared.security.tokens import TokenMissing
+
+ASK_EVERY_S = 10
+_TIMEOUT_S = 3.0
+
+
+class KnownProfile:
+    """Keeps support's last answer, also while support is away. `ask` is `SUPPORT.call` in the console and in
+    commands, and `SupportClient.get` in a service. `last` is None until support has answered."""
+
+    def __init__(self, ask: Callable[..., Any], clock: Clock = wall_clock) -> None:
+        self._ask, self._clock, self._ask_at = ask, clock, 0
+        self.last: Profile | None = None
+
+    def read(self) -> Profile:
+        """The profile, which is empty until support has answered. Now and then it waits for support."""
+        if self.last is None or self._clock() >= self._ask_at:
+            self._ask_at = self._clock() + ASK_EVERY_S * 1_000
+            with suppress(RequestRefused, SupportAway, TokenMissing):
+                self.last = self._ask(GET_PROFILE, timeout_s=_TIMEOUT_S)
+        return self.last or GET_PROFILE.read({})
