@@ -5,6 +5,7 @@ They stand apart so that a command can read a contract without loading msgspec o
 
 from __future__ import annotations
 
+from enum import StrEnum
 from typing import Literal
 
 Language = Literal["fr", "de", "it", "en"]
@@ -20,3 +21,13 @@ CreditStatus = Literal["claimable", "expired", "held", "open", "deducted", "writ
 - deducted: nothing is left; invoices deducted it, or somebody settled it by hand.
 - written-off: nothing is left, and some or all of it was forfeited.
 """
+
+
+class Role(StrEnum):
+    """What a person does all day. Everybody with a role may read everything; an auditor does no more."""
+
+    SUPPORT = "support"
+    BILLING = "billing"
+    OPERATIONS = "operations"
+    AUDITOR = "auditor"
+    ADMIN = "admin"

@@ -58,18 +58,20 @@ class ConsoleSettings(Settings):
     billing_group: str = "garant-billing"
     operations_group: str = "garant-operations"
     auditor_group: str = "garant-auditor"
+    admin_group: str = ""
     support_addresses: str = ""
     """Verified addresses, and domains as `@example.com`, that give the role; separated by commas."""
     billing_addresses: str = ""
     operations_addresses: str = ""
     auditor_addresses: str = ""
+    admin_addresses: str = ""
     local_sign_in: bool = False
     """Lets everybody who reaches the console be anybody; without it only people at this machine."""
     tunnel_sign_in: bool = False
     """Lets a console without an identity provider listen on the network, as a pod must for its health checks.
     People still sign in only from this machine or through a tunnel."""
     local_staff: str = Field(default="", pattern=r"^( *[A-Za-z0-9_.@-]{1,100} *(,|$))*$")
-    """Whom one can be without a password: user names separated by commas, each with every role. Empty: four
+    """Whom one can be without a password: user names separated by commas, each with every role. Empty: five
     made-up people with one role each."""
 
     _check_addresses = field_validator(
@@ -91,7 +93,7 @@ class ConsoleSettings(Settings):
     @property
     def groups(self) -> dict[str, Role]:
         """A role that each group of the identity provider gives; a group may give several."""
-        return {self.group_of(role): role for role in Role}
+        return {self.group_of(role): role for role in Role if self.group_of(role)}
 
     def group_of(self, role: Role) -> str:
         """The group of the identity provider that gives the role."""
@@ -114,7 +116,7 @@ class ConsoleSettings(Settings):
     def local_people(self) -> tuple[Person, ...]:
         """Whom one can be where there is no identity provider."""
         names = dict.fromkeys(self.local_staff.replace(",", " ").split())
-        roles = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS)
+        roles = (Role.SUPPORT, Role.BILLING, Role.OPERATIONS, Role.ADMIN)
         return tuple(Person(name, name, roles) for name in names) or LOCAL_PEOPLE
 
     @property

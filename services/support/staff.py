@@ -9,7 +9,7 @@ from sqlalchemy import Engine, delete, select
 
 from services.support.tables import staff
 from shared.contracts.support.fields import StaffId
-from shared.contracts.support.requests.staff import StaffName
+from shared.contracts.support.requests.staff import StaffDetails
 from shared.contracts.support.staff import StaffMember
 from shared.database import read_transaction, upsert, write_transaction
 
@@ -28,11 +28,15 @@ def staff_routes(engine: Engine) -> APIRouter:
             return [StaffMember.model_validate(row, from_attributes=True) for row in rows]
 
     @routes.put("/{person:path}")
-    def put(person: StaffPath, body: StaffName) -> StaffMember:
-        """Say what a member of staff is called. The console does so when somebody uses it."""
+    def put(person: StaffPath, body: StaffDetails) -> StaffMember:
+        """Record who uses the console. This gives no access, and does not change people who were invited."""
         with write_transaction(engine) as connection:
-            upsert(connection, staff, {"person": person, "name": body.name})
-        return StaffMember(person=person, name=body.name)
+            upsert(
+                connection, staff, {"person": person, **body.model_dump(exclude_unset=True)}, ~staff.c.invited
+            )
+            return StaffMember.model_validate(
+                connection.execute(select(staff).filter_by(person=person)).one()
+            )
 
     @routes.delete("/{person:path}", status_code=204)
     def erase(person: StaffPath) -> Response:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from sqlalchemy import (
+    JSON,
     BigInteger,
     Boolean,
     CheckConstraint,
@@ -411,8 +412,32 @@ staff = Table(
     metadata,
     Column("person", String(200), primary_key=True),
     Column("name", String(200), nullable=False),
+    Column("email", String(254)),
+    Column("roles", JSON(none_as_null=True)),
+    Column("invited", Boolean, nullable=False, server_default=false()),
 )
-"""The names of our own staff, by the id that events and the columns for authors hold."""
+"""Our own staff, by the id that events and the columns for authors hold. `roles` is a list: NULL where they
+are unknown, empty after a removal. Only people who were `invited` can sign in by a link."""
+
+staff_links = Table(
+    "staff_links",
+    metadata,
+    Column("digest", String(64), primary_key=True),
+    Column("person", String(200), nullable=False),
+    Column("browser_digest", String(64)),
+    Column("created_at", BigInteger, nullable=False),
+    Column("revoked", Boolean, nullable=False),
+)
+"""Like `sign_in_links`, for the console. A link without `browser_digest` works in any browser."""
+
+staff_sessions = Table(
+    "staff_sessions",
+    metadata,
+    Column("digest", String(64), primary_key=True),
+    Column("person", String(200), nullable=False),
+    Column("created_at", BigInteger, nullable=False),
+)
+"""Like `portal_sessions`, for the console. The portal's routes read neither of these two tables."""
 
 reply_templates = Table(
     "reply_templates",

@@ -329,7 +329,9 @@ NOT_PERSONAL = {
     "tickets": "ticket account subscription contact language origin severity kind status response assignee"
     " assigned_by moved_to",
     "ticket_events": "ticket idempotency_key event author",
-    "staff": "person name",
+    "staff": "person name email",
+    "staff_links": "digest person browser_digest",
+    "staff_sessions": "digest person",
     "reply_templates": "template language title text",
     "work_entries": "ticket entry",
     "ticket_message_ids": "digest ticket",

@@ -213,6 +213,8 @@ def test_reply_templates_exist_in_several_languages(http: httpx.Client) -> None:
 def test_staff_have_names(http: httpx.Client) -> None:
     for name in ("Bea", "Bea Meier"):
         assert http.put("/staff/auth0|7", json={"name": name}).status_code == 200
-    assert http.get("/staff").json() == [{"person": "auth0|7", "name": "Bea Meier"}]
+    assert http.get("/staff").json() == [
+        {"person": "auth0|7", "name": "Bea Meier", "email": None, "roles": None, "invited": False}
+    ]
     http.delete("/staff/auth0|7")
     assert http.get("/staff").json() == []

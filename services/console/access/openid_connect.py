@@ -16,7 +16,7 @@ from joserfc.errors import JoseError
 from joserfc.jwk import KeySet, KeySetSerialization
 
 from services.console.access.people import Person
-from services.console.access.roles import groups_in, roles_of, why_no_role
+from services.console.access.roles import groups_in, roles_of, verified_address, why_no_role
 from services.console.settings import ConsoleSettings
 
 TIMEOUT_S = 10
@@ -156,7 +156,8 @@ class IdentityProvider:
         if not roles:
             has_groups = groups_in(claims, self._settings.oidc_groups_claim) is not None
             raise (NoRole if has_groups else GroupsMissing)(why_no_role(claims, self._settings))
-        return Person(id, str(claims.get("name") or claims.get("preferred_username") or id), roles)
+        name = str(claims.get("name") or claims.get("preferred_username") or id)
+        return Person(id, name, roles, verified_address(claims))
 
     def _configuration(self) -> dict[str, Any]:
         issuer = self._settings.oidc_issuer

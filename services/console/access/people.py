@@ -2,18 +2,11 @@
 
 from __future__ import annotations
 
-from enum import StrEnum
-
 from msgspec import Struct
 
+from shared.choices import Role
 
-class Role(StrEnum):
-    """What a person does all day. Everybody with a role may read everything; an auditor does no more."""
-
-    SUPPORT = "support"
-    BILLING = "billing"
-    OPERATIONS = "operations"
-    AUDITOR = "auditor"
+__all__ = ["LOCAL_PEOPLE", "Person", "Role"]
 
 
 class Person(Struct, frozen=True):
@@ -22,6 +15,7 @@ class Person(Struct, frozen=True):
     id: str
     name: str
     roles: tuple[Role, ...]
+    email: str | None = None
 
     def has(self, *roles: Role) -> bool:
         """Whether the person has one of these roles."""
@@ -33,5 +27,6 @@ LOCAL_PEOPLE = (
     Person("bruno", "Bruno", (Role.BILLING,)),
     Person("olga", "Olga", (Role.OPERATIONS,)),
     Person("aude", "Aude", (Role.AUDITOR,)),
+    Person("ida", "Ida", (Role.ADMIN,)),
 )
 """Whom one can be on one's own machine, without a password."""

@@ -13,6 +13,7 @@ GOOGLE = "https://accounts.google.com"
 
 def roles_of(claims: dict[str, Any], settings: ConsoleSettings) -> tuple[Role, ...]:
     groups, names = groups_in(claims, settings.oidc_groups_claim) or set(), _address_and_domain(claims)
+    groups.discard("")  # or it would give the roles that have no group
     return tuple(
         role
         for role in Role
@@ -44,6 +45,11 @@ def why_no_role(claims: dict[str, Any], settings: ConsoleSettings) -> str:
         return "the person's address is in none of the console's lists"
     missing = f"no claim {claim}" + (" and no verified address" if settings.grants_by_address else "")
     return f"the provider sent {missing}, only {', '.join(sorted(claims))}"
+
+
+def verified_address(claims: dict[str, Any]) -> str | None:
+    """The person's email address, if the provider has verified it."""
+    return next((one for one in _address_and_domain(claims) if not one.startswith("@")), None)
 
 
 def _address_and_domain(claims: dict[str, Any]) -> set[str]:

@@ -18,7 +18,7 @@ from joserfc.errors import JoseError
 from joserfc.jwk import OctKey
 from msgspec import Struct, structs
 
-from services.console.access.people import Person
+from services.console.access.people import Person, Role
 from shared.clock import Clock
 from shared.time import HOUR, MINUTE, SECOND
 
@@ -71,6 +71,7 @@ class Sessions:
         values = self.unseal(cookies.get(self.cookie_name, ""), self._purpose)
         if values is None:
             return None
+        values["session"]["person"]["roles"] += [Role.ADMIN] if values.get("admin") else []
         session = msgspec.convert(values["session"], Session)
         unused = self._clock() >= session.used_at + UNUSED_MS
         return session if self.is_valid(session) and not unused else None
@@ -95,7 +96,10 @@ class Sessions:
 
     def cookie(self, session: Session) -> dict[str, Any]:
         """The arguments of `Response.set_cookie` for this session."""
-        value = self.seal({"session": msgspec.to_builtins(session)}, self._purpose, LONGEST_MS)
+        # The admin role has a claim of its own: older consoles fail on a role that they do not know.
+        values = {"session": msgspec.to_builtins(session), "admin": session.person.has(Role.ADMIN)}
+        values["session"]["person"]["roles"] = [one for one in session.person.roles if one != Role.ADMIN]
+        value = self.seal(values, self._purpose, LONGEST_MS)
         return self.cookie_arguments(self.cookie_name, value, LONGEST_MS)
 
     def cookie_arguments(self, name: str, value: str, lasts_ms: int) -> dict[str, Any]:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
+
 import structlog
 from fastapi import APIRouter, Request
 from fastapi.responses import RedirectResponse, Response
@@ -9,7 +12,10 @@ from fastapi.responses import RedirectResponse, Response
 from services.console.access.openid_connect import GroupsMissing, IdentityProvider, NoRole, SignInFailed
 from services.console.access.people import Person
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
+from shared.contracts.client import SUPPORT, RequestRefused
+from shared.contracts.support.staff import PUT_STAFF_MEMBER
 from shared.locales.locale import LANGUAGES
+from shared.security.tokens import TokenMissing
 from shared.time import DAY, MINUTE
 
 log = structlog.get_logger()
@@ -33,6 +39,9 @@ def sign_in_routes(console: Console) -> APIRouter:
 
     def start_session(person: Person, after: str) -> Response:
         log.info("console.signed-in", person=person.id, roles=person.roles)
+        with suppress(RequestRefused, TokenMissing):  # people also sign in while support is away
+            details = {"name": person.name, "email": person.email, "roles": person.roles}
+            SUPPORT._replace(timeout_s=3).call(PUT_STAFF_MEMBER, person.id, body=details)
         response = RedirectResponse(local_path(after), 303)
         response.set_cookie(**sessions.cookie(sessions.start(person)))
         return response
@@ -89,7 +98,9 @@ def sign_in_routes(console: Console) -> APIRouter:
         async def choose(request: Request) -> Response:
             form = await request.form()
             person = next((one for one in settings.local_people if one.id == form.get("person")), None)
-            return answer(request) if person is None else start_session(person, str(form.get("after", "/")))
+            if person is None:
+                return answer(request)
+            return await asyncio.to_thread(start_session, person, str(form.get("after", "/")))
 
     @routes.post("/sign-out")
     async def sign_out(context: StaffRequest) -> Response:

@@ -16,6 +16,11 @@ class StaffMember(Answer):
 
     person: str
     name: str
+    email: str | None = None
+    roles: list[str] | None = None
+    """None where they are unknown; empty for somebody who was removed."""
+    invited: bool = False
+    """Whether the roles were given in Garant, for signing in by email, and not by an identity provider."""
 
 
 class TemplateText(Answer):

@@ -6,8 +6,9 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, StringConstraints
 
+from shared.choices import Role
 from shared.contracts.request_body import RequestBody
-from shared.contracts.support.fields import check_one_line
+from shared.contracts.support.fields import EmailAddress, check_one_line
 from shared.contracts.support.staff import TemplateText
 from shared.locales.locale import Language
 
@@ -20,6 +21,13 @@ class StaffName(RequestBody):
         StringConstraints(strip_whitespace=True, min_length=1, max_length=200),
         AfterValidator(check_one_line),
     ]
+
+
+class StaffDetails(StaffName):
+    """What the console learnt when somebody signed in. A field that is left out stays as it is."""
+
+    email: EmailAddress | None = None
+    roles: list[Role] | None = None
 
 
 class PutReplyTemplate(RequestBody):
