@@ -23,6 +23,7 @@ from services.support.rejections.api import rejection_routes
 from services.support.settings import TOKEN, SupportSettings
 from services.support.setup.api import setup_routes
 from services.support.sign_in.api import sign_in_routes
+from services.support.sign_in.staff_api import staff_access_routes
 from services.support.staff import staff_routes
 from services.support.tables import activity, contacts, tickets
 from services.support.tickets.api.attachments import attachment_routes
@@ -50,7 +51,7 @@ _TAGS = [
     {"name": "quarantine", "description": "Emails that need a decision by staff."},
     {"name": "outbox", "description": "Emails that we send."},
     {"name": "notifications", "description": "Emails that are sent without a request."},
-    {"name": "people", "description": "Contacts, and erasing them; the names of our own staff."},
+    {"name": "people", "description": "Contacts, and erasing them; our own staff and their sign-in."},
     {
         "name": "rejections",
         "description": "Events of any topic that had no effect, until staff resolve them.",
@@ -86,6 +87,7 @@ def build_api(
         contact_routes(engine, clock),
         contact_import_routes(engine, clock),
         staff_routes(engine),
+        staff_access_routes(engine, settings, clock),
         setup_routes(engine, settings, clock),
         profile_routes(engine),
         rejection_routes(engine, clock),

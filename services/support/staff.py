@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Annotated
 
 from fastapi import APIRouter, Path, Response
-from sqlalchemy import Engine, delete, select
+from sqlalchemy import Engine, delete
 
-from services.support.tables import staff
+from services.support.sign_in.staff_access import find_staff
+from services.support.tables import staff, staff_links, staff_sessions
 from shared.contracts.support.fields import StaffId
 from shared.contracts.support.requests.staff import StaffDetails
 from shared.contracts.support.staff import StaffMember
@@ -24,8 +25,7 @@ def staff_routes(engine: Engine) -> APIRouter:
     def list_all() -> list[StaffMember]:
         """Everybody whose name is known, by name."""
         with read_transaction(engine) as connection:
-            rows = connection.execute(select(staff).order_by(staff.c.name, staff.c.person))
-            return [StaffMember.model_validate(row, from_attributes=True) for row in rows]
+            return find_staff(connection)
 
     @routes.put("/{person:path}")
     def put(person: StaffPath, body: StaffDetails) -> StaffMember:
@@ -34,15 +34,14 @@ def staff_routes(engine: Engine) -> APIRouter:
             upsert(
                 connection, staff, {"person": person, **body.model_dump(exclude_unset=True)}, ~staff.c.invited
             )
-            return StaffMember.model_validate(
-                connection.execute(select(staff).filter_by(person=person)).one()
-            )
+            return find_staff(connection, person=person)[0]
 
     @routes.delete("/{person:path}", status_code=204)
     def erase(person: StaffPath) -> Response:
         """Forget the name of somebody who has left. What they did keeps their id."""
         with write_transaction(engine) as connection:
-            connection.execute(delete(staff).where(staff.c.person == person))
+            for table in (staff, staff_links, staff_sessions):
+                connection.execute(delete(table).filter_by(person=person))
         return Response(status_code=204)
 
     return routes

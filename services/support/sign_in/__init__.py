@@ -1,1 +1,1 @@
-"""How contacts sign in to the portal: links by email, and the sessions that they start."""
+"""How contacts sign in to the portal, and staff to the console: links, and the sessions that they start."""

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+from collections.abc import Callable
 
 import structlog
 from fastapi import APIRouter, BackgroundTasks, Response
-from sqlalchemy import Engine
+from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import SQLAlchemyError
 
 from services.support.accepted_terms import local_zone
@@ -20,20 +21,30 @@ from shared.errors import Conflict
 
 log = structlog.get_logger()
 
+_Step = Callable[[Connection], object]
+
+
+def send_afterwards(afterwards: BackgroundTasks, engine: Engine, is_due: _Step, send: _Step) -> None:
+    """Sends a link a moment after the answer, if one is due."""
+
+    def send_if_due() -> None:
+        try:
+            with read_transaction(engine) as connection:  # a flood of requests must not hold up writers
+                if not is_due(connection):
+                    return
+            with write_transaction(engine) as connection:
+                send(connection)
+        except SQLAlchemyError as error:  # its message may quote the email
+            log.error("support.sign_in.link_failed", kind=type(error).__name__)
+
+    # Work that began at once would slow the answer on its way, and so give a known address away.
+    afterwards.add_task(asyncio.sleep, (100 + secrets.randbelow(300)) / 1_000)
+    afterwards.add_task(send_if_due)
+
 
 def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> APIRouter:
     """The routes, for `add_portal_routes`."""
     routes = APIRouter(tags=["portal"])
-
-    def send_link(address: str, page: str) -> None:
-        try:
-            with read_transaction(engine) as connection:  # a flood of requests must not hold up writers
-                if links.find_due_contact(connection, address, clock()) is None:
-                    return
-            with write_transaction(engine) as connection:
-                links.send_link(connection, settings, address, page, clock())
-        except SQLAlchemyError as error:  # its message may quote the email
-            log.error("support.sign_in.link_failed", kind=type(error).__name__)
 
     @routes.get("/vendor")
     def show_vendor() -> Vendor:
@@ -49,9 +60,13 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
         the answer nor its time says whether it is."""
         if not settings.portal_url:
             raise Conflict("Set GARANT_SUPPORT_PORTAL_URL to the address at which customers find the portal.")
-        # Work that began at once would slow the answer on its way, and so give a known address away.
-        afterwards.add_task(asyncio.sleep, (100 + secrets.randbelow(300)) / 1_000)
-        afterwards.add_task(send_link, body.address.lower(), body.page)
+        address = body.address.lower()
+        send_afterwards(
+            afterwards,
+            engine,
+            lambda connection: links.find_due_contact(connection, address, clock()),
+            lambda connection: links.send_link(connection, settings, address, body.page, clock()),
+        )
 
     @routes.post("/sessions", status_code=201)
     def start_session(body: Secret) -> NewSession:

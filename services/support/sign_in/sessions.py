@@ -1,11 +1,11 @@
-"""Contacts' sessions in the portal, which asks about them at each request."""
+"""The sessions that links start. The portal and the console ask about them at each request."""
 
 from __future__ import annotations
 
 import secrets
 from typing import Any
 
-from sqlalchemy import Connection, Row, delete, insert, select
+from sqlalchemy import Connection, Row, Table, delete, insert, select
 
 from services.support.contacts.contacts import get_contact
 from services.support.sign_in.links import use_link
@@ -18,7 +18,6 @@ from shared.time import HOUR
 
 SESSION_MS = 12 * HOUR
 _ENDED = "this link or session is unknown or has ended; ask for a new link"
-_c = portal_sessions.c
 
 
 def start_session(connection: Connection, link_secret: str, now: int) -> NewSession:
@@ -26,23 +25,36 @@ def start_session(connection: Connection, link_secret: str, now: int) -> NewSess
     lock_name(connection, "contacts")  # or the session could outlive a removal at this moment
     if (link := use_link(connection, link_secret, now)) is None:
         raise NotFound(_ENDED)
-    contact, secret = _read_contact(connection, link).contact, secrets.token_urlsafe(32)
-    connection.execute(delete(portal_sessions).where(_c.created_at <= now - SESSION_MS))
-    row = {"digest": digest_of(secret), "contact": contact, "address_digest": link.address_digest}
-    connection.execute(insert(portal_sessions).values(**row, created_at=now))
+    contact = _read_contact(connection, link).contact
+    secret = store_session(
+        connection, portal_sessions, now, contact=contact, address_digest=link.address_digest
+    )
     return NewSession(secret=secret, contact=contact, lasts_ms=SESSION_MS, page=link.page)
+
+
+def store_session(connection: Connection, table: Table, now: int, **owner: str) -> str:
+    """Stores a new session, and returns its secret."""
+    secret = secrets.token_urlsafe(32)
+    connection.execute(delete(table).where(table.c.created_at <= now - SESSION_MS))
+    connection.execute(insert(table).values(**owner, digest=digest_of(secret), created_at=now))
+    return secret
 
 
 def check_session(connection: Connection, secret: str, now: int) -> SignedInContact:
     """Whose the session is. Raises NotFound."""
-    running = (_c.digest == digest_of(secret)) & (_c.created_at > now - SESSION_MS)
-    if (session := connection.execute(select(portal_sessions).where(running)).one_or_none()) is None:
+    return _read_contact(connection, get_session(connection, portal_sessions, secret, now))
+
+
+def get_session(connection: Connection, table: Table, secret: str, now: int) -> Row[Any]:
+    """The row of a session. Raises NotFound once it has ended."""
+    running = (table.c.digest == digest_of(secret)) & (table.c.created_at > now - SESSION_MS)
+    if (session := connection.execute(select(table).where(running)).one_or_none()) is None:
         raise NotFound(_ENDED)
-    return _read_contact(connection, session)
+    return session
 
 
-def end_session(connection: Connection, secret: str) -> None:
-    connection.execute(delete(portal_sessions).where(_c.digest == digest_of(secret)))
+def end_session(connection: Connection, secret: str, table: Table = portal_sessions) -> None:
+    connection.execute(delete(table).where(table.c.digest == digest_of(secret)))
 
 
 def _read_contact(connection: Connection, row: Row[Any]) -> SignedInContact:

@@ -1,4 +1,4 @@
-"""The names of support's staff, and their reply templates."""
+"""Our own staff, their sign-in, and their reply templates."""
 
 from __future__ import annotations
 
@@ -20,7 +20,16 @@ class StaffMember(Answer):
     roles: list[str] | None = None
     """None where they are unknown; empty for somebody who was removed."""
     invited: bool = False
-    """Whether the roles were given in Garant, for signing in by email, and not by an identity provider."""
+    """Whether the person may sign in by a link."""
+
+
+class StaffLink(Answer):
+    url: str
+
+
+class StaffSession(Answer):
+    secret: str
+    member: StaffMember
 
 
 class TemplateText(Answer):
@@ -43,6 +52,14 @@ class ReplyTemplate(Answer):
 LIST_STAFF = Endpoint("GET", "/staff", list[StaffMember])
 PUT_STAFF_MEMBER = Endpoint("PUT", "/staff/{person}", StaffMember)
 ERASE_STAFF_MEMBER = Endpoint("DELETE", "/staff/{person}", NoneType)
+INVITE_STAFF_MEMBER = Endpoint("POST", "/staff", StaffMember)
+SET_STAFF_ROLES = Endpoint("POST", "/staff/{person}/roles", NoneType)
+REMOVE_STAFF_MEMBER = Endpoint("POST", "/staff/{person}/remove", NoneType)
+MAKE_STAFF_LINK = Endpoint("POST", "/staff/{person}/link", StaffLink)
+REQUEST_STAFF_LINK = Endpoint("POST", "/staff/sign-in-links", NoneType)
+START_STAFF_SESSION = Endpoint("POST", "/staff/sessions", StaffSession)
+CHECK_STAFF_SESSION = Endpoint("POST", "/staff/sessions/check", StaffMember)
+END_STAFF_SESSION = Endpoint("POST", "/staff/sessions/end", NoneType)
 LIST_REPLY_TEMPLATES = Endpoint("GET", "/reply-templates", list[ReplyTemplate])
 PUT_REPLY_TEMPLATE = Endpoint("PUT", "/reply-templates/{template}", ReplyTemplate)
 DELETE_REPLY_TEMPLATE = Endpoint("DELETE", "/reply-templates/{template}", NoneType)

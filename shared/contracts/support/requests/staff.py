@@ -1,4 +1,4 @@
-"""The bodies that set the names of staff and their reply templates."""
+"""The bodies that manage staff, their sign-in and their reply templates."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from pydantic import AfterValidator, Field, StringConstraints
 
 from shared.choices import Role
 from shared.contracts.request_body import RequestBody
-from shared.contracts.support.fields import EmailAddress, check_one_line
+from shared.contracts.support.fields import EmailAddress, Line, check_one_line
+from shared.contracts.support.requests.portal import Secret
 from shared.contracts.support.staff import TemplateText
 from shared.locales.locale import Language
 
@@ -28,6 +29,30 @@ class StaffDetails(StaffName):
 
     email: EmailAddress | None = None
     roles: list[Role] | None = None
+
+
+class StaffChange(RequestBody):
+    force: bool = Field(default=False, description="Even if no admin is left, or the address has access")
+
+
+class StaffRoles(StaffChange):
+    roles: list[Role] = Field(min_length=1)
+
+
+class Invitation(StaffRoles):
+    address: EmailAddress
+    name: Line = Field(default="", max_length=200)
+    language: Language | None = Field(default=None, description="Of the email; without it none is sent")
+
+
+class StaffLinkRequest(RequestBody):
+    address: EmailAddress
+    browser: str = Field(pattern=r"^[A-Za-z0-9_-]{43}$", description="A secret from the browser's cookie")
+    language: Language
+
+
+class StaffLinkUse(Secret):
+    asked: StaffLinkRequest | None = Field(default=None, description="This browser's last request")
 
 
 class PutReplyTemplate(RequestBody):
