@@ -61,6 +61,7 @@ app = _Garant(
             "down": ("cli.commands.down:down", "Stop what `garant up` runs here."),
             "ps": ("cli.commands.ps:ps", "Show what `garant up` runs here."),
             "demo": ("cli.local.demo.command:app", "Simulate outages and tickets in the demo."),
+            "server": ("cli.server.command:server", "Write the files that run Garant on this server."),
             "run": ("cli.run:app", "Run one service."),
             "trial": ("cli.local.trial:app", "Run the servers of a trial in a cluster."),
         },

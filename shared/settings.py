@@ -148,8 +148,19 @@ def _check_token_url(url: str) -> str:
 
 KAFKA_DEFAULTS_NAME = "kafka.env"
 """A file in GARANT_HOME with Kafka's settings that belong to the data there. The environment overrides it."""
+LOCAL_KAFKA_USER, LOCAL_KAFKA_PASSWORD = "garant", "kafka/password"
+"""The login at the Kafka of `garant up`. The password is a file in GARANT_HOME, if that Kafka wants one."""
 _OAUTH_ENDPOINT = ("oauth_token_url", "oauth_scope", "oauth_ca_file")
 _OAUTH = (*_OAUTH_ENDPOINT, "oauth_token_file", "oauth_extensions")
+
+
+def local_kafka_login() -> dict[str, str]:
+    """The settings for that login, by field; none for another Kafka."""
+    password = home_folder().absolute() / LOCAL_KAFKA_PASSWORD
+    if os.environ.get("GARANT_KAFKA_BOOTSTRAP") or not os.access(password, os.R_OK):
+        return {}
+    login = {"username": LOCAL_KAFKA_USER, "password_file": str(password)}
+    return {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN", **login}
 
 
 class KafkaSettings(Settings):
@@ -199,6 +210,7 @@ class KafkaSettings(Settings):
 
     def __init__(self, **given: Any) -> None:
         defaults = home_folder() / KAFKA_DEFAULTS_NAME
+        given = local_kafka_login() | given
         super().__init__(**{"_env_file": defaults if os.access(defaults, os.R_OK) else None, **given})
 
     @property

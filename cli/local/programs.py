@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from getpass import getuser
 from pathlib import Path
 from socket import gethostname
 from zlib import crc32
 
+import click
 import yaml
 from rich.console import Console
 
@@ -29,9 +31,11 @@ from cli.local.ports import HOST
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program
 from services.probe.config import load
+from services.status.site.config import load as load_page
 from shared.errors import OperatorError
 from shared.security.tokens import service_token
 from shared.settings import KafkaSettings
+from shared.user_input.last_good import last_good
 from shared.user_input.yaml_text import ConfigurationInvalid
 
 DEMO_PROBES = Path(__file__).parent / "demo" / "probes.yaml"
@@ -70,6 +74,8 @@ def garant_programs(
     else:
         probes = own_file(home, "probes.yaml") if empty else _write_demo_probes(home, demo)
     try:
+        if empty and not settings.probes:
+            probes = _last_good(probes, load, home)
         locations = load(probes).locations
     except ConfigurationInvalid as mistakes:
         raise ProbesInvalid(f"{probes} cannot be used:\n{mistakes}") from mistakes
@@ -99,7 +105,7 @@ def garant_programs(
             billing |= _LOW_LIMIT
     pages = {settings.status_port: "GARANT_STATUS_PORT"}
     if settings.public_apart:
-        pages = {settings.status_origin_port: "GARANT_STATUS_ORIGIN_PORT"}
+        pages = {settings.origin_port: "GARANT_STATUS_ORIGIN_PORT"}
     return [
         *([] if empty else [Program("demo", ("garant", "demo", "serve"), demo_ports)]),
         _service("sla", settings.sla_port, {"GARANT_SLA_INSTANCE": _instance(home)}),
@@ -132,6 +138,15 @@ def demo_history(home: Path, demo: DemoSettings) -> Program:
     """Returns what creates the demonstration's history, beside services that are ready."""
     env = _unless_set(_mail_environment(home, demo) | _SELLER)
     return Program("history", ("garant", "demo", "history"), env=env, once=True)
+
+
+def _last_good(path: Path, read: Callable[[Path], object], home: Path) -> Path:
+    usable, mistakes = last_good(path, read, home)
+    if mistakes:
+        click.echo(
+            "\n".join([f"warning: the last good version of {path} stays in use.", *mistakes]), err=True
+        )
+    return usable
 
 
 def _unless_set(env: Mapping[str, str]) -> dict[str, str]:
@@ -189,11 +204,14 @@ def _status_environment(home: Path, settings: LocalSettings, *, empty: bool) -> 
         or f"http://{HOST}:{settings.console_port}",
     }
     if settings.public_apart:
-        env["GARANT_STATUS_ORIGIN_PORT"] = str(settings.status_origin_port)
+        env["GARANT_STATUS_ORIGIN_PORT"] = str(settings.origin_port)
     if settings.probes:
         env["GARANT_STATUS_CONFIG"] = str(_write_status_page(home, settings.probes))
     elif empty:
         env["GARANT_STATUS_CONFIG"] = str(own_file(home, "status.yaml"))
+    if page := os.environ.get("GARANT_STATUS_CONFIG") or env.get("GARANT_STATUS_CONFIG"):
+        with suppress(ConfigurationInvalid):  # the service says so itself, and the others can run
+            _last_good(Path(page), load_page, home)
     return env
 
 

@@ -32,8 +32,7 @@ class LocalSettings(Settings):
     """The API with which staff write on the status page."""
     public_apart: bool = False
     """Leaves out the portal and the status page's public process, so that another user can run them."""
-    status_origin_port: int = Field(default=28089, ge=1, le=65_535)
-    """Where that process then gets the pages."""
+    status_origin_port: int | None = Field(default=None, ge=1, le=65_535)
     probe_port: int = Field(default=28091, ge=1, le=65_000)
     """The port of the first agent; the others have the ports after it."""
     empty: bool = False
@@ -44,3 +43,8 @@ class LocalSettings(Settings):
     cache: Path = Path("~/.cache/garant")
     """Downloads are kept here, for all installations of this user."""
     maven_url: str = "https://repo1.maven.org/maven2"
+
+    @property
+    def origin_port(self) -> int:
+        """Where the status page's public process gets the pages, with `public_apart`."""
+        return self.status_origin_port or 28089

@@ -22,6 +22,7 @@ from rich.markup import escape
 
 from cli.commands.ps import status_table
 from cli.format1.homes import refuse_old_home
+from cli.local.broker_logins import admit_portal, require_logins
 from cli.local.demo.command import broken_flag
 from cli.local.demo.settings import DemoSettings
 from cli.local.empty.installation import (
@@ -38,13 +39,14 @@ from cli.local.programs import demo_history, garant_programs, mail_server, porta
 from cli.local.run_state import Run, lock_home, write_run
 from cli.local.settings import LocalSettings
 from cli.local.supervisor import Program, Supervisor
+from cli.server.systemd import report_started
 from shared.contracts.client import SUPPORT
 from shared.contracts.support.contacts import LIST_CONTACTS
 from shared.errors import OperatorError
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
 from shared.security.private_files import home_folder
-from shared.settings import KafkaSettings
+from shared.settings import LOCAL_KAFKA_PASSWORD, KafkaSettings, local_kafka_login
 
 _STARTING_S, _RUNNING_S = 0.05, 1.0
 """How often programs are checked."""
@@ -94,6 +96,9 @@ def up(empty: bool = False) -> None:
         wait_for_kafka(supervisor, kafka, home, console)
         broken_flag().unlink(missing_ok=True)
         env = {"GARANT_KAFKA_BOOTSTRAP": kafka.bootstrap, "GARANT_HOME": str(home)}
+        if login := local_kafka_login():
+            env |= {f"GARANT_KAFKA_{name.upper()}": value for name, value in login.items()}
+            admit_portal(home, kafka)
         is_empty, has_demo_terms = _choose_content(home, kafka, settings, console, wants_empty=wants_empty)
         own_mail = mail is not None and not is_empty
         supervisor.start(garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty), env)
@@ -108,6 +113,7 @@ def up(empty: bool = False) -> None:
         contact = _choose_contact(with_history=is_new) if own_mail and is_demo else None
         portal = _describe_portal(settings, contact, own_mail=own_mail)
         _print_next_steps(settings, console, notes, portal, contact, is_demo=is_demo, with_history=is_new)
+        report_started()
         _watch(supervisor, kafka, home)
 
 
@@ -148,6 +154,7 @@ def start_kafka(
 ) -> KafkaSettings:
     """Starts a Kafka unless GARANT_KAFKA_BOOTSTRAP names one, and returns how to reach it. Raises
     BrokerFailed."""
+    (home / LOCAL_KAFKA_PASSWORD).unlink(missing_ok=True)
     named = KafkaSettings()
     if "bootstrap" in named.model_fields_set:
         return named
@@ -156,7 +163,9 @@ def start_kafka(
             f"GARANT_KAFKA_SECURITY_PROTOCOL is {named.security_protocol}, but the Kafka that Garant starts "
             "itself has no encryption and no users. Set GARANT_KAFKA_BOOTSTRAP to yours."
         )
-    command = tuple(kafka_command(home / "kafka", settings.broker_port, fetch_kafka(console)))
+    jars = fetch_kafka(console)
+    logins = require_logins(home, named) if settings.public_apart else {}
+    command = tuple(kafka_command(home / "kafka", settings.broker_port, jars, logins))
     supervisor.start([Program("kafka", command, {settings.broker_port: "GARANT_BROKER_PORT"})], {})
     return KafkaSettings(bootstrap=f"{HOST}:{settings.broker_port}")
 
@@ -185,6 +194,7 @@ def _wait_until_ready(supervisor: Supervisor, kafka: KafkaSettings, home: Path, 
                 f"[red]not ready[/] after {_READY_S:g} s: {', '.join(waiting)}. Logs: {home / 'logs'}"
             )
             deadline = math.inf
+            report_started()  # or systemd would end what does work
         time.sleep(_STARTING_S)
         _check_programs(supervisor, kafka, home)
     console.print(status_table(Run(os.getpid(), kafka.bootstrap, supervisor.components())))
@@ -295,9 +305,13 @@ def _print_next_steps(
     with_history: bool,
 ) -> None:
     history = "  (90 days of made-up customers appear there within seconds)" if with_history else ""
+    staff, page = (
+        escape(os.environ.get(f"GARANT_{name}_PUBLIC_URL", "").rstrip("/")) or f"http://{HOST}:{port}"
+        for name, port in (("CONSOLE", settings.console_port), ("STATUS", settings.status_port))
+    )
     lines = [
-        f"\n[b]Console:[/]     http://{HOST}:{settings.console_port}/{history}",
-        f"[b]Status page:[/] http://{HOST}:{settings.status_port}/",
+        f"\n[b]Console:[/]     {staff}/{history}",
+        f"[b]Status page:[/] {page}/",
         f"[b]Portal:[/]      {portal}",
     ]
     if notes:

@@ -14,6 +14,7 @@ from sqlalchemy.exc import ArgumentError, DBAPIError
 
 from cli.local.find_broker import report_waiting
 from cli.platform.check_certificates import diagnose_certificates
+from cli.platform.check_home import check_home_files
 from cli.platform.check_outside import OutsideSystem, configured_systems, try_systems
 from cli.platform.check_settings import SERVICE_KINDS, Secrets, ServiceInputs, collect_inputs, list_services
 from services.probe.config import load
@@ -37,6 +38,7 @@ from shared.kafka.permissions import ACCESS, permission_missing
 from shared.kafka.security import SECURITY_GUIDE, UNREACHABLE
 from shared.kafka.topic_admin import describe_layout, layout_problems
 from shared.kafka.wait import wait_for_broker
+from shared.security.private_files import home_folder
 from shared.settings import KafkaSettings
 from shared.topics import TOPICS
 from shared.user_input.yaml_text import ConfigurationInvalid
@@ -101,6 +103,10 @@ def check(
             click.echo(f"error: {one.service}: {line}", err=True)
         if not one.mistakes and one.service not in refused:
             click.echo(f"ok: {one.service}")
+    home = home_folder()
+    file_mistakes = list(check_home_files(home))
+    for line in file_mistakes:
+        click.echo(f"error: {home}: {line}", err=True)
     for line in kafka_mistakes:
         click.echo(f"error: kafka: {line}", err=True)
     for one in () if kafka_mistakes else inputs:
@@ -108,7 +114,7 @@ def check(
             click.echo(f"warning: {one.service}: {why}", err=True)
     for system, (level, line) in found:
         click.echo(f"{level}: {system.user}: {system.name}: {line}", err=level != "ok")
-    if kafka_mistakes or refused or any(one.mistakes for one in inputs):
+    if file_mistakes or kafka_mistakes or refused or any(one.mistakes for one in inputs):
         raise SystemExit(1)
 
 

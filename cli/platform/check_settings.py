@@ -12,6 +12,7 @@ from typing import Any
 from msgspec import Struct, field
 from pydantic import SecretStr
 
+from cli.local.find_broker import find_kafka
 from services.billing import settings as billing
 from services.billing.tables import BILLING_DATABASE
 from services.console.portal.settings import PortalSettings
@@ -155,7 +156,7 @@ def _kafka_settings(service: str, secrets: Secrets) -> KafkaSettings:
         own = _kafka_login(service, secrets)
     if protocol.endswith("SSL") and (certificate := secrets.path(service, "tls.crt")) is not None:
         own |= {"cert_file": certificate, "key_file": secrets.path(service, "tls.key")}
-    return KafkaSettings(**own)
+    return KafkaSettings(**own) if own else find_kafka()
 
 
 def _kafka_login(service: str, secrets: Secrets) -> dict[str, Any]:

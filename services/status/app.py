@@ -45,7 +45,7 @@ from services.status.runtime.public_process import run_public_process, wait_for_
 from services.status.runtime.short_collections import short_collections
 from services.status.runtime.side_tasks import despite_faults
 from services.status.settings import DATABASE, SUPPORT_TOKEN, TOKEN, StatusSettings
-from services.status.site.config import PageConfig, load
+from services.status.site.config import PageConfig, load_last_good
 from services.status.site.origin import PageFeed, serve_origin
 from services.status.site.preview import preview_routes
 from services.status.site.text_watcher import TextWatcher
@@ -95,7 +95,9 @@ async def serve(
 
     Raises ConfigurationInvalid, DatabaseUnusable, PortTaken, PublicProcessFailed.
     """
-    config = load(settings.config)
+    config = load_last_good(settings.config, home)
+    if config.mistakes:
+        log.error("status.config.refused", mistakes=config.mistakes)
     config = config.model_copy(update={"url": config.url or settings.public_url})
     _check_ports(settings)
     await asyncio.to_thread(make_private_folder, home)

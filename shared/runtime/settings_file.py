@@ -19,7 +19,7 @@ SETTINGS_FILE = "garant.env"
 _LOADED = "_GARANT_SETTINGS_FILE"
 """Tells child processes which file their environment already holds."""
 _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(\w+)\s*=([^\0]*)")
-_VALUE = re.compile(r"""(?:\s*'(.*?)'|\s*"(.*?)"|(?!\s*['"“”„‘’])(.*?))(?:\s+#.*|\s*)""")
+_VALUE = re.compile(r"""(?:\s*'([^']*)'|\s*"([^"]*)"|(?!\s*['"“”„‘’]|[^#]*\s[A-Z_]+=)(.*?))(?:\s+#.*|\s*)""")
 _NAME = re.compile(r"(GARANT_|AWS_|OTEL_|PG|SSL_CERT_)[A-Z0-9_]+|(?i:(https?|no)_proxy)|FORWARDED_ALLOW_IPS")
 """The default home is in the current folder, so the file must not be able to set PATH or LD_PRELOAD."""
 
@@ -53,9 +53,13 @@ def read_settings_file(path: Path) -> dict[str, str]:
         elif assignment[1] == "GARANT_HOME":
             mistake = "GARANT_HOME says where this file is, so set it in the environment"
         elif not _NAME.fullmatch(assignment[1]):
-            mistake = "this is not one of Garant's settings; see docs/reference/settings.md"
+            mistake = (
+                "the names of settings are in capitals and begin with GARANT_; see docs/reference/settings.md"
+            )
+        elif assignment[2].lstrip(' "').startswith("$"):
+            mistake = "variables and commands are not expanded: write the value itself, between single quotes"
         elif not (value := _VALUE.fullmatch(assignment[2])):
-            mistake = "put the value between two straight quotes, on one line"
+            mistake = "write one setting on each line, with its value between straight quotes"
         else:
             values[assignment[1]] = value[1] or value[2] or (value[3] or "").strip()
             continue

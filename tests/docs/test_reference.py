@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 import json
 import re
 from hashlib import sha256
@@ -10,13 +9,12 @@ from pathlib import Path
 from typing import Any, get_args
 
 import pytest
-from pydantic_settings import BaseSettings
 
 from cli.audit.replay import replay_lines
 from cli.audit.verification import WHAT_TO_DO
+from cli.platform.check_home import settings_variables
 from shared import events
 from shared.events.codec import decode_event
-from shared.runtime import logs
 from shared.terms import model as terms
 from shared.topics import TOPICS, Spread
 
@@ -35,27 +33,6 @@ def section(page: Path, title: str) -> str:
     found = re.search(rf"^#+ {re.escape(title)}\n(.*?)(?=^#|\Z)", page.read_text(), re.S | re.M)
     assert found, f"{named(page)} has no section {title!r}"
     return found[1]
-
-
-def settings_variables() -> dict[str, str]:
-    """Every environment variable of the pydantic settings classes, and the one that is read before them, each
-    with its default."""
-    variables = {logs.LEVEL: logs.DEFAULT}
-    for path in sorted(
-        one for folder in ("cli", "services", "shared") for one in (ROOT / folder).rglob("*.py")
-    ):
-        if "SettingsConfigDict(" not in path.read_text():
-            continue
-        module = importlib.import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))
-        for kind in vars(module).values():
-            if not (isinstance(kind, type) and issubclass(kind, BaseSettings)):
-                continue
-            if kind.__module__ != module.__name__ or not kind.model_config["env_prefix"]:
-                continue
-            prefix = kind.model_config["env_prefix"]
-            for name, field in kind.model_fields.items():
-                variables[f"{prefix}{name}".upper()] = str(field.default)
-    return variables
 
 
 @pytest.mark.parametrize("record", RECORDS, ids=lambda record: record.__name__)

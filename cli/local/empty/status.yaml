@@ -1,9 +1,9 @@
 # Your public status page, from the next `garant up` on. This file is yours to edit: Garant never writes it again.
-vendor: Garant        # your company
-product: Garant       # what your customers subscribe to
-language: en          # of the addresses without one: de, fr, it or en
-# url: https://status.example.ch
-# contact: mailto:support@example.ch
+# Set your company, product, language, logo and colour in the console, under Settings. They replace these three:
+vendor: Garant
+product: Garant
+language: en
+# contact: mailto:support@example.com
 groups:
   # Targets appear in the group that you choose when you add them.
   - id: services

@@ -23,10 +23,12 @@ from services.sla.projections.availability import (
 from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.timeline import NEVER, Timeline
 from services.status.history.conditions import (
+    SHORT_GAP_MS,
     ConditionSpan,
     component_outages,
     condition_changes,
     conditions_between,
+    without_short_gaps,
 )
 from services.status.history.figures import (
     changes_earlier_months,
@@ -111,9 +113,17 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         availabilities = availability_between(view, start, end)
         shown = [replace(_lasting(each, last_report + 1, fresh_since), maintenance={}) for each in timelines]
         spans = conditions_between(_view(history.config, shown, starts_on, terms), start, last_report + 1)
-        found = condition_changes(history.config.id, spans, now.shown_from, history.targets)
-        changes = _by_month(found, now.zone)
         down_since = spans[-1][0] if spans and spans[-1][2] is Condition.DOWN else None
+        spans = without_short_gaps(spans, history.targets)
+        # A gap that has just begun may still turn out to be short.
+        is_new_gap = (
+            spans
+            and spans[-1][2] is Condition.UNMEASURED
+            and now.counted_until - spans[-1][0] <= SHORT_GAP_MS
+        )
+        listed = spans[:-1] if is_new_gap else spans
+        found = condition_changes(history.config.id, listed, now.shown_from, history.targets)
+        changes = _by_month(found, now.zone)
         outages = component_outages(history.config.id, availabilities, history.targets, down_since)
         counted_until = _counted_until(counted, fresh_since, now)
         settled_until = _counted_until(timelines, fresh_since, now)

@@ -25,9 +25,13 @@ from services.status.history.target_history import (
 )
 from services.status.site.model import ComponentOutage, ConditionChange, FailureCause
 from shared.contracts.status.targets import Condition
+from shared.time import MINUTE
 
 ConditionSpan = tuple[int, int, Condition]
 """From when until when (ms, half-open) a component had a condition. Neighbours differ."""
+
+SHORT_GAP_MS = 2 * MINUTE
+"""What a restart of under a minute can leave, since probing resumes only with the next interval."""
 
 _CONDITION = {
     Availability.UP: Condition.UP,
@@ -56,6 +60,26 @@ def conditions_between(view: SubscriptionView, start: int, end: int) -> list[Con
             begins = spans.pop()[0]
         spans.append((begins, ends, condition))
     return spans
+
+
+def without_short_gaps(
+    spans: Sequence[ConditionSpan], targets: Sequence[TargetHistory]
+) -> list[ConditionSpan]:
+    """The spans as the list of changes has them: a condition lasts through a short gap in monitoring, unless
+    staff have corrected that time. Figures still count the gap."""
+    kept: list[ConditionSpan] = []
+    for begins, ends, condition in spans:
+        is_short_gap = (
+            condition is Condition.UNMEASURED
+            and ends - begins <= SHORT_GAP_MS
+            and ends < spans[-1][1]
+            and not any(is_corrected(one, begins, ends) for one in targets)
+        )
+        if kept and (is_short_gap or kept[-1][2] is condition):
+            kept[-1] = kept[-1][0], ends, kept[-1][2]
+        else:
+            kept.append((begins, ends, condition))
+    return kept
 
 
 def condition_changes(

@@ -21,6 +21,8 @@ def page_routes(page: Callable[[], PageConfig]) -> APIRouter:
         """What texts can be about: the components, in the order of the page."""
         config = page()
         components = [ComponentResponse(component=one.id, name=dict(one.name)) for one in config.components]
-        return PageResponse(url=config.url, language=config.language, components=components)
+        return PageResponse(
+            url=config.url, language=config.language, components=components, mistakes=list(config.mistakes)
+        )
 
     return routes

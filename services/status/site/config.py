@@ -20,6 +20,7 @@ from services.status.site.model import in_every_language
 from shared.events import TargetConfigured
 from shared.locales.locale import LANGUAGES, Language
 from shared.user_input.config import parse_model
+from shared.user_input.last_good import last_good
 from shared.user_input.yaml_text import read_file
 
 EXAMPLE = Path(__file__).parents[1] / "example.yaml"
@@ -120,6 +121,13 @@ class PageConfig(_StrictModel):
         AfterValidator(_number_groups),
     ]
 
+    _mistakes: tuple[str, ...] = ()
+
+    @property
+    def mistakes(self) -> tuple[str, ...]:
+        """Why a later version of the file is not in use."""
+        return self._mistakes
+
     @model_validator(mode="after")
     def _check_unique(self) -> PageConfig:
         """Ids are addresses, and a target counts once in a component."""
@@ -186,6 +194,14 @@ def load(path: Path | None) -> PageConfig:
     """The configuration in the file `path`; None: the demo's. Raises ConfigurationInvalid."""
     path = path or EXAMPLE
     return parse(read_file(path, "; set GARANT_STATUS_CONFIG to what says what is public"), path.name)
+
+
+def load_last_good(path: Path | None, home: Path) -> PageConfig:
+    """Like `load`, but a file with mistakes gives way to its last good version, if there was one."""
+    usable, mistakes = last_good(path, load, home) if path else (None, ())
+    config = load(usable)
+    config._mistakes = mistakes
+    return config
 
 
 def parse(text: str, name: str) -> PageConfig:

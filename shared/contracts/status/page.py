@@ -19,6 +19,7 @@ class PageResponse(Answer):
     url: str = Field(description="Where people read it, empty where that is not configured")
     language: Language = Field(description="In which people read it by default")
     components: list[ComponentResponse]
+    mistakes: list[str] = Field(default=[], description="Why the last edit of the page's file is not in use")
 
 
 GET_PAGE = Endpoint("GET", "/page", PageResponse)

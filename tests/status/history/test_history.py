@@ -111,6 +111,23 @@ def test_a_short_unmeasured_time_between_downtimes_is_part_of_one_outage() -> No
     assert (outage.down_ms, outage.causes) == (3 * HOUR, (FailureCause.TIMEOUT, FailureCause.NAME))
 
 
+def test_a_restart_adds_no_change_but_is_in_the_figures() -> None:
+    page = shop(state("2026-11-20 00:00", "up"), state("2026-11-20 10:00", "unmeasured"))
+    assert page.conditions("2026-11-20 10:01") == [UP]
+    component = page.record(state("2026-11-20 10:02", "up")).component("2026-11-20 10:05")
+    assert page.conditions("2026-11-20 10:05") == [UP]
+    assert (component.since, component.days[-1].figure.unmeasured_ms) == (
+        instant("2026-11-20 00:00"),
+        2 * MINUTE,
+    )
+    page.record(state("2026-11-20 10:10", "unmeasured"), down("2026-11-20 10:11", "refused"))
+    assert changes_of(page.at("2026-11-20 10:12"))[1:] == [(instant("2026-11-20 10:11"), UP, DOWN)]
+    page.record(state("2026-11-20 10:15", "up"), state("2026-11-20 10:20", "unmeasured"))
+    assert page.conditions("2026-11-20 10:23") == [UP, DOWN, UP, UNMEASURED]
+    page.record(state("2026-11-20 10:23", "up"))
+    assert page.conditions("2026-11-20 10:24") == [UP, DOWN, UP, UNMEASURED, UP]
+
+
 def test_unmeasured_time_is_neither_up_nor_down() -> None:
     page = shop(state("2026-11-20 00:00", "up"), state("2026-11-20 10:00", "unmeasured"))
     component = page.record(observed("2026-11-20 11:00")).component("2026-11-20 11:00")

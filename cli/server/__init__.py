@@ -1,0 +1,1 @@
+"""`garant server`: production on one server, with systemd and Caddy."""

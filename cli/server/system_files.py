@@ -1,0 +1,60 @@
+"""The files that `garant server` writes, from the templates in `files`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from jinja2 import Environment, FileSystemLoader, StrictUndefined
+
+from cli.local.broker_logins import PORTAL_KAFKA_PASSWORD
+from cli.local.ports import HOST
+from cli.local.settings import LocalSettings
+from services.status.public.settings import PublicSettings
+from shared.errors import OperatorError
+from shared.kafka.permissions import user as kafka_user
+from shared.settings import KafkaSettings
+
+HOME, CACHE = "var/lib/garant", "var/cache/garant"
+_TEMPLATES = Path(__file__).with_name("files")
+_FILES = (
+    "etc/systemd/system/garant.service",
+    "etc/systemd/system/garant-portal.service",
+    "etc/systemd/system/garant-status-page.service",
+    "etc/systemd/system/garant-backup.service",
+    "etc/systemd/system/garant-backup.timer",
+    "etc/caddy/garant.caddy",
+    "usr/local/bin/garant",
+)
+
+
+def settings_template() -> bytes:
+    """The garant.env of a new server."""
+    return (_TEMPLATES / "garant.env").read_bytes()
+
+
+def render_files(root: Path, program: Path, user: str, addresses: Mapping[str, str]) -> dict[Path, str]:
+    """Each file's text by its path, with the ports in the environment. `addresses` are the public ones of
+    status, portal and console."""
+    kafka = KafkaSettings()
+    if not all(one.isalnum() or one in "._-" for one in kafka.prefix):
+        raise OperatorError("GARANT_KAFKA_PREFIX may have only letters, digits, `.`, `_` and `-`.")
+    templates = Environment(  # noqa: S701 (none of them is HTML)
+        loader=FileSystemLoader(_TEMPLATES), undefined=StrictUndefined, keep_trailing_newline=True
+    )
+    values = {
+        "root": root,
+        "home": root / HOME,
+        "cache": root / CACHE,
+        "program": program,
+        "user": user,
+        "addresses": addresses,
+        "host": HOST,
+        "local": LocalSettings(),
+        "health_port": PublicSettings().health_port,
+        "kafka": kafka,
+        "kafka_user": kafka_user(kafka, "portal"),
+        "kafka_password": root / HOME / PORTAL_KAFKA_PASSWORD,
+        "notice": "Written by `garant server`, which overwrites it.",
+    }
+    return {root / name: templates.get_template(Path(name).name).render(values) for name in _FILES}
