@@ -15,9 +15,11 @@ from cli.archive.restore_archive import restore_archive
 from cli.archive.storage import Storage
 from cli.archive.write_archive import write_archive
 from cli.commands.options import json_option
-from cli.commands.output import print_rows
+from cli.commands.output import format_time, print_rows
 from cli.format1.locations import readable_archive
 from cli.local.find_broker import connect_kafka
+from shared.contracts.client import SUPPORT
+from shared.contracts.support.backups import CONFIRM_REVIEW, GET_BACKUPS
 
 archive = click.Group(
     "archive",
@@ -127,6 +129,28 @@ def align(service: Service, last_invoice: str | None) -> None:
     if last_invoice is not None and service != "billing":
         raise click.UsageError("--last-invoice is for billing only")
     click.echo(align_database(connect_kafka(), service, last_invoice))
+    if service == "support":
+        _report("Sessions have ended, and staff get no emailed links: see Today, or `garant archive review`.")
+
+
+@archive.command()
+@click.option("--confirm", is_flag=True, help="All of it is done: email sign-in links again.")
+def review(confirm: bool) -> None:
+    """List what to repeat after a restore."""
+    if (pending := SUPPORT.call(GET_BACKUPS).review) is None:
+        click.echo("No restore awaits review.")
+        return
+    click.echo(
+        f"Repeat what was done since {format_time(pending.since) if pending.since else 'the dump'}:\n"
+        "- removals, erasures, changes of roles and addresses (`garant staff list`, `garant contact list`)\n"
+        "- IBAN, billing details, withdrawn links to credits, webhooks, signing keys, settings\n"
+        "- unsubscriptions and incidents; if Kafka was restored too, everything else\n"
+        f"Tickets that have lost changes: {', '.join(pending.tickets) or 'none known'}\n"
+        f"Contacts who have signed in since the restore: {', '.join(pending.signed_in) or 'none'}"
+    )
+    if confirm:
+        SUPPORT.call(CONFIRM_REVIEW)
+    click.echo("Confirmed." if confirm else "Then run this command with --confirm.")
 
 
 def _report(text: str) -> None:

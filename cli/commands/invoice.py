@@ -19,6 +19,7 @@ from shared.contracts.billing.imports import (
     TermCountResponse,
 )
 from shared.contracts.billing.invoices import (
+    GET_HOLD,
     GET_INVOICE,
     GET_NEXT_INVOICE,
     ISSUE_FINAL_INVOICE,
@@ -27,8 +28,10 @@ from shared.contracts.billing.invoices import (
     LIST_DRAFTS,
     LIST_INVOICES,
     LIST_UNDELIVERED,
+    LIST_UNSETTLED,
     LIST_WAIVERS,
     RESEND_INVOICE,
+    RESUME_INVOICING,
     VOID_INVOICE,
     WAIVE_PRICE_RISES,
     DraftResponse,
@@ -155,6 +158,29 @@ def list_drafts(as_json: bool) -> None:
         waits_for=_waits_for,
         issue_at=lambda one: one.issue_at,
     )
+
+
+@app.command("resume")
+@click.argument("last_number", default="")
+@click.option("--yes", is_flag=True, help="Do not ask.")
+def resume_invoicing(last_number: str, yes: bool) -> None:
+    """Resume invoicing after a restore.
+
+    LAST_NUMBER is the highest on an invoice or credit note that went out. Leave it out if none ever did.
+    """
+    if hold := BILLING.call(GET_HOLD):
+        click.echo(f"Last number that billing knows: {hold.last_number or 'none'}. Still to be issued:")
+        for one in BILLING.read_all(LIST_DRAFTS):
+            periods = "final invoice" if one.is_final else f"{one.uninvoiced_terms} billing period(s)"
+            click.echo(f"  {one.subscription}: {periods} from {one.term_start}")
+        for credit in (one for page in BILLING.read_pages(LIST_UNSETTLED) for one in page.credits):
+            if credit.reason == "subscription-ended":
+                click.echo(f"  {credit.subscription}: credit note for {credit.credit}")
+        click.echo("If a customer has one of these already, enter it on Today first, or it goes out twice.")
+        if not yes and (last_number or not hold.last_number):
+            click.confirm("Resume invoicing?", abort=True)
+    BILLING.call(RESUME_INVOICING, body={"last_number": last_number})
+    click.echo("Invoicing has resumed.")
 
 
 @app.command("waiting")

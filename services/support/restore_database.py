@@ -13,13 +13,14 @@ from pathlib import Path
 import structlog
 from sqlalchemy import Connection, Engine, select
 
+from services.support.backups.review import DUMPED_AT, note_for_review, start_review
 from services.support.settings import SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, counters, positions, tickets
 from services.support.tickets.full_text import index_ticket
 from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, insert_ticket, record_event
 from shared.clock import wall_clock
-from shared.database import Clock, read_transaction, write_transaction
+from shared.database import Clock, insert_missing, read_transaction, write_transaction
 from shared.database.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
 from shared.database.outbox_restore import (
     advance_counter,
@@ -31,7 +32,7 @@ from shared.database.outbox_restore import (
     store_event,
     take_lost_events,
 )
-from shared.events import TicketClosed, TicketOpened, TicketReopened, TicketWithdrawn
+from shared.events import TicketClosed, TicketEvent, TicketOpened, TicketReopened, TicketWithdrawn
 from shared.settings import KafkaSettings
 
 log = structlog.get_logger()
@@ -61,6 +62,14 @@ def align_stopped(kafka: KafkaSettings, home: Path) -> list[str]:
         return restore_database(kafka, engine, wall_clock)
 
 
+def pause_sign_in(home: Path, dumped_at: int) -> None:
+    """Gives the review of a stopped support the dump's time (ms), and pauses customers' links too."""
+    database = open_stopped_database(SupportSettings().engine_url(home), SUPPORT_DATABASE)
+    with database as engine, write_transaction(engine) as connection:
+        start_review(connection, wall_clock())
+        insert_missing(connection, counters, [{"name": DUMPED_AT, "last": dumped_at}])
+
+
 def restore_database(
     kafka: KafkaSettings, engine: Engine, clock: Clock, *, publishes_again: bool = True
 ) -> list[str]:
@@ -74,6 +83,9 @@ def restore_database(
         again = publish_again(connection, EVENT_OUTBOX, published) if publishes_again else 0
         advance_counter(connection, counters, "tickets", _ticket_numbers(published))
         withdrawn = _withdraw_lost_tickets(connection, published, clock)
+        start_review(connection, clock())
+        for ticket in {one.event.ticket for one in lost if isinstance(one.event, TicketEvent)}:
+            note_for_review(connection, "ticket.lost", clock(), ticket=ticket)
     report = [describe_restored(EVENT_OUTBOX, f"{len(lost)} events are only in Kafka", again)]
     if withdrawn:
         report.append(f"Withdrawn, because the database has lost them: {', '.join(withdrawn)}")

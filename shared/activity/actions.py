@@ -19,6 +19,8 @@ _CAUSES = {
     "invoice.voided": ["POST /invoices/{}/void", "POST /lost-voids"],
     "invoice.resent": ["POST /invoices/{}/resend"],
     "invoice.restored": ["POST /lost-invoices"],
+    "invoice.resumed": ["POST /invoice-hold/release"],
+    "restore.confirmed": ["DELETE /backups/review"],
     "credit.settled": ["POST /subscriptions/{}/settlements"],
     "credit.released": ["POST /subscriptions/{}/releases", "POST /releases"],
     "credit.claimed": ["POST /subscriptions/{}/claims", "POST /portal/accounts/{}/credits/{}/claim"],

@@ -17,6 +17,7 @@ from services.billing.invoices.issue import issue_through
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.subscriptions.store import record_event, set_invoice_from
 from services.billing.tables import BILLING_DATABASE, CREDIT_OUTBOX, EVENT_OUTBOX
+from services.support.backups.review import read_review
 from services.support.restore_database import restore_at_start
 from services.support.tables import EVENT_OUTBOX as TICKET_OUTBOX
 from services.support.tables import SUPPORT_DATABASE
@@ -180,6 +181,8 @@ def test_support_resynchronises_its_dump_when_it_starts_but_no_empty_database(
     restore_at_start(topics, dump, wall_clock)
     ((number, event),) = unsent(dump, TICKET_OUTBOX)
     assert (number, type(event), event.ticket) == (3, TicketWithdrawn, "T-000002")
+    with read_transaction(dump) as connection:
+        assert read_review(connection).tickets == ["T-000002"]
 
 
 def test_an_event_that_an_archive_lacks_is_published_again_although_it_has_a_later_one(

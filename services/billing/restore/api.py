@@ -7,17 +7,21 @@ from sqlalchemy import Engine
 
 from services.billing.customers.parties import InvoicingRules
 from services.billing.invoices.store import Invoice, read_invoice
+from services.billing.restore.hold import check_plausible, read_last_number, resume_invoicing
+from services.billing.restore.invoices import DUMPED_AT, is_restore_unconfirmed
 from services.billing.restore.lost_invoices import LostInvoice, record_lost_invoice, record_lost_void
-from shared.contracts.billing.invoices import InvoiceResponse
-from shared.contracts.billing.requests.invoices import EnterLostInvoice, EnterLostVoid
-from shared.database import Clock, read_transaction
+from services.billing.tables import counters
+from shared.contracts.billing.invoices import InvoiceHold, InvoiceResponse
+from shared.contracts.billing.requests.invoices import EnterLostInvoice, EnterLostVoid, ResumeInvoicing
+from shared.database import Clock, read_transaction, write_transaction
+from shared.database.outbox_restore import read_counter
 from shared.errors import InvalidRequest
 from shared.money import parse_amount
 from shared.time import Instant
 
 
 def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """Enters lost invoices and voids."""
+    """Enters lost invoices and voids, and resumes invoicing."""
     routes = APIRouter(tags=["restore"])
 
     def read(number: str) -> Invoice:
@@ -28,6 +32,9 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
     def enter_invoice(body: EnterLostInvoice, response: Response) -> Invoice:
         """Enters an invoice that was issued after the dump, so that its term and its price settlements are
         not charged again. The customer gets nothing. The same request again changes nothing (200)."""
+        with read_transaction(engine) as connection:
+            if read_counter(connection, counters, DUMPED_AT):
+                check_plausible(connection, body.number, rules, clock())
         lost = LostInvoice(
             body.number,
             body.subscription,
@@ -48,5 +55,18 @@ def restore_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
             raise InvalidRequest(f"give a time between the issue of {body.number} and now")
         record_lost_void(engine, body.number, at)
         return read(body.number)
+
+    @routes.get("/invoice-hold")
+    def show_hold() -> InvoiceHold | None:
+        """Shows that invoicing waits after a restore; null where it does not."""
+        with read_transaction(engine) as connection:
+            is_held = is_restore_unconfirmed(connection)
+            return InvoiceHold(last_number=read_last_number(connection)) if is_held else None
+
+    @routes.post("/invoice-hold/release", status_code=204, response_class=Response)
+    def resume(body: ResumeInvoicing) -> None:
+        """Resumes invoicing. First enter those of `GET /drafts` that customers have already."""
+        with write_transaction(engine) as connection:
+            resume_invoicing(connection, body.last_number, rules, clock())
 
     return routes

@@ -32,7 +32,7 @@ from services.billing.tables import (
 )
 from shared.calendar import local_date
 from shared.database import insert_missing
-from shared.database.outbox_restore import advance_counter
+from shared.database.outbox_restore import advance_counter, read_counter
 from shared.errors import InvalidRequest
 from shared.events import CreditSettled
 from shared.events.billing import SettledBy
@@ -40,11 +40,13 @@ from shared.events.codec import decode_billing_event
 from shared.time import Instant
 
 UNCONFIRMED = (
-    "the database was restored, and customers may have invoices that it lacks: stop billing and run "
-    "`garant archive align billing --last-invoice NUMBER`; docs/operations/backup-and-restore.md says more"
+    "the database was restored, and customers may have invoices that it lacks: confirm the last number on "
+    "Today, or with `garant invoice resume`; docs/reference/restore.md says more"
 )
 """Why no document is issued while `is_restore_unconfirmed`."""
-_NUMBER = re.compile(r"(?P<prefix>.*?)(?P<year>\d{4})-(?P<number>\d{6,18})")
+DUMPED_AT = "restore.dumped_at"
+"""The counter that has the time of the dump while invoicing waits after `garant restore`."""
+NUMBER = re.compile(r"(?P<prefix>.*?)(?P<year>\d{4})-(?P<number>\d{6,18})")
 
 
 def find_settled_by(
@@ -56,7 +58,7 @@ def find_settled_by(
         return event.by
     if find_voided_deduction(connection, event) is not None:
         return "void"
-    number = _NUMBER.fullmatch(event.document)
+    number = NUMBER.fullmatch(event.document)
     if number is None or rules.credits_only or int(number["year"]) > local_date(at, rules.zone).year:
         return None
     seller = current_seller(connection, rules) if has_seller(connection, rules) else None
@@ -72,7 +74,7 @@ def note_lost_document(
 ) -> None:
     """Keeps the number of the document in `event` from being used again, and its term from being invoiced
     again. An invoice that the database has, and that was voided since, becomes void."""
-    if by not in ("invoice", "void", "credit-note") or not _NUMBER.fullmatch(event.document):
+    if by not in ("invoice", "void", "credit-note") or not NUMBER.fullmatch(event.document):
         return
     skip_invoice_numbers(connection, event.document)
     if connection.scalar(select(invoices.c.number).where(invoices.c.number == event.document)):
@@ -123,7 +125,7 @@ def finish_voids(connection: Connection, subscription: str, now: Instant) -> Non
 def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
     """Lets billing continue after an invoice or credit note that the database has lost. Raises InvalidRequest
     for what is no number."""
-    number = _NUMBER.fullmatch(last_invoice)
+    number = NUMBER.fullmatch(last_invoice)
     if number is None:
         raise InvalidRequest(f"{last_invoice} is no number of an invoice; write it like 2026-000123")
     advance_counter(connection, counters, f"invoices/{number['year']}", [int(number["number"])])
@@ -159,4 +161,6 @@ def confirm_restore(connection: Connection, last_invoice: str | None) -> None:
     """Lets documents be issued again, after `last_invoice` if customers have any that the database lacks."""
     if last_invoice is not None:
         skip_invoice_numbers(connection, last_invoice)
-    connection.execute(delete(unconfirmed_restores))
+        connection.execute(delete(counters).where(counters.c.name == DUMPED_AT))
+    if not read_counter(connection, counters, DUMPED_AT):  # after `garant restore`, only a number will do
+        connection.execute(delete(unconfirmed_restores))

@@ -12,8 +12,10 @@ from sqlalchemy import Engine
 from starlette.responses import JSONResponse
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from services.billing.restore.invoices import UNCONFIRMED, is_restore_unconfirmed
+from services.billing.restore.invoices import DUMPED_AT, UNCONFIRMED, is_restore_unconfirmed
+from services.billing.tables import counters
 from shared.database import read_transaction
+from shared.database.outbox_restore import read_counter
 from shared.kafka.security import UNREACHABLE, BrokerRefused, check_connection
 from shared.runtime.checkout import link_docs
 from shared.settings import KafkaSettings
@@ -21,7 +23,7 @@ from shared.settings import KafkaSettings
 _WAIT_S = 30.0
 """How long a request waits for the comparison."""
 _MOVES_MONEY = re.compile(
-    r"/invoices(/.*)?|/lost-.*|/subscriptions/.*/(settlements|releases|waivers|final-invoice)"
+    r"/invoices(/.*)?|/lost-.*|/invoice-hold/.*|/subscriptions/.*/(settlements|releases|waivers|final-invoice)"
 )
 _ISSUES_DOCUMENT = re.compile(r"/invoices(/.*/void)?|/subscriptions/.*/final-invoice")
 _NOT_COMPARED = (
@@ -47,26 +49,23 @@ class StartupGate:
             beat()
 
     def guard(self, app: ASGIApp) -> ASGIApp:
-        """Wraps `app`, so that requests which change something wait, or are answered with 503."""
+        """Wraps `app`, so that requests which change something wait, or are refused."""
 
         async def application(scope: Scope, receive: Receive, send: Send) -> None:
             changes = scope["type"] == "http" and scope["method"] not in ("GET", "HEAD")
             problem = await self._find_problem(scope["path"]) if changes else None
-            answer = app if problem is None else JSONResponse({"detail": problem}, 503, {"Retry-After": "5"})
-            await answer(scope, receive, send)
+            await (problem or app)(scope, receive, send)
 
         return application
 
-    async def _find_problem(self, path: str) -> str | None:
+    async def _find_problem(self, path: str) -> JSONResponse | None:
         if not self._open.is_set():
             if await self._is_kafka_away():
                 # Subscriptions wait in the outbox. If their numbers were used, the comparison will say so.
-                return _NOT_COMPARED if _MOVES_MONEY.fullmatch(path) else None
+                return _unavailable(_NOT_COMPARED) if _MOVES_MONEY.fullmatch(path) else None
             if not await self._opens_within(_WAIT_S):
-                return _NOT_COMPARED
-        if _ISSUES_DOCUMENT.fullmatch(path) is not None and await asyncio.to_thread(self._is_unconfirmed):
-            return link_docs(UNCONFIRMED)
-        return None
+                return _unavailable(_NOT_COMPARED)
+        return await asyncio.to_thread(self._check_hold) if _ISSUES_DOCUMENT.fullmatch(path) else None
 
     async def _is_kafka_away(self) -> bool:
         try:
@@ -81,6 +80,12 @@ class StartupGate:
                 await self._open.wait()
         return self._open.is_set()
 
-    def _is_unconfirmed(self) -> bool:
+    def _check_hold(self) -> JSONResponse | None:
         with read_transaction(self._engine) as connection:
-            return is_restore_unconfirmed(connection)
+            if read_counter(connection, counters, DUMPED_AT):  # the console shows the reason for a 409
+                return JSONResponse({"detail": link_docs(UNCONFIRMED)}, 409)
+            return _unavailable(link_docs(UNCONFIRMED)) if is_restore_unconfirmed(connection) else None
+
+
+def _unavailable(reason: str) -> JSONResponse:
+    return JSONResponse({"detail": reason}, 503, {"Retry-After": "5"})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import date
+from types import NoneType
 
 from shared.contracts.answer import Answer, Field
 from shared.contracts.billing.credits import LedgerEntryResponse
@@ -152,6 +153,10 @@ class ResentResponse(Answer):
     to: str = Field(description="The address that the customer has now")
 
 
+class InvoiceHold(Answer):
+    last_number: str = Field(description="The highest that billing knows, without a prefix; may be empty")
+
+
 LIST_INVOICES = Endpoint("GET", "/invoices", list[InvoiceResponse])
 GET_INVOICE = Endpoint("GET", "/invoices/{number}", InvoiceResponse)
 ISSUE_INVOICES = Endpoint("POST", "/invoices", IssuedResponse)
@@ -169,3 +174,5 @@ LIST_UNDELIVERED = Endpoint("GET", "/undelivered-invoices", list[UndeliveredResp
 RESEND_INVOICE = Endpoint("POST", "/invoices/{number}/resend", ResentResponse)
 ENTER_LOST_INVOICE = Endpoint("POST", "/lost-invoices", InvoiceResponse)
 ENTER_LOST_VOID = Endpoint("POST", "/lost-voids", InvoiceResponse)
+GET_HOLD = Endpoint[InvoiceHold | None]("GET", "/invoice-hold", InvoiceHold)
+RESUME_INVOICING = Endpoint("POST", "/invoice-hold/release", NoneType)

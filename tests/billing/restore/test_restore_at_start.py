@@ -15,6 +15,7 @@ from cli.archive.align_database import align_database
 from cli.local.ports import free_port
 from services.billing.app import issue_and_update_gauges
 from services.billing.invoices.credit_notes import issue_credit_notes, list_credit_notes
+from services.billing.restore.hold import hold_invoicing
 from services.billing.subscriptions.awaited_months import find_awaited_months
 from services.billing.subscriptions.store import read_subscription, record_event
 from services.billing.tables import CREDIT_OUTBOX, EVENT_OUTBOX
@@ -103,12 +104,16 @@ async def test_where_an_invoice_may_be_lost_none_is_issued_until_somebody_gives_
     it.book(credit("20.00"))
     await asyncio.to_thread(lose_database, it, topics)
     async with run_service(topics, str(it.engine.url), tmp_path, issue_every_s=0.1) as service:
-        with pytest.raises(AssertionError, match="garant archive align billing --last-invoice"):
+        with pytest.raises(AssertionError, match="garant invoice resume"):
             await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})
     assert issue_and_update_gauges(it.engine, it.rules, it.clock) == []
 
     monkeypatch.setenv("GARANT_HOME", str(tmp_path))
     monkeypatch.setenv("GARANT_BILLING_DATABASE_URL", str(it.engine.url))
+    hold_invoicing(tmp_path, it.clock())
+    async with run_service(topics, str(it.engine.url), tmp_path) as service:
+        with pytest.raises(AssertionError, match="garant invoice resume"):
+            await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})
     await asyncio.to_thread(align_database, topics, "billing", lost.number)
     async with run_service(topics, str(it.engine.url), tmp_path, issue_invoices=False) as service:
         answer = await first_answer(service, "POST", "/invoices", {"through": "2025-01-01"})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
@@ -18,12 +19,13 @@ from services.console.screens.system.customer_emails_page import (
 from services.console.screens.system.seller_page import save_seller, show_seller
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
-from services.console.staff.task import Task
+from services.console.staff.task import Task, call_if_offered
 from shared.alerts.wording import describe_expiry
+from shared.contracts.support.backups import GET_BACKUPS, BackupState
 from shared.contracts.support.inbox import COUNT_SKIPPED_EMAILS
 from shared.contracts.support.setup import GET_SETUP
 from shared.security.certificate_watch import ALERT, list_expiring
-from shared.time import SECOND
+from shared.time import HOUR, SECOND
 from shared.user_input.words import matches
 
 SCREEN = Screen("system", position=8, shortcut="y")
@@ -119,12 +121,14 @@ def show(request: StaffRequest) -> Response:
     ]
     wrong = [one for one in services if one.problems or one.health.state != "ready"]
     certificates = list(certificate_tasks(request, health.values()))
+    backup = describe_backup(request, request.start(lambda: call_if_offered(request.support, GET_BACKUPS))())
     is_well = not wrong and not certificates and not any(one.silent_targets for one in agents)
     return request.render(
         "system.html",
         services=services,
         agents=sorted(agents, key=lambda one: one.location),
-        is_well=is_well,
+        is_well=is_well and not (backup and backup.tone),
+        backup=backup,
         certificates=certificates,
         certificate_runbook=ALERT,
         emails=None if health["billing"].state == "away" else read_switches(request),
@@ -161,6 +165,15 @@ def show_mailbox(request: StaffRequest) -> Response:
         skipped=skipped,
         guide=_MAILBOX_GUIDE,
     )
+
+
+def describe_backup(request: RequestContext, state: BackupState | None) -> Task | None:
+    """The last backup, with a tone if it is old or missing. None where `garant backup` is not in use."""
+    if state is None or not ((at := state.backed_up_at) or os.environ.get("GARANT_BACKUP_TARGET")):
+        return None
+    age = "none" if at is None else "old" if request.now - at > 36 * HOUR else "last"
+    tone = "" if age == "last" else "warn"
+    return Task("system", request.locale.text(f"backup_{age}"), "/system#backup", at=at, tone=tone)
 
 
 def certificate_tasks(request: RequestContext, services: Iterable[ServiceHealth]) -> Iterator[Task]:

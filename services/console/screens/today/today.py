@@ -6,10 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from fastapi.responses import Response
 
+from services.console.access.people import Role
 from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_cause, fetch_budgets
 from services.console.lookups.service_health import SERVICES, ServiceHealth, read_health
 from services.console.screens.status_page.screen import pick
 from services.console.screens.system.system import certificate_tasks
+from services.console.screens.today import restore
 from services.console.screens.today.rejections import ROLES, read_rejections
 from services.console.screens.today.setup_steps import SKIPPING_ROLES, has_demo_terms, list_steps
 from services.console.screens.today.subscription_tasks import (
@@ -23,7 +25,7 @@ from services.console.staff.screen import Screen
 from services.console.staff.task import Task, call_if_offered
 from shared.calendar import local_date
 from shared.contracts.billing.credits import LIST_HELD_CREDITS, HeldCreditResponse
-from shared.contracts.billing.invoices import LIST_DRAFTS, PendingInvoiceResponse
+from shared.contracts.billing.invoices import GET_HOLD, LIST_DRAFTS, PendingInvoiceResponse
 from shared.contracts.billing.overview import GET_OVERVIEW
 from shared.contracts.billing.seller import GET_SELLER
 from shared.contracts.billing.transfers import LIST_TRANSFERS, TransferResponse
@@ -32,6 +34,7 @@ from shared.contracts.status.budgets import LIST_BUDGET_CAUSES, BudgetCause
 from shared.contracts.status.incidents import LIST_INCIDENTS, IncidentResponse
 from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, TargetResponse
 from shared.contracts.status.terms import LIST_TERMS
+from shared.contracts.support.backups import GET_BACKUPS
 from shared.contracts.support.inbox import LIST_QUARANTINE, MessageWithText
 from shared.contracts.support.outbox import ListedEmail
 from shared.contracts.support.rejections import RESOLVE_REJECTIONS
@@ -41,6 +44,11 @@ from shared.contracts.support.worklist import GET_OPEN_TICKETS, LIST_UNDELIVERED
 from shared.time import parse_instant
 
 SCREEN = Screen("today", position=0, shortcut="d")
+SCREEN.get("/restore")(restore.show_review)
+SCREEN.post("/restore", Role.ADMIN)(restore.confirm_review)
+SCREEN.get("/invoicing")(restore.show_hold)
+SCREEN.post("/invoicing", Role.BILLING)(restore.resume_invoicing)
+SCREEN.post("/invoicing/sent", Role.BILLING)(restore.enter_sent_invoice)
 
 _SHOWN_MOST = 30
 """How many tasks of a kind are listed; the others are behind a link."""
@@ -67,6 +75,8 @@ def show(request: StaffRequest) -> Response:
     billing_overview = start(lambda: call_if_offered(billing, GET_OVERVIEW))
     seller = start(lambda: call_if_offered(billing, GET_SELLER))
     measured_targets = start(lambda: call_if_offered(status, GET_MEASURING))
+    backups = start(lambda: call_if_offered(support, GET_BACKUPS))
+    hold = start(lambda: call_if_offered(billing, GET_HOLD))
     terms = start(lambda: call_if_offered(status, LIST_TERMS))
     setup = start(lambda: call_if_offered(support, GET_SETUP))
 
@@ -79,7 +89,7 @@ def show(request: StaffRequest) -> Response:
     tickets = worklist.waiting if worklist else []
     written = [ticket for ticket in worklist.answered if not ticket.waiting_for_customer] if worklist else []
     unmeasured = find_unmeasured(overview.targets, measuring) if overview and measuring is not None else []
-    blocked = overview.blocked if overview else []
+    blocked = overview.blocked if overview and not hold() else []
     named = (
         tickets,
         written,
@@ -98,6 +108,7 @@ def show(request: StaffRequest) -> Response:
     coming = [ticket for ticket in in_time if ticket.severity != "down"]
     urgent = [ticket for ticket in in_time if ticket.severity == "down"]
     troubles = [
+        *restore.restore_tasks(request, backups(), is_held=hold() is not None),
         *_open_incidents(request, open_incidents() or ()),
         *_services_not_well(request, health),
         *certificate_tasks(request, health),

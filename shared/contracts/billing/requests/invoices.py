@@ -95,3 +95,7 @@ class EnterLostVoid(RequestBody):
 
     number: Number
     voided_at: AwareDatetime
+
+
+class ResumeInvoicing(RequestBody):
+    last_number: str = Field(max_length=100, description="The highest that went out; empty if none ever did")

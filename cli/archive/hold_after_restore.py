@@ -1,0 +1,18 @@
+"""Pauses invoicing and emailed sign-in links after `garant restore`, until people have confirmed them."""
+
+from __future__ import annotations
+
+from services.billing.restore.hold import hold_invoicing
+from services.support.restore_database import pause_sign_in
+from shared.settings import HomeSettings
+
+
+def hold_after_restore(dumped_at: int) -> str:
+    """Takes the dumps' time (ms), and returns what waits, in lines. Call it after `align_database`, with the
+    services stopped and their settings in the environment. Raises NotAligned and DatabaseUnusable."""
+    home = HomeSettings().home
+    pause_sign_in(home, dumped_at)
+    lines = ["Emailed sign-in links are paused, for customers too: see Today, or `garant archive review`."]
+    if hold_invoicing(home, dumped_at):
+        lines.append("Invoicing waits for the last number sent: see Today, or `garant invoice resume`.")
+    return "\n".join(lines)

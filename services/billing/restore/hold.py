@@ -1,0 +1,75 @@
+"""Keeps billing from issuing documents after a restore, until a person confirms the last number sent."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from sqlalchemy import Connection, delete, func, select
+
+from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.store import current_seller, has_seller
+from services.billing.invoices.store import lock_invoices
+from services.billing.restore.invoices import DUMPED_AT, NUMBER, confirm_restore, is_restore_unconfirmed
+from services.billing.settings import BillingSettings
+from services.billing.tables import BILLING_DATABASE, counters, subscriptions, unconfirmed_restores
+from shared.calendar import local_date
+from shared.database import insert_missing, write_transaction
+from shared.database.outbox_restore import open_stopped_database, read_counter
+from shared.errors import Conflict, InvalidRequest
+from shared.time import DAY, Instant
+
+
+def hold_invoicing(home: Path, dumped_at: int) -> bool:
+    """Makes a stopped billing wait. Returns False, and does nothing, where another system invoices."""
+    settings = BillingSettings()
+    if settings.rules.credits_only:
+        return False
+    database = open_stopped_database(settings.engine_url(home), BILLING_DATABASE)
+    with database as engine, write_transaction(engine) as connection:
+        insert_missing(connection, unconfirmed_restores, [{"restored_at": dumped_at}])
+        insert_missing(connection, counters, [{"name": DUMPED_AT, "last": dumped_at}])
+    return True
+
+
+def read_last_number(connection: Connection) -> str:
+    """The highest number that billing knows to be used, without the seller's prefix; empty if none is."""
+    years = connection.execute(select(counters).where(counters.c.name.startswith("invoices/")))
+    return max(
+        (f"{name.removeprefix('invoices/')}-{last:06d}" for name, last in years), default="", key=_order
+    )
+
+
+def _order(number: str) -> list[int]:
+    return [int(part) for part in number.split("-") if part]
+
+
+def check_plausible(connection: Connection, text: str, rules: InvoicingRules, now: Instant) -> str:
+    """Returns a document's number without its prefix. Raises InvalidRequest for a likely typing error."""
+    prefix = current_seller(connection, rules).invoice_prefix if has_seller(connection, rules) else ""
+    this_year, parts = local_date(now, rules.zone).year, NUMBER.fullmatch(text.strip().upper())
+    if parts is None or parts["prefix"] not in ("", prefix):
+        raise InvalidRequest(f"give one invoice or credit note number, like {prefix}{this_year}-000123")
+    year, serial = int(parts["year"]), int(parts["number"])
+    since = Instant(read_counter(connection, counters, DUMPED_AT) or now - 365 * DAY)
+    skipped = serial - read_counter(connection, counters, f"invoices/{year}")
+    most = 100 + 3 * connection.execute(select(func.count()).select_from(subscriptions)).scalar_one()
+    is_in_time = local_date(since, rules.zone).year <= year <= this_year
+    if serial == 0 or skipped > (most if is_in_time else 0):
+        raise InvalidRequest(
+            f"{text} is unlikely to have been issued since the backup; check its year and digits. If it is "
+            "right, stop billing and give it to `garant archive align billing --last-invoice`"
+        )
+    return f"{year}-{serial:06d}"
+
+
+def resume_invoicing(connection: Connection, last_number: str, rules: InvoicingRules, now: Instant) -> None:
+    """Continues after `last_number`, which is empty if nothing was ever issued. Raises InvalidRequest, and
+    Conflict where invoicing does not wait."""
+    lock_invoices(connection)
+    if not is_restore_unconfirmed(connection):
+        raise Conflict("invoicing is not paused; `garant activity` shows whether somebody has resumed it")
+    number = last_number and check_plausible(connection, last_number, rules, now)
+    if _order(number) < _order(known := read_last_number(connection)):
+        raise InvalidRequest(f"{known} has been used; give that number, or a higher one that went out")
+    connection.execute(delete(counters).where(counters.c.name == DUMPED_AT))
+    confirm_restore(connection, number or None)

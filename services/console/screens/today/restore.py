@@ -1,0 +1,84 @@
+"""Today's note on an old backup, and its pages for what waits after a restore."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from fastapi.responses import Response
+
+from services.console.screens.system.system import describe_backup
+from services.console.staff.request import StaffRequest
+from services.console.staff.task import Task
+from shared.contracts.billing import invoices
+from shared.contracts.support.backups import CONFIRM_REVIEW, GET_BACKUPS, BackupState
+from shared.contracts.support.contacts import LIST_CONTACTS
+from shared.contracts.support.staff import LIST_STAFF
+from shared.money import Amount, format_amount, parse_amount
+
+
+def restore_tasks(request: StaffRequest, state: BackupState | None, *, is_held: bool) -> Iterator[Task]:
+    """Lines for paused invoicing, an open review, and an old or missing backup."""
+    if is_held:
+        yield Task("invoices", request.locale.text("hold_title"), "/today/invoicing", tone="down")
+    if state and state.review:
+        yield Task("system", request.locale.text("restore_title"), "/today/restore", tone="down")
+    if (backup := describe_backup(request, state)) and backup.tone:
+        yield backup
+
+
+def show_review(request: StaffRequest) -> Response:
+    """What to repeat since the dump, and who has access now."""
+    if (review := request.support.call(GET_BACKUPS).review) is None:
+        return request.redirect("/today")
+    staff, contacts = request.support.call(LIST_STAFF), request.support.call(LIST_CONTACTS)
+    request.customers.read_names(one.account for one in contacts)
+    return request.render("restore.html", review=review, staff=staff, contacts=contacts)
+
+
+def confirm_review(request: StaffRequest) -> Response:
+    request.support.call(CONFIRM_REVIEW)
+    request.announce("system")
+    return request.redirect("/today", request.locale.text("restore_confirmed"))
+
+
+def show_hold(request: StaffRequest) -> Response:
+    """The documents that billing would issue now, which customers may have already."""
+    hold, drafts = request.billing.call(invoices.GET_HOLD), request.billing.read_all(invoices.LIST_DRAFTS)
+    unsettled = request.billing.read_pages(invoices.LIST_UNSETTLED)
+    credits = [one for page in unsettled for one in page.credits if one.reason == "subscription-ended"]
+    request.customers.read_names(one.account for rows in (drafts, credits) for one in rows)
+    return request.render("invoicing.html", hold=hold, drafts=drafts, credits=credits)
+
+
+def resume_invoicing(request: StaffRequest) -> Response:
+    number = request.form.line("last_number", required=False)
+    if request.form.line("checked") and not request.form.errors:
+        with request.form.sending():
+            request.billing.call(invoices.RESUME_INVOICING, body={"last_number": number})
+            request.announce("invoices")
+            return request.redirect("/today", request.locale.text("hold_ended"))
+    return show_hold(request)
+
+
+def enter_sent_invoice(request: StaffRequest) -> Response:
+    """Records that a draft went out after the dump, so that it is not issued again."""
+    form = request.form
+    start, _, subscription = form.line("draft").partition("/")
+    body: dict[str, object] = {
+        "subscription": subscription,
+        "term_start": start,
+        "number": form.line("number"),
+    }
+    body |= {"issued_on": str(form.day("issued_on")), "total": form.amount("total")}
+    if not form.errors and (draft := request.billing.call(invoices.GET_NEXT_INVOICE, subscription)):
+        sums = Counter[str | None]()  # a charge has a line for each VAT rate
+        for line in draft.lines:
+            if line.kind in ("fee", "price-settlement"):
+                sums[None if line.kind == "fee" else line.period] += parse_amount(line.amount)
+        charges = {period: format_amount(Amount(amount)) for period, amount in sums.items()}
+        body |= {"fee": charges.pop(None, None), "price_settlements": charges}
+        with form.sending():
+            request.billing.call(invoices.ENTER_LOST_INVOICE, body=body)
+            return request.redirect("/today/invoicing", request.locale.text("hold_entered"))
+    return show_hold(request)

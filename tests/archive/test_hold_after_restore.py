@@ -1,0 +1,123 @@
+"""What waits for a person after `garant restore`, and what the console says of backups."""
+
+import socket
+
+import pytest
+
+from cli.archive.hold_after_restore import hold_after_restore
+from services.billing.app import issue_and_update_gauges
+from services.billing.restore.invoices import confirm_restore
+from shared.contracts.billing.invoices import GET_HOLD, LIST_INVOICES
+from shared.contracts.client import BILLING, SUPPORT
+from shared.contracts.support.backups import REPORT_BACKUP
+from shared.database import write_transaction
+from shared.time import HOUR
+from tests.activity import conftest
+from tests.billing.helper import ON_BOTH, RULES, Billing
+from tests.commands.helper import garant, refusal, run
+from tests.console.console import form_token, new_console, sign_in
+from tests.databases import SetClock
+from tests.shared.apis import DATABASES
+
+engines, kind = conftest.engines, conftest.kind
+pytestmark = pytest.mark.slow
+DUMPED_AT = SetClock()() - HOUR
+
+
+@pytest.fixture
+def billing(engines, monkeypatch, tmp_path):
+    """A dump with the invoices 1 and 2, in which the second years of S-1 and S-2 are due."""
+    monkeypatch.setenv("GARANT_HOME", str(tmp_path))
+    for name, engine in engines.items():
+        monkeypatch.setenv(DATABASES[name].setting, engine.url.render_as_string(hide_password=False))
+    billing = Billing(engines["billing"], SetClock())
+    billing.start("S-1")
+    billing.start("S-2")
+    billing.issue("2025-01-01")
+    return billing
+
+
+@pytest.fixture(autouse=True)
+def _other_services_away(engines, monkeypatch):
+    with socket.socket() as closed, monkeypatch.context() as environment:
+        closed.bind(("127.0.0.1", 0))
+        for name in ("SLA", "STATUS"):
+            environment.setenv(f"GARANT_{name}_URL", f"http://127.0.0.1:{closed.getsockname()[1]}")
+        yield
+
+
+def issue(billing):
+    return issue_and_update_gauges(billing.engine, RULES, billing.clock)
+
+
+def post(browser, path, **fields):
+    return browser.post(path, data={"form": form_token(browser.get("/today").text), **fields})
+
+
+@ON_BOTH
+def test_invoicing_waits_for_a_plausible_number_and_goes_on_after_it(billing):
+    assert "garant invoice resume" in hold_after_restore(DUMPED_AT)
+    with write_transaction(billing.engine) as connection:
+        confirm_restore(connection, None)  # as another `align` does
+    for reason, numbers in {
+        "2026-000002 has been used": ("", "2026-000001"),
+        "unlikely": ("2026-000500", "2027-000001", "2025-000009"),
+        "like 2026-000123": ("5", "2026-000009, 2026-000003"),
+    }.items():
+        for number in numbers:
+            assert reason in refusal("invoice resume --yes", number)
+    assert "S-2: 1 billing period(s) from 2026-01-01" in run("invoice resume 2026-000005", typed="n").stdout
+    assert issue(billing) == []
+    garant("invoice resume 2026-000005 --yes")
+    assert issue(billing) == ["2026-000006", "2026-000007"]
+    assert "not paused" in refusal("invoice resume 2026-000009")
+
+
+def test_nothing_waits_where_another_system_invoices(billing, monkeypatch):
+    monkeypatch.setenv("GARANT_BILLING_INVOICED_BY", "csv")
+    assert "Invoicing" not in hold_after_restore(DUMPED_AT)
+    assert BILLING.call(GET_HOLD) is None
+
+
+def test_an_invoice_that_is_recorded_on_today_does_not_go_out_again(billing, tmp_path):
+    billing.change_price("2025-07-01", "1500.00")
+    hold_after_restore(DUMPED_AT)
+    browser = new_console(tmp_path, SetClock())
+    sign_in(browser, "bruno")
+    assert "/today/invoicing" in browser.get("/today").text
+    assert 'value="2026-01-01/S-1"' in browser.get("/today/invoicing").text
+    sent = {"draft": "2026-01-01/S-1", "issued_on": "2026-01-15", "total": "1651.23"}
+    assert "unlikely" in post(browser, "/today/invoicing/sent", number="2026-003000", **sent).text
+    assert post(browser, "/today/invoicing/sent", number="2026-000003", **sent).status_code == 303
+    assert [one.amount for one in BILLING.call(LIST_INVOICES)[-1].lines] == ["1500.00", "151.23"]
+    assert post(browser, "/today/invoicing", last_number="2026-000003").status_code == 422
+    assert post(browser, "/today/invoicing", last_number="2026-000003", checked="yes").status_code == 303
+    assert issue(billing) == ["2026-000004"]
+    assert "/today/invoicing" not in browser.get("/today").text
+
+
+def test_today_lists_who_has_access_until_an_admin_confirms(billing, tmp_path):
+    SUPPORT.put("/contacts/C-1", {"account": "A-1", "addresses": ["eva@customer.example"], "language": "de"})
+    hold_after_restore(DUMPED_AT)
+    browser = new_console(tmp_path, SetClock())
+    for person, status in (("bruno", 403), ("ida", 303)):
+        sign_in(browser, person)
+        assert "2026-01-15" in garant("archive review")
+        assert "/today/restore" in browser.get("/today").text
+        assert "eva@customer.example" in browser.get("/today/restore").text
+        assert post(browser, "/today/restore").status_code == status
+    assert "/today/restore" not in browser.get("/today").text
+
+
+def test_today_warns_of_a_missing_or_old_backup(engines, tmp_path, monkeypatch):
+    browser = new_console(tmp_path, clock := SetClock())
+    sign_in(browser)
+    assert "#backup" not in browser.get("/today").text
+    monkeypatch.setenv("GARANT_BACKUP_TARGET", "/backups")
+    assert "No backup has succeeded" in browser.get("/today").text
+    SUPPORT.call(REPORT_BACKUP)
+    assert "Last backup" in browser.get("/system").text
+    for later, is_old in ((36 * HOUR, False), (1, True)):
+        clock.now += later
+        sign_in(browser)
+        assert ("over 36 hours" in browser.get("/today").text) == is_old
