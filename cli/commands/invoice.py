@@ -98,7 +98,11 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
     from shared.contracts.billing.seller import Seller
 
     settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller().seller)
-    currency = currency or ("CHF" if "CHF" in settings.accounts else next(iter(settings.accounts)))
+    if not settings.accounts:
+        raise click.ClickException("invoices need a bank account; see `garant seller set --help`")
+    currency = currency or (
+        "CHF" if settings.has_swiss_vat and "CHF" in settings.accounts else next(iter(settings.accounts))
+    )
     today = date.today()  # noqa: DTZ011 - the person's today
     try:
         for each in settings.accounts:

@@ -9,15 +9,20 @@ import click
 
 from cli.commands.options import author_option, json_option
 from cli.commands.output import format_time, print_fields, print_json, print_table
+from shared.contracts.billing.customers import SWISS
 from shared.contracts.billing.seller import (
+    ALWAYS,
     GET_SELLER,
     LIST_IBAN_CHANGES,
     PREVIEW_SELLER,
+    PUT_ISSUER,
     PUT_SELLER,
+    SWISS_RATES,
     Seller,
     SellerResponse,
 )
-from shared.contracts.client import BILLING
+from shared.contracts.client import BILLING, SUPPORT
+from shared.profile.reader import KnownProfile
 
 app = click.Group(help="Set and see who sends the invoices.")
 
@@ -29,14 +34,21 @@ app = click.Group(help="Set and see who sends the invoices.")
 @click.option("--number", "building_number", help="The building's number.")
 @click.option("--postal-code")
 @click.option("--town")
-@click.option("--country", help="Its name or code; Switzerland at first.")
+@click.option("--country", help="Its name or code; at first the one in Settings.")
 @click.option("--vat-number", help="Your VAT number; '' if you are not registered for VAT.")
 @click.option(
     "--iban",
     "ibans",
     multiple=True,
     metavar="[CURRENCY=]IBAN",
-    help="Where customers pay in a currency, by default CHF; may be repeated. EUR= removes that one.",
+    help="Where customers pay in a currency, by default yours; may be repeated. EUR= removes that one.",
+)
+@click.option(
+    "--vat-rate",
+    "rates",
+    multiple=True,
+    metavar="[DATE=]PERCENT",
+    help="Your VAT rate from a date on; may be repeated. DATE= removes that one.",
 )
 @click.option("--payment-days", type=int, help="Days until an invoice is due; 30 at first.")
 @click.option("--invoice-prefix", help="What invoice numbers begin with, before the year.")
@@ -52,15 +64,23 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
     FILE replaces the seller; options change only what they name. Invoices that waited for a seller are then
     issued and emailed. Those that were issued stay as they are.
     """
+    rates = options.pop("rates", ())
     given = {name: value for name, value in options.items() if value is not None}
-    if file is None and not given and not ibans:
+    if file is None and not given and not ibans and not rates:
         raise click.UsageError("Give a FILE, or options such as --name and --iban.")
-    seller = (_read_file(file) if file else _read_stored()) | given
+    profile = KnownProfile(SUPPORT.call).read()
+    before = {"country": profile.country or "CH"} | (_read_file(file) if file else _read_stored())
+    seller: dict[str, Any] = before | given
     if "country" in given:
         seller["country"] = _read_country(given["country"])
-    seller["accounts"] = _merge_accounts(seller.get("accounts", {}), ibans)
-    needed = [name for name in ("name", "postal_code", "town", "vat_number") if name not in seller]
-    if missing := [*needed, *([] if seller["accounts"] else ["iban"])]:
+    if not file and seller["country"] not in (SWISS if before["country"] in SWISS else [before["country"]]):
+        seller.pop("vat_rates", None)
+    if rates:
+        known = seller.get("vat_rates", SWISS_RATES)
+        own = [one for one in known if seller["country"] in SWISS or one not in SWISS_RATES]
+        seller["vat_rates"] = _merge_rates(own, rates)
+    seller["accounts"] = _merge_accounts(seller.get("accounts", {}), ibans, profile.currency or "CHF")
+    if missing := [name for name in ("name", "postal_code", "town", "vat_number") if name not in seller]:
         hint = " Without VAT, give --vat-number ''." if "vat_number" in missing else ""
         raise click.UsageError(
             f"Also give {', '.join('--' + one.replace('_', '-') for one in missing)}.{hint}"
@@ -77,6 +97,23 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
             "still blocked": follows.blocked,
         }
     )
+    if follows.problem:
+        click.echo(f"Invoices will wait: {follows.problem}.", err=True)
+
+
+@app.command("issuer")
+@click.argument("who", type=click.Choice(["garant", "other"]), required=False)
+@author_option
+def choose_issuer(who: str | None, author: str) -> None:
+    """Show or choose who issues the invoices: Garant, or another system.
+
+    After a switch back, Garant invoices the billing periods that begin after today.
+    """
+    if who:
+        BILLING._replace(author=author).call(PUT_ISSUER, body={"invoiced_here": who == "garant"})
+    found = BILLING.call(GET_SELLER)
+    fixed = "" if found.can_switch else " (GARANT_BILLING_INVOICED_BY)"
+    click.echo(f"{'Garant' if found.invoiced_here else 'Another system'} issues the invoices{fixed}.")
 
 
 @app.command("show")
@@ -125,7 +162,7 @@ def fetch_seller() -> SellerResponse:
 def _read_file(file: Path) -> dict[str, Any]:
     from services.billing.customers.parties import read_seller
 
-    return read_seller(file).model_dump(mode="json")
+    return read_seller(file).model_dump(mode="json", exclude_unset=True)
 
 
 def _read_stored() -> dict[str, Any]:
@@ -141,12 +178,29 @@ def _read_country(text: str) -> str:
         raise click.BadParameter(str(error), param_hint="--country") from None
 
 
-def _merge_accounts(accounts: dict[str, str], ibans: tuple[str, ...]) -> dict[str, str]:
+def _merge_accounts(accounts: dict[str, str], ibans: tuple[str, ...], default: str) -> dict[str, str]:
     given: dict[str, str] = {}
     for text in ibans:
         typed, _, number = text.rpartition("=")
-        currency = typed.strip().upper() or "CHF"
+        currency = typed.strip().upper() or default
         if currency in given:
             raise click.BadParameter(f"there are two for {currency}; write EUR=IBAN", param_hint="--iban")
         given[currency] = number.strip()
     return {currency: number for currency, number in (accounts | given).items() if number}
+
+
+def _merge_rates(known: list[dict[str, str]], typed: tuple[str, ...]) -> list[dict[str, str]]:
+    from shared.user_input.dates import read_date
+    from shared.user_input.numbers import read_percent
+
+    rates = {one["since"]: one["percent"] for one in known}
+    try:
+        given = {
+            str(read_date(day) if day else ALWAYS): percent and f"{read_percent(percent).normalize():f}"
+            for day, _, percent in (text.rpartition("=") for text in typed)
+        }
+        if len(given) < len(typed) or (given.get(str(ALWAYS)) and rates.keys() - given.keys()):
+            raise ValueError("give each rate a date of its own, like 2027-01-01=19")
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint="--vat-rate") from None
+    return [{"since": day, "percent": percent} for day, percent in (rates | given).items() if percent]

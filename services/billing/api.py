@@ -6,6 +6,8 @@ Every route except health and metrics requires `Authorization: Bearer TOKEN`. Lo
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from fastapi import FastAPI
 from sqlalchemy import Engine
 
@@ -49,6 +51,7 @@ def build_api(
     ready: Check,
     connector: Connector | None = None,
     partitions: int = 1,
+    on_switch: Callable[[], object] = lambda: None,
 ) -> FastAPI:
     """Builds the application. `live` and `ready` return what is wrong, for /live and /ready. `connector`
     leads to the system that issues the invoices. `partitions` is how many subscription.events has."""
@@ -74,7 +77,7 @@ def build_api(
         import_routes(engine, rules, clock, partitions),
         quota_check_routes(engine, rules, clock),
         waiting_invoice_routes(engine, rules, clock),
-        seller_routes(engine, rules, clock),
+        seller_routes(engine, rules, clock, on_switch),
         overview_routes(engine, rules, clock),
         log_activity(api, engine, activity, clock, subscriptions, invoices, credit_notes),
     ):

@@ -14,6 +14,7 @@ from typing import Any
 
 import structlog
 from fastapi import FastAPI
+from msgspec import structs
 from sqlalchemy import Engine
 from starlette.types import Receive, Scope, Send
 
@@ -25,6 +26,7 @@ from services.billing.credits.api.limit_preview import limit_preview_routes
 from services.billing.credits.holds.store import review_built_in_credits
 from services.billing.customers.parties import InvoicingRules
 from services.billing.customers.seller.jobs import IbanWatch
+from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.gauges import update_ledger_gauges, update_outbox_gauges
 from services.billing.imports.contact_handovers import hand_over_contacts
 from services.billing.invoices.credit_notes import issue_credit_notes
@@ -117,48 +119,50 @@ async def _run(
     def current() -> BillingSettings:
         return settings.in_zone(terms.zone)
 
+    rules = _CurrentRules(engine, current)
+    await asyncio.to_thread(rules.refresh)
+
     subscriber = subscribe(connection, engine, clock, heartbeat.busy, lambda: current().limits, topics)
 
-    @lru_cache(
-        maxsize=1
-    )  # routes keep their rules, so they are built again when the first terms bring a zone
-    def api_in(zone: str) -> FastAPI:
+    @lru_cache(maxsize=1)  # routes keep their rules, so they are built again for another zone or issuer
+    def api_in(zone: str, _credits_only: bool) -> FastAPI:
         local = settings.in_zone(zone)
         api = build_api(
             engine,
-            local.rules,
+            rules(),
             token,
             clock,
             heartbeat.stuck,
             lambda: connection.problems(subscriber),
             connector,
             partitions=kafka.partitions(EVENT_OUTBOX.topic),
+            on_switch=rules.refresh,
         )
         api.include_router(
             limit_preview_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token)
         )
-        statements = statement_routes(engine, local.rules, sources, clock)
+        statements = statement_routes(engine, rules(), sources, clock)
         api.include_router(statements, dependencies=guarded(TOKEN, token))
         add_portal_routes(api, statements)
         return api
 
     async def api(scope: Scope, receive: Receive, send: Send) -> None:
-        await api_in(terms.zone)(scope, receive, send)
+        await api_in(terms.zone, rules.credits_only)(scope, receive, send)
 
     def catch_up() -> None:
         terms.catch_up()
         restore_at_start(kafka, engine, current(), clock)
 
-    api_in(terms.zone)  # ahead of the first request
+    api_in(terms.zone, rules.credits_only)  # ahead of the first request
     status = SupportClient(settings.status_url.rstrip("/"), status_token, "GARANT_BILLING_STATUS", "status")
-    ibans = IbanWatch(engine, lambda: current().rules, support, status, clock)
+    ibans = IbanWatch(engine, rules, support, status, clock)
     poller = WorkPoller(engine)
     tasks = {
         "poller": poller.run(),
         "consumer": connection.run(partial(gate.open_after, catch_up)),
         "terms": terms.run(),
         "contacts": hand_over_contacts(engine, support, clock, partial(heartbeat.beat, "contacts")),
-        "invoices": _issue_invoices(current, gate, engine, clock, partial(heartbeat.beat, "invoices")),
+        "invoices": _issue_invoices(rules, gate, engine, clock, partial(heartbeat.beat, "invoices")),
         "customer emails": send_customer_emails(
             engine, current, sources, gate, clock, partial(heartbeat.beat, "customer emails")
         ),
@@ -173,14 +177,28 @@ async def _run(
         beat = partial(heartbeat.beat, name)
         wait = poller.watch(outbox.outbox_table.c.sequence, outbox.outbox_table.c.sent_at.is_(None))
         tasks[name] = publish_outbox(connection, engine, outbox, metrics.PUBLISHED, clock, beat, wait)
-    if settings.rules.credits_only:
+    if rules.credits_only or not settings.rules.is_issuer_fixed:
         beat = partial(heartbeat.beat, "credit transfers")
-        tasks["credit transfers"] = _transfer_credits(current, gate, engine, connector, clock, beat)
+        tasks["credit transfers"] = _transfer_credits(rules, gate, engine, connector, clock, beat)
     await run_service(BILLING_DATABASE, gate.guard(api), (settings.host, settings.port), tasks, connection)
 
 
+class _CurrentRules:
+    """The rules, with the choice of issuer that this instance has read last."""
+
+    def __init__(self, engine: Engine, settings: Callable[[], BillingSettings]) -> None:
+        self._engine, self.settings, self.credits_only = engine, settings, False
+
+    def __call__(self) -> InvoicingRules:
+        return structs.replace(self.settings().rules, credits_only=self.credits_only)
+
+    def refresh(self) -> None:
+        with read_transaction(self._engine) as connection:
+            self.credits_only = with_chosen_issuer(connection, self.settings().rules).credits_only
+
+
 async def _issue_invoices(
-    current: Callable[[], BillingSettings],
+    rules: _CurrentRules,
     gate: StartupGate,
     engine: Engine,
     clock: Clock,
@@ -189,17 +207,16 @@ async def _issue_invoices(
     await gate.wait(beat)
     cache = ChangeCache[Backlog]()
     while True:
-        settings = current()
-        issue = partial(
-            issue_and_update_gauges, engine, settings.rules, clock, settings.issue_invoices, cache=cache
-        )
+        settings = rules.settings()
+        await asyncio.to_thread(rules.refresh)
+        issue = partial(issue_and_update_gauges, engine, rules(), clock, settings.issue_invoices, cache=cache)
         await run_round(issue, beat)
         beat()
         await asyncio.sleep(settings.issue_every_s)
 
 
 async def _transfer_credits(
-    current: Callable[[], BillingSettings],
+    rules: _CurrentRules,
     gate: StartupGate,
     engine: Engine,
     connector: Connector | None,
@@ -208,11 +225,17 @@ async def _transfer_credits(
 ) -> None:
     """Transfers credits to the system that issues the invoices. On PostgreSQL one instance at a time does."""
     await gate.wait(beat)
-    async with leadership(engine, TRANSFERRING_CREDITS, current().issue_every_s, beat):
+    every_s = rules.settings().issue_every_s
+    while not rules.credits_only:
+        beat()
+        await asyncio.sleep(every_s)
+    async with leadership(engine, TRANSFERRING_CREDITS, every_s, beat):
         cache = ChangeCache[list[str]]()
         while True:
-            settings = current()
-            await run_round(partial(plan_transfers, engine, clock, cache), beat)
+            settings = rules.settings()
+            await asyncio.to_thread(rules.refresh)
+            if rules.credits_only:
+                await run_round(partial(plan_transfers, engine, clock, cache), beat)
             if connector is not None:
                 await run_round(partial(transfer_credits, engine, connector, settings.zone, clock), beat)
             beat()

@@ -48,4 +48,4 @@ def read_backlog(
             list_to_write_off(connection, rules, today),
         )
 
-    return cache.read(connection, now, (today, rules.zone), read)
+    return cache.read(connection, now, (today, rules.zone, rules.credits_only), read)

@@ -79,6 +79,7 @@ class BillingSettings(ServiceSettings):
             credits_only=self.invoiced_by != "garant",
             final_invoice_after_days=self.final_invoice_after_days,
             requires_seller=self.require_seller,
+            is_issuer_fixed="invoiced_by" in self.model_fields_set,
         )
 
     @property

@@ -227,6 +227,14 @@ sellers = Table(
 )
 """Each version of the seller as JSON. Earlier ones stay: they say who changed a bank account, and when."""
 
+issuers = Table(
+    "issuers",
+    metadata,
+    Column("sequence", _Number, primary_key=True),
+    Column("invoiced_here", Boolean, nullable=False),
+)
+"""Each choice of who issues the invoices. The last one counts."""
+
 iban_changes = Table(
     "iban_changes",
     metadata,

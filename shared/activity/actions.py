@@ -34,6 +34,7 @@ _CAUSES = {
     "account.emails_erased": ["DELETE /accounts/{}/invoice-emails"],
     "account.contacts_imported": ["POST /contact-imports"],
     "customer_emails.switched": ["PUT /customer-emails"],
+    "seller.issuer_chosen": ["PUT /seller/issuer"],
     "seller.saved": ["PUT /seller"],
     "settings.saved": ["PATCH /profile"],
     "incident.opened": ["POST /incidents"],

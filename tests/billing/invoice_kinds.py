@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import date, timedelta
+from functools import partial
 from typing import Any
 
 from msgspec import structs
@@ -68,6 +69,12 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
     swiss, abroad, untaxed = ([VatRate(date.min, percent)] for percent in ("8.1", "0", None))
     in_yen = _invoice(seller, "en", [_month("3225.81")], customer=_JAPANESE, currency="JPY", fee="100000")
     reverse_charge = _invoice(seller, "fr", [month], customer=_ABROAD, currency="EUR")
+    rates = [{"since": "2021-01-01", "percent": "19"}]
+    in_berlin = {"country": "DE", "postal_code": "10115", "town": "Berlin", "vat_number": "DE136695976"}
+    german = Seller(
+        name="Spree GmbH", accounts={"EUR": "DE89370400440532013000"}, vat_rates=rates, **in_berlin
+    )
+    from_berlin = partial(_invoice, german, currency="EUR")
     american = seller.model_copy(update={"country": "US", "vat_number": "12-3456789"})
     kosovar = _CUSTOMER.model_copy(update={"country": "XK", "vat_number": "330012345"})
     emirati = _JAPANESE.model_copy(
@@ -84,10 +91,13 @@ def write_every_kind(seller: Seller) -> dict[str, InvoiceDocument]:
         "abroad": reverse_charge,
         "credit-note-abroad": cancel_invoice(reverse_charge, "2026-000008", _TODAY),
         "abroad-without-vat": _invoice(unregistered, "de", customer=_ABROAD),
+        "berlin-domestic": from_berlin("de", [month], customer=Customer(name="Havel KG", **in_berlin)),
+        "berlin-reverse-charge": from_berlin("en", [month], customer=_ABROAD),
+        "berlin-outside-eu": from_berlin("de", [month]),
         "kosovo": _invoice(seller, "en", customer=kosovar),
         "yen": in_yen,
         "credit-note-in-yen": _credit_note(in_yen),
-        "seller-number-without-prefix": _invoice(american, "en", customer=_JAPANESE, currency="USD"),
+        "seller-number-without-prefix": _invoice(american, "en", customer=_ABROAD, currency="USD"),
         "customer-without-prefix-or-postal-code": _invoice(seller, "en", customer=emirati, currency="USD"),
         "without-qr-bill": _invoice(seller, "en", [month], customer=_ABROAD, currency="USD"),
         "without-vat": _invoice(unregistered, "de", [outage]),

@@ -196,6 +196,19 @@ async def test_another_system_publishes_subscriptions_and_gets_what_to_deduct(
     assert len(list(read_topic(topics, SUBSCRIPTION_EVENTS))) == 4
 
 
+async def test_the_choice_of_another_system_holds_at_once_and_after_a_restart(
+    topics: KafkaSettings, url: str, tmp_path: Path
+) -> None:
+    publish(topics, CREDITS, [credit("33.27")])
+    for is_first in (True, False):
+        async with run_service(topics, url, tmp_path, issue_every_s=0.1) as service:
+            await wait_for(service.is_ready)
+            if is_first:
+                await service.request("PUT", "/seller/issuer", {"invoiced_here": False})
+            await wait_for(lambda: service.request("GET", "/transfers"))
+            assert not (await service.request("GET", "/seller"))["invoiced_here"]
+
+
 async def test_a_restored_database_gets_back_what_both_systems_published_about_subscriptions(
     topics: KafkaSettings, url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

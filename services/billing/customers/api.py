@@ -10,7 +10,7 @@ from fastapi import APIRouter, Body, Path, Query, Response
 from pydantic import ValidationError
 from sqlalchemy import Connection, Engine, Row
 
-from services.billing.customers.parties import InvoicingRules, rates_for
+from services.billing.customers.parties import InvoicingRules, check_taxable, rates_for
 from services.billing.customers.seller.store import current_seller, has_seller
 from services.billing.customers.store import delete_customer, list_names, put_customer, read_customer
 from services.billing.customers.vat import rate_on
@@ -93,6 +93,8 @@ def vat_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter
             is_invoiced = not rules.credits_only and has_seller(connection, rules)
             seller = current_seller(connection, rules) if is_invoiced else None
         rates = rates_for(seller, Party.model_construct(country=country)) if seller else ()
+        if seller and seller.vat_number and not rates:
+            check_taxable(seller, seller)
         return VatRateResponse(percent=rate_on(rates, local_date(clock(), rules.zone)))
 
     return routes

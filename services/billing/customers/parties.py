@@ -7,7 +7,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from services.billing.customers.vat import NO_SWISS_VAT, VatRate
+from services.billing.customers.vat import EU_VAT_AREA, NO_SWISS_VAT, VatRate
 from shared.contracts.billing.customers import (
     SWISS,
     Party,
@@ -19,6 +19,8 @@ from shared.user_input.config import parse_model
 from shared.user_input.yaml_text import ConfigurationInvalid, read_file
 
 SELLER_SETTING = "GARANT_BILLING_SELLER_FILE"
+_SALES_TAX = ("BR", "CA", "IN", "MY", "PR", "US")
+"""Countries with a sales tax, or a tax that depends on the customer's state."""
 
 
 class InvoiceBlocked(InvalidRequest):
@@ -31,12 +33,43 @@ def iso_country(code: str) -> str:
 
 
 def rates_for(seller: Seller, customer: Party | None) -> tuple[VatRate, ...]:
-    """The rates of VAT for a customer; one that is not known yet counts as Swiss."""
+    """The rates of VAT for a customer; one that is not known yet counts as domestic."""
     if not seller.vat_number:
         return ()
-    if customer is not None and customer.country not in SWISS:
+    if customer is not None and not _is_domestic(seller, customer):
         return NO_SWISS_VAT
     return tuple(VatRate(one.since, one.percent) for one in seller.vat_rates)
+
+
+def _is_domestic(seller: Seller, customer: Party) -> bool:
+    if seller.has_swiss_vat:
+        return customer.country in SWISS
+    countries = {iso_country(seller.country), iso_country(customer.country)}
+    return len(countries) == 1 or countries == {"FR", "MC"}
+
+
+def check_taxable(seller: Seller, customer: Party) -> None:
+    """Raises InvoiceBlocked where a seller outside the Swiss VAT area would charge the wrong tax."""
+    if seller.has_swiss_vat:
+        return
+    home, there = iso_country(seller.country), iso_country(customer.country)
+    how = "enter it in the console under System, Seller, or with `garant seller set`"
+    if not _is_domestic(seller, customer):
+        if not customer.vat_number:
+            raise InvoiceBlocked(
+                "a business abroad needs its VAT or tax number in its billing address; consumers abroad "
+                "need another billing system"
+            )
+        if not seller.vat_number and {home, there} <= EU_VAT_AREA:
+            raise InvoiceBlocked(f"reverse charge needs the seller's VAT number; {how}")
+    elif home in _SALES_TAX:
+        raise InvoiceBlocked(f"Garant cannot calculate sales tax in {home}; use another billing system")
+    elif seller.vat_number and not seller.vat_rates:
+        raise InvoiceBlocked(f"the seller has no VAT rate; {how}")
+    elif seller.vat_rates and not seller.vat_number:
+        raise InvoiceBlocked(f"the seller has a VAT rate but no VAT number; {how}")
+    elif not all(float(one.percent) for one in seller.vat_rates):
+        raise InvoiceBlocked("the seller has a VAT rate of 0; exempt services need another billing system")
 
 
 class InvoicingRules(Struct, frozen=True):
@@ -58,6 +91,8 @@ class InvoicingRules(Struct, frozen=True):
     final_invoice_after_days: int = 7
     requires_seller: bool = False
     proposed_seller: Seller | None = None
+    is_issuer_fixed: bool = False
+    """Whether a variable has set `credits_only`. Otherwise the stored choice decides."""
 
 
 def read_seller(path: Path) -> Seller:

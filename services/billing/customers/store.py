@@ -11,7 +11,7 @@ from typing import NamedTuple
 from pydantic import ValidationError
 from sqlalchemy import ColumnElement, Connection, Row, delete, select
 
-from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, iso_country
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, check_taxable, iso_country
 from services.billing.customers.seller.store import current_seller
 from services.billing.tables import MAX_IN_QUERY, customers
 from shared.contracts.billing.customers import Customer
@@ -137,6 +137,7 @@ def _check_parties(
     try:
         seller.account_for(currency)
         parties = Parties(seller, Customer.model_validate_json(details))
+        check_taxable(*parties)
         if issued_on is None:
             return parties
         seller.check_account(currency, issued_on)
@@ -149,6 +150,8 @@ def _check_parties(
                 f"`garant customer put {account}`"
             )
         return parties
+    except InvoiceBlocked as problem:
+        return problem
     except ValidationError as error:
         fields = ", ".join(str(one["loc"][0]) for one in error.errors())
         return InvoiceBlocked(

@@ -26,7 +26,7 @@ class VatRate(Struct, frozen=True):
 
 NO_SWISS_VAT = (VatRate(date.min, "0"),)
 """For customers abroad: the place of the supply is where they are."""
-_EU_VAT_AREA = frozenset(
+EU_VAT_AREA = frozenset(
     "AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MC MT NL PL PT RO SE SI SK".split()  # noqa: SIM905
 )
 """The member states, and Monaco, which has French VAT."""
@@ -51,7 +51,7 @@ class TaxedLine(Protocol):
 
 def is_reverse_charged(seller_country: str, customer_country: str, customer_vat_number: str) -> bool:
     """Whether the customer owes the VAT on a service: a business in the EU that buys from another country."""
-    return bool(customer_vat_number) and customer_country in _EU_VAT_AREA - {seller_country}
+    return bool(customer_vat_number) and customer_country in EU_VAT_AREA - {seller_country}
 
 
 def rate_on(rates: Sequence[VatRate], day: date) -> str | None:

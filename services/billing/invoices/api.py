@@ -170,7 +170,7 @@ def invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRo
 
 def _check_invoiced_here(rules: InvoicingRules) -> None:
     if rules.credits_only:
-        raise InvalidRequest("another system issues the invoices; GARANT_BILLING_INVOICED_BY says which one")
+        raise InvalidRequest("another system issues the invoices; see `garant seller issuer`")
 
 
 def final_invoice_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:

@@ -19,7 +19,7 @@ from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.search import read_last_revisions
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, rates_for
-from services.billing.customers.seller.store import has_seller
+from services.billing.customers.seller.store import has_seller, with_chosen_issuer
 from services.billing.customers.store import Parties, find_parties, read_customer
 from services.billing.customers.vat import VatRate, total_with_vat
 from services.billing.invoices.documents.document import (
@@ -103,6 +103,8 @@ def _issue_for_ended(engine: Engine, id: str, rules: InvoicingRules, clock: Cloc
     with write_transaction(engine) as connection:
         lock_name(connection, id)
         lock_invoices(connection)
+        if with_chosen_issuer(connection, rules).credits_only:  # somebody has just switched
+            return None
         subscription = read_subscription(connection, id)
         account, currency = subscription.payer
         parties = find_parties(connection, rules, [subscription.payer])[subscription.payer]

@@ -20,6 +20,7 @@ from services.billing.credits.ledger import read_entries, reverse_write_offs
 from services.billing.credits.search import read_last_revisions
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.ibans import record_ibans
+from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.customers.store import Parties, find_parties
 from services.billing.invoices.credit_notes import credit_voided_invoice
 from services.billing.invoices.documents.document import choose_language, encode_document, write_invoice
@@ -160,6 +161,8 @@ def issue_term(
     replaced: Invoice | None = None,
 ) -> str:
     """Issues the invoice of `term` under the caller's locks. Returns its number. Raises InvoiceBlocked."""
+    if not rules.is_issuer_fixed and with_chosen_issuer(connection, rules).credits_only:
+        raise InvoiceBlocked("another system issues the invoices; see `garant seller issuer`")
     today = local_date(clock(), rules.zone)
     parties = find_parties(connection, rules, [subscription.payer], today).get(subscription.payer)
     if isinstance(parties, InvoiceBlocked):

@@ -76,6 +76,7 @@ def draft_for_parties(
 ) -> InvoiceDraft:
     """The invoice of `term` with the VAT and rounding that these `parties` have. Reads nothing."""
     currency = subscription.started.currency
+    is_swiss = isinstance(parties, Parties) and parties.seller.has_swiss_vat
     return draft_invoice(
         subscription.id,
         term,
@@ -83,7 +84,7 @@ def draft_for_parties(
         currency,
         credits,
         changes,
-        round_to_5_cents=rules.round_to_5_cents and currency == "CHF" and parties is not None,
+        round_to_5_cents=rules.round_to_5_cents and currency == "CHF" and is_swiss,
         vat_rates=rates_for(parties.seller, parties.customer) if isinstance(parties, Parties) else (),
         zone=rules.zone,
         charged_rates=charged,

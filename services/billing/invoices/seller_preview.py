@@ -5,7 +5,8 @@ from __future__ import annotations
 from msgspec import Struct, structs
 from sqlalchemy import Connection
 
-from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, check_taxable
+from services.billing.customers.seller.store import current_seller
 from services.billing.customers.store import Parties, find_parties
 from services.billing.invoices.schedule import is_last_month_closed, scan_pending_invoices
 from services.billing.invoices.unsettled import list_unsettled
@@ -24,6 +25,7 @@ class SellerPreview(Struct, frozen=True):
     credit_notes: int
     emails: int
     blocked: int
+    problem: str = ""
 
 
 def preview_seller(
@@ -33,6 +35,11 @@ def preview_seller(
     if rules.credits_only:
         return SellerPreview(0, 0, 0, 0)
     rules = structs.replace(rules, proposed_seller=seller)
+    problem = "" if seller.accounts else "the seller has no IBAN"
+    try:
+        check_taxable(current_seller(connection, rules) or seller, seller)
+    except InvoiceBlocked as error:
+        problem = str(error)
     invoiced, blocked = list[tuple[str, str]](), 0
     for invoice in scan_pending_invoices(connection, rules, now):
         if invoice.blocked_by is not None:
@@ -55,4 +62,5 @@ def preview_seller(
         credit_notes=sum(payer in emails for payer in refunded),
         emails=sum(bool(emails.get(payer)) for payer in (*invoiced, *refunded)),
         blocked=blocked,
+        problem=problem,
     )

@@ -20,6 +20,7 @@ from services.billing.credits.limits import CreditLimits
 from services.billing.credits.restored_events import book_restored_events
 from services.billing.customers.email_switches import skip_after_restore
 from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.restore.invoices import (
     ask_for_confirmation,
     confirm_restore,
@@ -198,9 +199,10 @@ def _catch_up(kafka: KafkaSettings, engine: Engine, settings: BillingSettings, c
     with read_transaction(engine) as connection:
         c = unbooked_events.c
         first = connection.execute(select(c.sequence).order_by(c.sequence).limit(1)).scalar()
+        rules = with_chosen_issuer(connection, settings.rules)
     if first is not None:
         book_lost_credits(engine, _read_unconsumed(kafka, engine, CREDITS), settings.limits, clock)
-        if settings.rules.credits_only:
+        if rules.credits_only:
             restore_transfers(engine, first, round(settings.issue_every_s * 1_000), clock)
 
 

@@ -14,7 +14,7 @@ from services.billing.credits.events import record_use
 from services.billing.credits.ledger import read_entries
 from services.billing.credits.restored_events import STANDING_DEDUCTIONS, find_voided_deduction
 from services.billing.customers.parties import InvoicingRules
-from services.billing.customers.seller.store import current_seller, has_seller
+from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
 from services.billing.invoices.schedule import list_pending_invoices, next_term
 from services.billing.invoices.waiting_terms import list_waiting_terms
 from services.billing.subscriptions.state import fold_events
@@ -134,7 +134,7 @@ def skip_invoice_numbers(connection: Connection, last_invoice: str) -> None:
 def ask_for_confirmation(connection: Connection, rules: InvoicingRules, now: Instant) -> None:
     """Stops all documents where Kafka cannot have told of every one: an invoice is due or waits after an
     import, which may have been issued without a credit, or a void may have had its credit note."""
-    if rules.credits_only:
+    if with_chosen_issuer(connection, rules).credits_only:
         return
     is_waiting = any(list_waiting_terms(connection))
     if is_waiting or _has_lost_void(connection) or list_pending_invoices(connection, rules, now, limit=1):

@@ -23,9 +23,9 @@ from shared.settings import KafkaSettings
 _WAIT_S = 30.0
 """How long a request waits for the comparison."""
 _MOVES_MONEY = re.compile(
-    r"/invoices(/.*)?|/lost-.*|/invoice-hold/.*|/subscriptions/.*/(settlements|releases|waivers|final-invoice)"
+    r"/invoices(/.*)?|/lost-.*|/seller/issuer|/invoice-hold/.*|/subscriptions/.*/(settlements|releases|waivers|final-invoice)"
 )
-_ISSUES_DOCUMENT = re.compile(r"/invoices(/.*/void)?|/subscriptions/.*/final-invoice")
+_ISSUES_DOCUMENT = re.compile(r"/invoices(/.*/void)?|/seller/issuer|/subscriptions/.*/final-invoice")
 _NOT_COMPARED = (
     "billing has not compared its database with Kafka since it started, so it cannot know what was paid "
     "already; try again once Kafka answers"

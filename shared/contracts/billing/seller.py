@@ -18,13 +18,15 @@ from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import Time
 
 if TYPE_CHECKING:
-    from pydantic import JsonValue
+    from pydantic import JsonValue, ValidationInfo
 
 SWISS_RATES: list[JsonValue] = [
     {"since": "2018-01-01", "percent": "7.7"},
     {"since": "2024-01-01", "percent": "8.1"},
 ]
 """The standard rate of VAT in Switzerland."""
+ALWAYS = date(1970, 1, 1)
+"""The date of a rate that was entered without one."""
 EUR_QR_IBAN_ENDS = date(2027, 11, 1)
 """From then on a QR-IBAN is for CHF only (QR-bill 2.4). Version 2.3 allows it for EUR too."""
 
@@ -43,7 +45,10 @@ class RateFrom(Answer):
     percent: Annotated[str, StringConstraints(pattern=r"^[0-9]{1,2}(\.[0-9]{1,2})?$")]
 
 
-def _sort_rates(rates: tuple[RateFrom, ...]) -> tuple[RateFrom, ...]:
+def _own_rates(rates: tuple[RateFrom, ...], info: ValidationInfo) -> tuple[RateFrom, ...]:
+    """Sorts the rates. A seller abroad loses the Swiss ones, which are the default or left from a move."""
+    if info.data.get("country") not in SWISS:
+        rates = tuple(one for one in rates if one.model_dump(mode="json") not in SWISS_RATES)
     return tuple(sorted(rates, key=lambda rate: rate.since))
 
 
@@ -52,12 +57,13 @@ class Seller(Party):
 
     vat_number: VatNumber = Field()
     """"" for a seller who is not registered for VAT: then invoices have none."""
-    accounts: Mapping[Annotated[str, StringConstraints(pattern="^[A-Z]{3}$")], str] = Field(min_length=1)
-    """The IBAN for each currency; that for CHF may be a QR-IBAN."""
+    accounts: Mapping[Annotated[str, StringConstraints(pattern="^[A-Z]{3}$")], str] = Field(default={})
+    """The IBAN for each currency; that for CHF may be a QR-IBAN. Statements need none."""
     payment_days: int = Field(default=30, ge=0, le=365)
-    vat_rates: Annotated[tuple[RateFrom, ...], AfterValidator(_sort_rates)] = Field(
+    vat_rates: Annotated[tuple[RateFrom, ...], AfterValidator(_own_rates)] = Field(
         default_factory=lambda: tuple(map(RateFrom.model_validate, SWISS_RATES)),
         json_schema_extra={"default": SWISS_RATES},
+        validate_default=True,
     )
     invoice_prefix: Annotated[str, StringConstraints(pattern=r"^[A-Z0-9-]{0,8}$")] = ""
     """What numbers begin with, before the year."""
@@ -66,6 +72,10 @@ class Seller(Party):
     email: Email = ""
     phone: TextLine = ""
     website: TextLine = ""
+
+    @property
+    def has_swiss_vat(self) -> bool:
+        return self.country in SWISS
 
     def account_for(self, currency: str) -> str:
         """The account number for a currency, without blanks. Raises ValueError where there is none or it is
@@ -77,12 +87,9 @@ class Seller(Party):
             raise ValueError(f"accounts: there is no IBAN for {currency}")
         number = self.accounts[currency]
         try:
-            account = str(iban.validate(number))
+            return str(iban.validate(number))
         except InvalidNumber as error:
             raise ValueError(f"accounts.{currency}: {number!r} is not an IBAN: {error}") from None
-        if currency in ("CHF", "EUR") and account[:2] not in SWISS:
-            raise ValueError(f"accounts.{currency}: a QR-bill needs a Swiss or Liechtenstein IBAN")
-        return account
 
     def check_account(self, currency: str, issued_on: date | None = None) -> None:
         """Raises ValueError unless customers can pay into the account for a currency.
@@ -105,6 +112,8 @@ class SellerResponse(Answer):
     invoiced_here: bool = Field(description="false: another system issues the invoices")
     changed_at: str | None = Field(description="When it was stored")
     author: str | None = Field(description="Who stored it")
+    can_switch: bool = Field(default=False, description="false: a variable says who issues the invoices")
+    keeps_swiss_vat: bool = Field(default=False, description="Though abroad, until it has its own rates")
 
 
 class IbanChange(Answer):
@@ -121,6 +130,9 @@ class SellerPreviewResponse(Answer):
     credit_notes: int
     emails: int = Field(description="How many of both are emailed")
     blocked: int = Field(description="How many subscriptions still get no invoice")
+    problem: str = Field(
+        default="", exclude_if=lambda text: not text, description="Why domestic invoices would wait"
+    )
 
 
 class CurrenciesResponse(Answer):
@@ -130,6 +142,7 @@ class CurrenciesResponse(Answer):
 
 GET_SELLER = Endpoint("GET", "/seller", SellerResponse)
 PUT_SELLER = Endpoint("PUT", "/seller", SellerResponse)
+PUT_ISSUER = Endpoint("PUT", "/seller/issuer", SellerResponse)
 PREVIEW_SELLER = Endpoint("POST", "/seller/preview", SellerPreviewResponse)
 GET_CURRENCIES = Endpoint("GET", "/seller/currencies", CurrenciesResponse)
 LIST_IBAN_CHANGES = Endpoint("GET", "/seller/iban-changes", list[IbanChange])

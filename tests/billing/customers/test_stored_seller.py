@@ -80,7 +80,7 @@ def test_credit_that_is_left_at_the_end_is_previewed_and_gets_its_credit_note(bi
     ("wrong", "field"),
     [
         ({"accounts": {"CHF": IBAN.replace("5295", "5296")}}, "CHF"),
-        ({"accounts": {"CHF": IBAN, "EUR": "DE89 3704 0044 0532 0130 00"}}, "EUR"),
+        ({"accounts": {"CHF": IBAN, "EUR": "DE89 3704 0044 0532 0130 01"}}, "EUR"),
         ({"vat_number": "CHE-107.787.578"}, "vat_number"),
         ({"country": "Schweiz"}, "country"),
         ({"country": "SW"}, "country"),

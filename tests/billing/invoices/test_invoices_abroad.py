@@ -39,6 +39,7 @@ from tests.billing.released_database import upgraded_billing
 from tests.billing.seller import issue_credit_note, move_to, rules_with_seller
 
 FRENCH = "FR40303265045"
+RATES = [{"since": "2014-01-01", "percent": "20"}]
 
 
 def invoice_to(country, vat_number, language="en", by=None):
@@ -135,7 +136,7 @@ def test_documents_of_an_earlier_release_stay_as_they_were_issued():
     ],
 )
 def test_both_vat_numbers_have_a_country_prefix_in_the_xml(country, typed, identifier):
-    document = invoice_to(country, typed, by=seller(country=country, vat_number=typed))
+    document = invoice_to(country, typed, by=seller(country=country, vat_number=typed, vat_rates=RATES))
     assert in_xml(document, 'ID schemeID="VA"') == [identifier] * 2
 
 
@@ -162,7 +163,7 @@ def test_a_business_in_the_eu_reads_reverse_charge_on_invoice_and_credit_note(la
         ("FR", "", {}, False, "G"),
         ("GB", "GB980780684", {}, False, "G"),
         ("CH", "CHE-116.281.710", {}, False, "S"),
-        ("FR", FRENCH, {"country": "FR", "vat_number": FRENCH}, False, "G"),
+        ("FR", FRENCH, {"country": "FR", "vat_number": FRENCH, "vat_rates": RATES}, False, "S"),
         ("FR", FRENCH, {"vat_number": ""}, True, "O"),
         ("EL", "EL094259216", {}, True, "AE"),
     ],

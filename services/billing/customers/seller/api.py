@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import date
 from typing import Annotated
 
@@ -11,12 +12,20 @@ from sqlalchemy import Connection, Engine, select
 from stdnum import iban
 
 from services.billing.customers.parties import SELLER_SETTING, InvoiceBlocked, InvoicingRules, iso_country
-from services.billing.customers.seller.store import LATEST, current_seller, has_seller, store_seller
+from services.billing.customers.seller.store import (
+    LATEST,
+    current_seller,
+    has_seller,
+    store_seller,
+    with_chosen_issuer,
+)
 from services.billing.invoices.seller_preview import SellerPreview, preview_seller
 from services.billing.subscriptions.currencies import choose_currency, list_account_currencies
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
 from services.billing.tables import iban_changes
+from services.billing.transfers.switch_issuer import switch_issuer
 from shared.calendar import local_date
+from shared.contracts.billing.customers import SWISS
 from shared.contracts.billing.seller import (
     CurrenciesResponse,
     IbanChange,
@@ -30,8 +39,10 @@ from shared.time import Instant, format_instant
 from shared.user_input.countries import check_real_country
 
 
-def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
-    """The routes."""
+def seller_routes(
+    engine: Engine, rules: InvoicingRules, clock: Clock, on_switch: Callable[[], object] = lambda: None
+) -> APIRouter:
+    """The routes. `on_switch` is called when somebody has chosen who issues the invoices."""
     routes = APIRouter(prefix="/seller", tags=["invoices"])
 
     def check(seller: Seller) -> Seller:
@@ -66,7 +77,7 @@ def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
         """Checks a seller, and counts the invoices and emails that would follow. Changes nothing."""
         seller = check(body)
         with read_transaction(engine) as connection:
-            return preview_seller(connection, rules, seller, clock())
+            return preview_seller(connection, with_chosen_issuer(connection, rules), seller, clock())
 
     @routes.put("")
     def put(body: Annotated[Seller, Body()]) -> SellerResponse:
@@ -75,6 +86,13 @@ def seller_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRou
         with write_transaction(engine) as connection:
             store_seller(connection, seller, clock)
             return _describe(connection, rules)
+
+    @routes.put("/issuer")
+    def put_issuer(invoiced_here: Annotated[bool, Body(embed=True)]) -> SellerResponse:
+        """Stores whether Garant or another system issues the invoices."""
+        switch_issuer(engine, rules, clock, invoiced_here=invoiced_here)
+        on_switch()
+        return show()
 
     return routes
 
@@ -114,7 +132,9 @@ def _describe(connection: Connection, rules: InvoicingRules) -> SellerResponse:
         source="file" if rules.seller_file else "database" if stored else None,
         problem=problem,
         is_required=rules.requires_seller,
-        invoiced_here=not rules.credits_only,
+        invoiced_here=not with_chosen_issuer(connection, rules).credits_only,
+        can_switch=not rules.is_issuer_fixed,
+        keeps_swiss_vat=seller is not None and seller.has_swiss_vat and seller.country not in SWISS,
         changed_at=format_instant(Instant(stored.changed_at)) if stored else None,
         author=stored.author if stored else None,
     )

@@ -4,20 +4,28 @@ from __future__ import annotations
 
 from functools import lru_cache
 
+from msgspec import json, structs
 from pydantic import ValidationError
 from sqlalchemy import Connection, insert, select
 
-from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, find_seller
+from services.billing.customers.parties import InvoiceBlocked, InvoicingRules, find_seller, iso_country
 from services.billing.customers.seller.ibans import record_ibans
-from services.billing.tables import sellers
+from services.billing.tables import invoices, issuers, sellers
 from shared.clock import Clock
-from shared.contracts.billing.seller import Seller
+from shared.contracts.billing.seller import SWISS_RATES, RateFrom, Seller
 from shared.web.author import current_author
 
 NO_SELLER = "there is no seller yet; enter one in the console, or with `garant seller set`"
 
 
 LATEST = select(sellers).order_by(sellers.c.sequence.desc()).limit(1)
+
+
+def with_chosen_issuer(connection: Connection, rules: InvoicingRules) -> InvoicingRules:
+    """The rules with the stored choice of who issues the invoices, unless a variable decides that."""
+    last = select(issuers.c.invoiced_here).order_by(issuers.c.sequence.desc()).limit(1)
+    chosen = None if rules.is_issuer_fixed else connection.scalar(last)
+    return rules if chosen is None else structs.replace(rules, credits_only=not chosen)
 
 
 def store_seller(connection: Connection, seller: Seller, clock: Clock) -> None:
@@ -38,6 +46,27 @@ def has_seller(connection: Connection, rules: InvoicingRules) -> bool:
 def current_seller(connection: Connection, rules: InvoicingRules) -> Seller | None:
     """The seller; None where invoices go without one. Raises InvoiceBlocked where it has a mistake, or is
     required and missing."""
+    seller = _find_entered(connection, rules)
+    if seller is None or seller.has_swiss_vat or seller.vat_rates:
+        return seller
+    documents = select(invoices.c.document).where(invoices.c.document.is_not(None))
+    last = json.decode(connection.scalar(documents.order_by(invoices.c.number.desc()).limit(1)) or "{}")
+    is_same = last and last["seller"]["address"]["country"] == iso_country(seller.country)
+    if is_same and last.get("has_swiss_vat", True):
+        rates = tuple(map(RateFrom.model_validate, SWISS_RATES))
+        return _SwissTaxedSeller.model_construct(**dict(seller) | {"vat_rates": rates})
+    return seller
+
+
+class _SwissTaxedSeller(Seller):
+    """A seller abroad whom an earlier release gave Swiss VAT. That lasts until it enters its own rates."""
+
+    @property
+    def has_swiss_vat(self) -> bool:
+        return True
+
+
+def _find_entered(connection: Connection, rules: InvoicingRules) -> Seller | None:
     if rules.proposed_seller is not None:
         return rules.proposed_seller
     if rules.seller_file is not None:

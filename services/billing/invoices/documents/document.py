@@ -12,7 +12,7 @@ from typing import Any, Literal
 from msgspec import Struct, json, structs
 
 from services.billing.credits.balances import CreditBalance
-from services.billing.customers.parties import iso_country, rates_for
+from services.billing.customers.parties import check_taxable, iso_country, rates_for
 from services.billing.customers.vat import TaxedLine, VatAmount, is_reverse_charged, sum_vat, total_with_vat
 from services.billing.invoices.documents.qr_bill import Address, bare_postal_code, make_reference
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_invoice, round_payable
@@ -83,6 +83,7 @@ class InvoiceDocument(Struct, frozen=True):
     has_minor_unit: bool = True
     is_reverse_charge: bool = False
     """Whether the customer owes the VAT on the lines that have none."""
+    has_swiss_vat: bool = True
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:
@@ -106,9 +107,10 @@ def decode_document(text: str) -> InvoiceDocument:
 
 
 @cache
-def invoice_locale(language: Language) -> Locale:
+def invoice_locale(language: Language, has_swiss_vat: bool = True) -> Locale:
     """The language of invoices, with their texts."""
-    return Locale(language, read_translations("services.billing.invoices.documents", "locales", language))
+    texts = read_translations("services.billing.invoices.documents", "locales", language)
+    return Locale(language, texts if has_swiss_vat else texts | texts["outside_switzerland"])
 
 
 def choose_language(customer: Customer, subscription_language: str) -> Language:
@@ -131,7 +133,7 @@ def write_invoice(
 ) -> InvoiceDocument:
     """The invoice for a draft. `credits` has the last revision of each credit on it, by id, as the SLA
     service published it. Raises ValueError where the seller has no account for the currency."""
-    locale = invoice_locale(language)
+    locale = invoice_locale(language, seller.has_swiss_vat)
     payment_account = seller.account_for(draft.currency)
     lines = describe_lines(draft, locale, credits, zone)
     is_reverse_charge = is_reverse_charged(
@@ -175,12 +177,15 @@ def write_invoice(
         version=_VERSION,
         has_minor_unit=has_minor_unit(draft.currency),
         is_reverse_charge=is_reverse_charge,
+        has_swiss_vat=seller.has_swiss_vat,
     )
 
 
 def _vat_notes(lines: Sequence[DocumentLine], locale: Locale, is_reverse_charge: bool) -> Iterator[str]:
     """The notes that say why lines have no VAT, and who owes it."""
     percents = {line.vat_percent for line in lines}
+    if percents == {None} and "note_unregistered" in locale.translations:
+        yield locale.text("note_unregistered")
     if "0" in percents:
         yield locale.text("note_abroad" if percents == {"0"} else "note_partly_abroad")
     if is_reverse_charge and (untaxed := percents & {"0", None}):
@@ -220,7 +225,7 @@ def _with_lines(note: InvoiceDocument, lines: tuple[DocumentLine, ...]) -> Invoi
 
 
 def _credit_note(invoice: InvoiceDocument, issued_on: date, text: str) -> InvoiceDocument:
-    locale = invoice_locale(invoice.language)
+    locale = invoice_locale(invoice.language, invoice.has_swiss_vat)
     return structs.replace(
         invoice,
         kind="credit-note",
@@ -340,7 +345,7 @@ def sample_invoice(seller: Seller, language: Language, currency: str, today: dat
         currency,
         balances,
         (),
-        round_to_5_cents=currency == "CHF",
+        round_to_5_cents=currency == "CHF" and seller.has_swiss_vat,
         vat_rates=rates_for(seller, None),
     )
     calculation = {"rule": "started-day", "down_ms": 30 * 60 * MINUTE, "days": [0, 0]}
@@ -353,5 +358,8 @@ def sample_invoice(seller: Seller, language: Language, currency: str, today: dat
         name="Muster & Söhne AG", street="Rue de l’Exemple", building_number="12a", postal_code="1204",
         town="Genève", country="CH", vat_number="CHE-116.281.710", reference="PO-4711",
     )  # fmt: skip
+    if not seller.has_swiss_vat:
+        customer = Customer(name="Acme", **seller.model_dump(include={"postal_code", "town", "country"}))
+        check_taxable(seller, customer)
     number = f"{seller.invoice_prefix}{today.year}-000001"
     return write_invoice(draft, number, today, "A-1", seller, customer, language, credits, "UTC")

@@ -1,5 +1,5 @@
-"""Writes invoices and credit notes as PDF/A-3 with a Swiss QR-bill to pay them, and with the same invoice for
-programs inside (Factur-X)."""
+"""Writes invoices and credit notes as PDF/A-3 with a Swiss QR-bill where one applies, and with the same
+invoice for programs inside (Factur-X)."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ from shared.contracts.billing.customers import SWISS
 from shared.errors import InvalidRequest
 from shared.locales.locale import Locale
 from shared.money import Amount, format_amount
+from shared.user_input.countries import country_names
 
 _EXEMPTION_REASONS = {
     "AE": "Reverse charge",
@@ -51,7 +52,7 @@ _environment = Environment(
 def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
     """The document as a PDF in its language. A sample says that it is one. Raises InvalidRequest where an id
     has a character that the font lacks."""
-    locale = invoice_locale(document.language)
+    locale = invoice_locale(document.language, document.has_swiss_vat)
     page = json.encode({**_page(document, locale), "sample": locale.text("sample") if is_sample else ""})
     try:
         pdf = typeset_invoice({"page": page.decode(), "factur-x": render_factur_x(document).decode()})
@@ -62,6 +63,10 @@ def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
 
 def render_factur_x(document: InvoiceDocument) -> bytes:
     """The document for programs: the XML of Factur-X and ZUGFeRD, as EN 16931 has it."""
+    if not document.has_swiss_vat and not document.is_reverse_charge:
+        # A service abroad is outside the scope of the tax, and has no rate. "G" is for exported goods.
+        lines = (structs.replace(x, vat_percent=None) if x.vat_percent == "0" else x for x in document.lines)
+        document = structs.replace(document, lines=tuple(lines))
     taxes: list[Any] = list(document.vat)
     if untaxed := [line.amount for line in document.lines if line.vat_percent is None]:
         taxes.append({"percent": None, "net": sum(untaxed), "vat": 0})
@@ -112,7 +117,8 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
     is_invoice = document.kind == "invoice"
     pays = is_invoice and document.total > 0
     fits = document.total <= LARGEST_AMOUNT or document.version == 1
-    has_qr_bill = pays and fits and document.currency in CURRENCIES
+    has_qr_bill = pays and fits and document.currency in CURRENCIES and document.payment_account[:2] in SWISS
+    write_address = address_lines if document.has_swiss_vat else partial(postal_lines, locale=locale)
     facts = [
         ("date", locale.day(document.issued_on)),
         ("due", locale.day(document.due_on) if pays else ""),
@@ -133,12 +139,12 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
         "title": _title(document, locale),
         "page_of": locale.translations["page"],
         "seller": {
-            "address": address_lines(document.seller.address),
+            "address": write_address(document.seller.address),
             "contact": [
                 transliterate(one) for one in (*document.seller.contact, *_vat_number(document, locale))
             ],
         },
-        "customer": address_lines(document.customer.address),
+        "customer": write_address(document.customer.address),
         "facts": [(locale.text(key), value) for key, value in facts if value],
         "heads": [locale.text("description"), locale.text("vat_percent"), document.currency],
         "has_vat": bool(document.vat),
@@ -222,6 +228,12 @@ def address_lines(address: Address) -> list[str]:
     return [transliterate(line) for line in (address.name, street, town) if line]
 
 
+def postal_lines(address: Address, locale: Locale) -> list[str]:
+    """`address_lines` for sellers outside Switzerland: the country has a line of its own."""
+    country = country_names(locale.language).get(address.country, address.country)
+    return address_lines(structs.replace(address, country="CH")) + ([country] if address.town else [])
+
+
 def _vat_number(document: InvoiceDocument, locale: Locale) -> list[str]:
     """The seller's VAT number; one of Switzerland or Liechtenstein ends in the word for VAT, which the law
     asks for."""
@@ -231,7 +243,7 @@ def _vat_number(document: InvoiceDocument, locale: Locale) -> list[str]:
         return [f"{number.removeprefix('LI')} {suffix}"]
     if number.startswith("CHE-"):
         return [f"{number} {suffix}"]
-    return [number] if number else []
+    return [locale.text("own_vat_number", number=number)] if number else []
 
 
 def _number(locale: Locale, amount: int) -> str:

@@ -11,10 +11,13 @@ from fastapi.responses import Response
 
 from services.console.screens.customers.screen import unless_missing
 from services.console.staff.request import RequestContext, StaffRequest
+from shared.contracts.billing.customers import SWISS
 from shared.contracts.billing.seller import (
+    ALWAYS,
     GET_SELLER,
     LIST_IBAN_CHANGES,
     PREVIEW_SELLER,
+    PUT_ISSUER,
     PUT_SELLER,
     Seller,
     SellerPreviewResponse,
@@ -22,7 +25,9 @@ from shared.contracts.billing.seller import (
 )
 from shared.contracts.client import RequestRefused
 from shared.contracts.reading import read
+from shared.profile.reader import KnownProfile
 from shared.user_input.countries import country_names
+from shared.user_input.dates import read_date
 
 _REQUIRED = ("name", "postal_code", "town")
 _OPTIONAL = (
@@ -31,12 +36,7 @@ _OPTIONAL = (
 )
 _EXPLAINED = ("vat_number", "email", "invoice_prefix", "reference_prefix")
 """What has a text of its own for a value that billing refuses."""
-_CURRENCIES = ("CHF", "EUR")
-"""Those that always have a field."""
-_NEW = read(
-    Seller,
-    dict.fromkeys((*_REQUIRED, *_OPTIONAL), "") | {"country": "CH", "payment_days": 30, "accounts": {}},
-)
+_GUIDE = "https://github.com/garant/garant/blob/main/docs/how-to/other-billing-systems.md"
 
 
 def show_seller(request: StaffRequest) -> Response:
@@ -44,10 +44,20 @@ def show_seller(request: StaffRequest) -> Response:
     return _render(request, request.billing.call(GET_SELLER))
 
 
+def choose_issuer(request: StaffRequest) -> Response:
+    """Stores who issues the invoices."""
+    if who := request.form.choice("issuer", ("garant", "other")):
+        with request.form.sending():
+            request.billing.call(PUT_ISSUER, body={"invoiced_here": who == "garant"})
+            request.announce("invoices")
+            return request.redirect("/system/seller", request.locale.text(f"issuer_saved_{who}"))
+    return show_seller(request)
+
+
 def save_seller(request: StaffRequest) -> Response:
     """Shows the invoices and emails that follow, and saves the seller once somebody has seen those."""
     found, form = request.billing.call(GET_SELLER), request.form
-    seller = _read_seller(request, found.seller or _NEW)
+    seller = _read_seller(request, found.seller or _new_seller(request))
     if not form.errors:
         with form.sending():
             try:
@@ -66,18 +76,46 @@ def save_seller(request: StaffRequest) -> Response:
     return _render(request, found)
 
 
-def _list_currencies(seller: Seller) -> list[str]:
-    return list(dict.fromkeys([*_CURRENCIES, *seller.accounts]))
+def _new_seller(request: RequestContext) -> Seller:
+    profile = KnownProfile(request.support.call).read()
+    known = {"name": profile.company, "country": profile.country or "CH", "payment_days": 30, "accounts": {}}
+    return read(Seller, dict.fromkeys((*_REQUIRED, *_OPTIONAL), "") | known)
+
+
+def _list_currencies(request: RequestContext, seller: Seller) -> list[str]:
+    """The currencies that have a field for an IBAN."""
+    own = KnownProfile(request.support.call).read().currency
+    usual = ("CHF", "EUR") if seller.country in SWISS else ()
+    sent = (name[5:] for name in request.form.values if re.fullmatch("iban_[A-Z]{3}", name))
+    return list(dict.fromkeys(filter(None, [own, *usual, *seller.accounts, *sent])))
+
+
+def _list_rates(seller: Seller) -> list[tuple[str, str]]:
+    """The date and percentage in each row of VAT rates. The last row is for a new one."""
+    rates = dict(seller).get("vat_rates", ())
+    return [*((one["since"].replace(str(ALWAYS), ""), one["percent"]) for one in rates), ("", "")]
+
+
+def _read_rates(request: RequestContext, before: Seller) -> list[dict[str, str]]:
+    form, rates = request.form, dict[str, str]()
+    for row in range(len(_list_rates(before))):
+        day = form.read(f"since_{row}", read_date, required=bool(rates and form.values.get(f"rate_{row}")))
+        if (percent := form.percent(f"rate_{row}", required=day is not None)) is None:
+            continue
+        if (since := str(day or ALWAYS)) in rates or not 0 <= percent < 100 or percent != round(percent, 2):
+            form.refuse(f"rate_{row}", "wrong_vat_rate")
+        rates[since] = f"{percent.normalize():f}"
+    return [{"since": since, "percent": percent} for since, percent in rates.items()]
 
 
 def _read_seller(request: RequestContext, before: Seller) -> dict[str, Any]:
-    """What was typed. What the form has no field for, such as the rates of VAT, stays as it was `before`."""
+    """What was typed. What the form has no field for stays as it was `before`."""
     form = request.form
     seller = dict(before) | {name: form.text(name) for name in _REQUIRED}
     seller |= {name: form.text(name, required=False) for name in _OPTIONAL}
     seller["country"] = form.choice("country", list(country_names(request.locale.language)))
     seller["payment_days"] = form.number("payment_days", 0, 365)
-    accounts = {one: form.text(f"iban_{one}", required=False) for one in _list_currencies(before)}
+    accounts = {one: form.text(f"iban_{one}", required=False) for one in _list_currencies(request, before)}
     currency = form.text("other_currency", required=False).upper()
     other = form.text("other_iban", required=bool(currency))
     if other and (not re.fullmatch("[A-Z]{3}", currency) or accounts.get(currency)):
@@ -85,8 +123,10 @@ def _read_seller(request: RequestContext, before: Seller) -> dict[str, Any]:
     elif other:
         accounts[currency] = other
     seller["accounts"] = {one: number for one, number in accounts.items() if number}
-    if not seller["accounts"] and not other:
-        form.refuse("iban_CHF", "iban_needed")
+    if rates := _read_rates(request, before):
+        seller["vat_rates"] = rates
+    elif "rate_0" in form.values and (seller.get("vat_rates") or seller["country"] != before.country):
+        seller.pop("vat_rates", None)  # billing knows the Swiss ones
     return seller
 
 
@@ -95,8 +135,7 @@ def _explain_refusal(request: RequestContext, refusal: RequestRefused) -> None:
     for name in refusal.fields:
         if name.isupper():  # billing names an account by its currency
             field = f"iban_{name}" if form.values.get(f"iban_{name}", "").strip() else "other_iban"
-            wrong = "wrong_swiss_iban" if name in _CURRENCIES else "wrong_iban"
-            form.refuse(field, "wrong_qr_iban" if "a QR-IBAN is for CHF" in refusal.fields[name] else wrong)
+            form.refuse(field, "wrong_qr_iban" if "a QR-IBAN" in refusal.fields[name] else "wrong_iban")
         elif name in form.values:
             form.refuse(name, f"wrong_{name}" if name in _EXPLAINED else "wrong_text")
         else:
@@ -109,14 +148,16 @@ def _render(
     follows: SellerPreviewResponse | None = None,
     **values: Any,
 ) -> Response:
-    seller = found.seller or _NEW
+    seller = found.seller or _new_seller(request)
     history = unless_missing(lambda: request.billing.call(LIST_IBAN_CHANGES)) or []  # billing may be older
     return request.render(
         "seller.html",
         found=found,
         history=history,
         seller=seller,
-        currencies=_list_currencies(seller),
+        currencies=_list_currencies(request, seller),
+        rates=_list_rates(seller),
+        guide=_GUIDE,
         countries=country_names(request.locale.language),
         follows=follows,
         **values,

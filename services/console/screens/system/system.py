@@ -16,7 +16,7 @@ from services.console.screens.system.customer_emails_page import (
     save_customer_emails,
     show_customer_emails,
 )
-from services.console.screens.system.seller_page import save_seller, show_seller
+from services.console.screens.system.seller_page import choose_issuer, save_seller, show_seller
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match, Screen
 from services.console.staff.task import Task, call_if_offered
@@ -31,6 +31,7 @@ from shared.user_input.words import matches
 SCREEN = Screen("system", position=8, shortcut="y")
 SCREEN.get("/seller")(show_seller)
 SCREEN.post("/seller", Role.BILLING)(save_seller)
+SCREEN.post("/seller/issuer", Role.BILLING)(choose_issuer)
 SCREEN.get("/emails")(show_customer_emails)
 SCREEN.post("/emails", Role.BILLING)(save_customer_emails)
 

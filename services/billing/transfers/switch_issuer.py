@@ -1,0 +1,56 @@
+"""Switches between Garant's own invoices and another system's."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from msgspec import structs
+from sqlalchemy import Connection, Engine, insert
+
+from services.billing.customers.parties import InvoicingRules
+from services.billing.customers.seller.store import with_chosen_issuer
+from services.billing.invoices.schedule import list_uninvoiced_terms
+from services.billing.invoices.store import lock_invoices
+from services.billing.invoices.write_offs import list_to_write_off
+from services.billing.tables import invoice_starts, issuers
+from services.billing.transfers.jobs import plan_transfers
+from services.billing.transfers.store import list_handed_over, list_transfers
+from shared.calendar import local_date
+from shared.database import Clock, insert_all, read_transaction, write_transaction
+from shared.errors import Conflict
+
+
+def switch_issuer(engine: Engine, rules: InvoicingRules, clock: Clock, *, invoiced_here: bool) -> None:
+    """Stores the choice. Raises Conflict where a credit could be lost or deducted twice."""
+    if rules.is_issuer_fixed:
+        raise Conflict("GARANT_BILLING_INVOICED_BY says who issues the invoices; change or unset it")
+    with read_transaction(engine) as connection:
+        rules = with_chosen_issuer(connection, rules)
+    if rules.credits_only:
+        plan_transfers(engine, clock)  # credits since the last round count too
+    with write_transaction(engine) as connection:
+        lock_invoices(connection)
+        rules, today = with_chosen_issuer(connection, rules), local_date(clock(), rules.zone)
+        if invoiced_here and rules.credits_only:
+            _take_over(connection, today, clock())
+        elif not invoiced_here:
+            after = list_to_write_off(connection, structs.replace(rules, credits_only=True), today)
+            if lapsing := set(after) - set(list_to_write_off(connection, rules, today)):
+                raise Conflict(
+                    f"credit of {min(lapsing)} would lapse; first issue its last invoice, or settle it"
+                )
+        connection.execute(insert(issuers).values(invoiced_here=invoiced_here))
+
+
+def _take_over(connection: Connection, today: date, now: int) -> None:
+    """Leaves the billing periods that have begun to the other system, so that nobody pays twice."""
+    if handed_over := list_transfers(connection, 0, 1, waiting=True) or list_handed_over(connection):
+        raise Conflict(
+            f"the other system may have deducted {handed_over[0].credit}; first settle the credits "
+            "under Invoices in the console, or in `garant credit transfers`"
+        )
+    starts = [
+        {"subscription": one.id, "invoice_from": terms[-1][1], "set_at": now}
+        for one, terms in list_uninvoiced_terms(connection, today)
+    ]
+    insert_all(connection, invoice_starts, starts)
