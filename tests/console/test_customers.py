@@ -365,7 +365,7 @@ def test_a_country_is_picked_and_shows_its_vat(page: Page) -> None:
     expect(page.locator("#vat")).to_contain_text("Switzerland: 8.1")
     page.locator("#field-name").fill("A very long name " * 5)
     page.get_by_label("Country").select_option(label="Seychelles")
-    expect(page.locator("#vat")).to_contain_text("Seychelles: no Swiss VAT")
+    expect(page.locator("#vat")).to_contain_text("Seychelles: no VAT")
     send(page)
     expect(page.locator("#field-name-error")).to_contain_text("70")
     expect(page.get_by_label("Country")).to_have_value("SC")

@@ -17,7 +17,7 @@ from tests.billing.helper import CREDIT, ON_BOTH, RULES, credit
 from tests.billing.invoices.test_invoice_documents import text_of
 from tests.billing.invoices.test_invoices_abroad import DAY, FRENCH, in_xml, invoice_to
 from tests.billing.seller import move_to, taxed
-from tests.commands.helper import garant, run, serve_api
+from tests.commands.helper import garant, refusal, run, serve_api
 
 GERMAN_IBAN = "DE89 3704 0044 0532 0130 00"
 BARE = {
@@ -100,7 +100,7 @@ def test_a_switch_deducts_no_credit_and_invoices_no_period_twice(billing):
     with serve_api(client(billing, RULES).app, "billing"):
         assert "Another system" in garant("seller issuer other")
         assert billing.issue("2026-01-01") == []  # by an instance that has not noticed yet
-        assert CREDIT in run("seller issuer garant").output
+        assert CREDIT in refusal("seller issuer garant")
         fixed = client(billing, structs.replace(REQUIRED, is_issuer_fixed=True))
         assert fixed.get("/seller").json()["invoiced_here"]
         assert fixed.put("/seller/issuer", json={"invoiced_here": False}).status_code == 409
