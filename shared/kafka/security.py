@@ -6,6 +6,7 @@ Each client library gets the same settings. Where the broker refuses a login, on
 from __future__ import annotations
 
 import asyncio
+import logging
 import ssl
 from collections.abc import Mapping
 from contextlib import suppress
@@ -24,6 +25,7 @@ from aiokafka.errors import (
 from shared.kafka.consumer_stop import mend_consumer_stop
 from shared.kafka.login_errors import BrokerRefused as BrokerRefused
 from shared.kafka.login_errors import NoToken, SecretUnusable
+from shared.security.ip_addresses import is_loopback_host
 from shared.settings import KafkaSettings
 
 if TYPE_CHECKING:
@@ -58,6 +60,9 @@ def aiokafka_arguments(settings: KafkaSettings) -> dict[str, Any]:
     if not settings.secured:
         return {}
     protocol = settings.security_protocol
+    if is_loopback_host(settings.bootstrap.rpartition(":")[0]):
+        for client in ("aiokafka.conn", "kafka.sasl.plain"):
+            logging.getLogger(client).addFilter(_matters_on_loopback)
     arguments: dict[str, Any] = {
         "security_protocol": protocol,
         "ssl_context": tls_context(settings) if protocol.endswith("SSL") else None,
@@ -78,6 +83,11 @@ def aiokafka_arguments(settings: KafkaSettings) -> dict[str, Any]:
             "sasl_plain_password": _password(settings),
         }
     return arguments
+
+
+def _matters_on_loopback(record: logging.LogRecord) -> bool:
+    """The clients warn at each login without TLS, even if it never leaves the machine."""
+    return "password in the clear" not in str(record.msg)
 
 
 def faststream_security(settings: KafkaSettings) -> BaseSecurity | None:

@@ -1,0 +1,162 @@
+"""docs/operations/one-server.md, followed below a folder, with the real Caddy on loopback."""
+
+import ipaddress
+import os
+import re
+import shlex
+import socket
+import ssl
+import subprocess
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import httpx2
+import psutil
+import pytest
+from kafka import KafkaConsumer, KafkaProducer, TopicPartition
+from kafka.errors import TopicAuthorizationFailedError
+
+from cli.local.child_process import stop_process
+from cli.local.ports import HOST, accepts, free_port
+from cli.local.settings import LocalSettings
+from shared.kafka.security import blocking_arguments
+from shared.runtime.settings_file import read_settings_file, update_settings_file
+from shared.settings import KafkaSettings
+from shared.topics import JOURNAL
+from tests.garant_up import garant_in, new_environment
+from tests.local.units import AS_NOBODY, CHECKOUT, read_unit, started
+from tests.waiting import WITHIN_S, eventually
+
+GUIDE = (CHECKOUT / "docs/operations/one-server.md").read_text()
+
+
+def guide_command(beginning):
+    """The arguments of the guide's `garant` command that begins like this."""
+    return shlex.split(re.search(rf"^    \S*garant ({beginning}.*)$", GUIDE, re.M)[1])
+
+
+def write_files(root, domain="example.com", *more, status=0):
+    arguments = [word.replace("example.com", domain) for word in guide_command("server")]
+    return garant_in({})(*arguments, "--root", str(root), "--user", root.owner(), *more, status=status)
+
+
+def test_writing_the_files_again_keeps_the_operators_lines(tmp_path, clean_environment):
+    settings = tmp_path / "var/lib/garant/garant.env"
+    write_files(tmp_path)
+    update_settings_file(settings, {"GARANT_SUPPORT_IMAP_PASSWORD": "hunter2", "GARANT_PORTAL_PORT": "9000"})
+    write_files(tmp_path, "example.org")
+    assert read_settings_file(settings)["GARANT_SUPPORT_IMAP_PASSWORD"] == "hunter2"
+    assert read_unit(tmp_path, "garant-portal.service")["ExecStart"][-1] == "9000"
+    texts = {path: path.read_text() for path in tmp_path.rglob("*") if path.is_file()}
+    assert [path for path, text in texts.items() if "hunter2" in text] == [settings]
+    assert not [path for path, text in texts.items() if "example.com" in text]
+    assert "a DNS name" in write_files(tmp_path, "example.com {", status=2)
+    assert "a name each" in write_files(tmp_path, "example.com", "--portal", "Status.example.com", status=2)
+
+
+@pytest.fixture
+def root(clean_environment):
+    """Unlike `tmp_path`, it is open to other users, as / is."""
+    with TemporaryDirectory(dir="/tmp") as folder:
+        Path(folder).chmod(0o755)
+        yield Path(folder)
+
+
+@contextmanager
+def caddy(root, port):
+    """Yields a client that trusts only the authority which Caddy creates for names below localhost."""
+    file, data = root / "etc/caddy/garant.caddy", root / "var/lib/caddy"
+    data.mkdir()
+    on_loopback = f"{{\ndefault_bind {HOST}\nskip_install_trust\nauto_https disable_redirects\n"
+    file.write_text(file.read_text().replace("{\n", on_loopback, 1))
+    file.with_name("Caddyfile").write_text(re.search(r'echo "(.*)" > /etc/caddy/Caddyfile', GUIDE)[1])
+    environment = {"PATH": os.environ["PATH"], "HOME": str(data)}
+    process = subprocess.Popen(["caddy", "run"], cwd=file.parent, env=environment)
+    try:
+        eventually(lambda: accepts(port) and len(list(data.rglob("*.localhost.crt"))) == 3)
+        trusted = ssl.create_default_context(cafile=next(data.rglob("root.crt")))
+        with httpx2.Client(verify=trusted, follow_redirects=True, timeout=WITHIN_S, trust_env=False) as web:
+            yield web
+    finally:
+        stop_process(process, WITHIN_S)
+
+
+@contextmanager
+def garant_service(root):
+    """Waits as systemd does for a unit of the type notify."""
+    address, cache = root / "notify", LocalSettings().cache.expanduser()
+    address.unlink(missing_ok=True)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(address))
+        manager.settimeout(4 * WITHIN_S)
+        with started(root, "garant.service", NOTIFY_SOCKET=str(address), GARANT_CACHE=str(cache)) as process:
+            assert manager.recv(100) == b"READY=1"
+            yield process
+
+
+def listening_addresses(*processes):
+    found = set()
+    for parent in (psutil.Process(one.pid) for one in processes):
+        for one in (parent, *parent.children(recursive=True)):
+            with suppress(psutil.NoSuchProcess):
+                found |= {each.laddr.ip for each in one.net_connections() if each.status == "LISTEN"}
+    return {str(getattr(ipaddress.ip_address(one), "ipv4_mapped", None) or one) for one in found}
+
+
+def check_that_the_portal_only_reads_kafka(root):
+    variables = (one.split("=", 1) for one in read_unit(root, "garant-portal.service")["Environment"])
+    kafka = KafkaSettings(**{name.removeprefix("GARANT_KAFKA_").lower(): value for name, value in variables})
+    reader, writer = KafkaConsumer(**blocking_arguments(kafka)), KafkaProducer(**blocking_arguments(kafka))
+    assert list(reader.beginning_offsets([TopicPartition(JOURNAL.name, 0)]).values()) == [0]
+    with pytest.raises(TopicAuthorizationFailedError):
+        writer.send(JOURNAL.name, b"{}").get(WITHIN_S)
+    reader.close()
+    writer.close()
+    without_login = {"GARANT_KAFKA_BOOTSTRAP": kafka.bootstrap, "GARANT_KAFKA_WAIT_S": "0"}
+    assert "error" in garant_in(without_login)("platform", "check", "sla", status=1)
+
+
+@pytest.mark.needs("caddy", "root")
+def test_the_guide_leads_to_three_sites_behind_caddy(root, kafka, monkeypatch):
+    del kafka  # its jars are downloaded now
+    home, port, resolve = root / "var/lib/garant", free_port(), socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _name, *rest, **more: resolve(HOST, *rest, **more))
+    status, portal, console = (f"https://{name}.localhost:{port}" for name in ("status", "my", "console"))
+    own = new_environment(home) | {
+        f"GARANT_STATUS_{one}_PORT": str(free_port()) for one in ("ORIGIN", "HEALTH")
+    }
+    del own["GARANT_HOME"]
+    home.mkdir(parents=True)
+    update_settings_file(home / "garant.env", own | {"GARANT_BACKUP_TARGET": str(root / "backups")})
+    write_files(root, f"localhost:{port}")
+    garant = garant_in({}, str(root / "usr/local/bin/garant"))
+
+    with started(root, "garant-status-page.service") as page, caddy(root, port) as web:
+        with garant_service(root) as up, started(root, "garant-portal.service") as customers:
+            garant(*guide_command("platform check"))
+            with started(root, "garant-backup.service") as backup:
+                assert backup.wait(WITHIN_S) == 0
+            assert web.get(portal).url.path == web.get(console).url.path == "/sign-in"
+            link = garant(*guide_command("staff invite")).split()[0]
+            today = web.post(link, data={"link": link}, headers={"Origin": console})
+            assert (today.status_code, "Your Name" in today.text) == (200, True)
+            garant("settings", "set", "--company", "Spree GmbH")
+            eventually(lambda: all("Spree GmbH" in web.get(site).text for site in (status, portal)))
+
+            assert all(
+                web.get(f"{site}/metrics").status_code in (403, 404) for site in (status, portal, console)
+            )
+            assert listening_addresses(up, page, customers) == {HOST}
+            assert {psutil.Process(one.pid).username() for one in (page, customers)} == {"nobody"}
+            reading = subprocess.run(
+                [*AS_NOBODY, "cat", home / "billing.token"], capture_output=True, text=True
+            )
+            assert "billing.token: Permission denied" in reading.stderr
+            check_that_the_portal_only_reads_kafka(root)
+
+        assert "Spree GmbH" in web.get(status).text
+        for name in ("status.yaml", "probes.yaml"):
+            (home / name).write_text((home / name).read_text() + "logo: logo.png\n")
+        with garant_service(root):
+            assert re.search(r"status\.yaml:\d+: logo", web.get(f"{console}/status-page").text)
