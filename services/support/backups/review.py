@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, delete, func, select
 
-from services.support.tables import activity, counters, portal_sessions, sign_in_links
+from services.support.tables import (
+    activity,
+    counters,
+    portal_sessions,
+    sign_in_links,
+    staff_links,
+    staff_sessions,
+)
 from shared.activity.store import activity_row
 from shared.contracts.support.backups import RestoreReview
 from shared.database import insert_missing, lock_name
@@ -18,11 +25,16 @@ DUMPED_AT = "restore.dumped_at"
 def start_review(connection: Connection, now: int) -> None:
     """Ends all sessions and links. A review that is open already keeps its times."""
     lock_name(connection, "contacts")
-    for table in (sign_in_links, portal_sessions):
+    for table in (sign_in_links, portal_sessions, staff_links, staff_sessions):
         connection.execute(delete(table))
     connection.execute(delete(counters).where(counters.c.name == BACKED_UP_AT))  # it was the old server's
     times = {RESTORED_AT: now, _CHANGED_AT: connection.scalar(select(func.max(activity.c.at))) or 0}
     insert_missing(connection, counters, [{"name": name, "last": at} for name, at in times.items()])
+
+
+def are_links_paused(connection: Connection, *, for_staff: bool = False) -> bool:
+    """Staff wait after every restore, or a removed admin could come back and confirm the review."""
+    return bool(read_counter(connection, counters, RESTORED_AT if for_staff else DUMPED_AT))
 
 
 def note_for_review(connection: Connection, action: str, now: int, **ids: str) -> None:

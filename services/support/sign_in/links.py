@@ -11,6 +11,7 @@ from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Row, Table, delete, func, insert, select, union, update
 
+from services.support.backups.review import are_links_paused
 from services.support.contacts.contacts import find_by_address
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
@@ -46,6 +47,8 @@ def find_due_contact(connection: Connection, address: str, now: int) -> Contact 
 
 def is_link_due(connection: Connection, table: Table, its_links: ColumnElement[bool], now: int) -> bool:
     """Whether a request gets a link. `its_links` selects the earlier links that the requester could use."""
+    if are_links_paused(connection, for_staff=table is staff_links):
+        return False
     c = table.c
     unused, newest = connection.execute(
         select(func.count(), func.max(c.created_at)).where(its_links, c.created_at > now - DAY)

@@ -7,6 +7,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, Table, delete, insert, select
 
+from services.support.backups.review import note_for_review
 from services.support.contacts.contacts import get_contact
 from services.support.sign_in.links import use_link
 from services.support.sign_in.secret_values import digest_of
@@ -26,6 +27,7 @@ def start_session(connection: Connection, link_secret: str, now: int) -> NewSess
     if (link := use_link(connection, link_secret, now)) is None:
         raise NotFound(_ENDED)
     contact = _read_contact(connection, link).contact
+    note_for_review(connection, "contact.signed_in", now, contact=contact)
     secret = store_session(
         connection, portal_sessions, now, contact=contact, address_digest=link.address_digest
     )
