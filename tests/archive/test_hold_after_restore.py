@@ -73,8 +73,8 @@ def test_invoicing_waits_for_a_plausible_number_and_goes_on_after_it(billing):
     assert "not paused" in refusal("invoice resume 2026-000009")
 
 
-def test_nothing_waits_where_another_system_invoices(billing, monkeypatch):
-    monkeypatch.setenv("GARANT_BILLING_INVOICED_BY", "csv")
+def test_nothing_waits_where_another_system_invoices(billing):
+    garant("seller issuer other")
     assert "Invoicing" not in hold_after_restore(DUMPED_AT)
     assert BILLING.call(GET_HOLD) is None
 

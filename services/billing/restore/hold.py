@@ -7,7 +7,7 @@ from pathlib import Path
 from sqlalchemy import Connection, delete, func, select
 
 from services.billing.customers.parties import InvoicingRules
-from services.billing.customers.seller.store import current_seller, has_seller
+from services.billing.customers.seller.store import current_seller, has_seller, with_chosen_issuer
 from services.billing.invoices.store import lock_invoices
 from services.billing.restore.invoices import DUMPED_AT, NUMBER, confirm_restore, is_restore_unconfirmed
 from services.billing.settings import BillingSettings
@@ -22,10 +22,10 @@ from shared.time import DAY, Instant
 def hold_invoicing(home: Path, dumped_at: int) -> bool:
     """Makes a stopped billing wait. Returns False, and does nothing, where another system invoices."""
     settings = BillingSettings()
-    if settings.rules.credits_only:
-        return False
     database = open_stopped_database(settings.engine_url(home), BILLING_DATABASE)
     with database as engine, write_transaction(engine) as connection:
+        if with_chosen_issuer(connection, settings.rules).credits_only:
+            return False
         insert_missing(connection, unconfirmed_restores, [{"restored_at": dumped_at}])
         insert_missing(connection, counters, [{"name": DUMPED_AT, "last": dumped_at}])
     return True
@@ -45,7 +45,8 @@ def _order(number: str) -> list[int]:
 
 def check_plausible(connection: Connection, text: str, rules: InvoicingRules, now: Instant) -> str:
     """Returns a document's number without its prefix. Raises InvalidRequest for a likely typing error."""
-    prefix = current_seller(connection, rules).invoice_prefix if has_seller(connection, rules) else ""
+    seller = current_seller(connection, rules) if has_seller(connection, rules) else None
+    prefix = seller.invoice_prefix if seller else ""
     this_year, parts = local_date(now, rules.zone).year, NUMBER.fullmatch(text.strip().upper())
     if parts is None or parts["prefix"] not in ("", prefix):
         raise InvalidRequest(f"give one invoice or credit note number, like {prefix}{this_year}-000123")
