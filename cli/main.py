@@ -107,6 +107,8 @@ app = _Garant(
             "what-if": ("cli.audit.what_if:what_if", "Show what other terms would have changed."),
         },
         "Platform": {
+            "backup": ("cli.backup.command:backup", "Back up everything to a folder or S3."),
+            "restore": ("cli.backup.command:restore", "Restore a backup into a new installation."),
             "archive": ("cli.archive.command:archive", "Archive the whole history; restore Kafka."),
             "platform": ("cli.platform.commands:app", "Prepare and check an installation."),
         },

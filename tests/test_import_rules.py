@@ -375,7 +375,7 @@ RULES = {
             r"alembic\.command",
             r".*\.open_stopped_database",
         ),
-        ("cli/format1/",),  # it fills new databases, before any service has them
+        ("cli/format1/", "cli/backup/"),  # they fill new databases, before any service has them
         (
             "from shared.database import open_engine",
             "from services.billing.tables import positions\npositions.delete()",

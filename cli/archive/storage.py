@@ -48,7 +48,7 @@ class Storage:
             if self._folder is not None:
                 write_atomically(self._folder / path, data)
                 return
-            with self._files.open_output_stream(f"{self._root}/{path}") as stream:
+            with self._files.open_output_stream(f"{self._root}/{path}", compression=None) as stream:
                 stream.write(data)
 
     def read(self, path: str) -> bytes | None:

@@ -11,6 +11,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from fnmatch import fnmatch
 
 from cli.archive import snapshots
 from cli.archive.kafka_records import KafkaPartition
@@ -193,7 +194,7 @@ def _delete_replaced_files(storage: Storage, manifest: Manifest, earlier: Manife
             first, end = ranges.get((match["topic"], int(match["partition"])), (0, -1))
             if first <= int(match["first"]) and int(match["end"]) <= end:
                 storage.delete(path)
-        elif path.startswith(snapshots.FOLDER):
+        elif fnmatch(path, f"{snapshots.FOLDER}[0-9]*/sla.*.bin"):  # the folder may have others' files
             storage.delete(path)
 
 

@@ -13,6 +13,8 @@ from msgspec import DecodeError, Struct, ValidationError, json
 from shared.errors import OperatorError
 from shared.security.private_files import make_private_folder
 
+UNFINISHED_RESTORE = "restore-unfinished"
+
 
 class AlreadyRuns(OperatorError):
     """Another `garant up` uses this folder."""
@@ -57,11 +59,13 @@ def read_run(home: Path) -> Run | None:
 
 
 @contextmanager
-def lock_home(home: Path) -> Iterator[None]:
+def lock_home(home: Path, *, restores: bool = False) -> Iterator[None]:
     """Prevents another `garant up` in the same folder. Raises AlreadyRuns.
 
     The kernel releases the lock when the process ends, even if it is killed.
     """
+    if (home / UNFINISHED_RESTORE).exists() and not restores:
+        raise OperatorError(f"The restore into {home} has not finished. Run `garant restore` again.")
     make_private_folder(home)
     lock = os.open(home / "run.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
     try:

@@ -174,7 +174,7 @@ def test_the_ports_of_the_demo_become_settings() -> None:
 
 def test_help_shows_no_old_name_but_the_table_can_be_printed() -> None:
     listed = {line.split()[0] for line in run_line("--help").stdout.splitlines() if line.startswith("  ")}
-    assert listed & {"old-names", *(row.old.split()[0] for row in COMMANDS)} == {"demo"}
+    assert listed & {"old-names", *(row.old.split()[0] for row in COMMANDS)} == {"backup", "demo"}
     assert "garant credit unsettled" in run_line("billing --help").stdout
     assert "GARANT_BILLING_CREDIT_LIMIT_PER_DAY" in garant("old-names cap_per_day")
     kinds = {row["kind"] for row in garant_json("old-names")}

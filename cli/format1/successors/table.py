@@ -26,7 +26,6 @@ COMMANDS = (
     Command("--install-completion", note=_COMPLETION),
     Command("--show-completion", note=_COMPLETION),
     Command("asyncapi", "platform asyncapi"),
-    Command("backup", "archive"),
     Command("backup align", "archive align", {"notify": "support"}),
     Command("backup check", "archive verify --records"),
     Command("backup restore", "archive restore"),
