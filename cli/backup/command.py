@@ -33,7 +33,10 @@ _target = click.argument("target", default=lambda: BackupSettings().target)
 @click.command()
 @_target
 def backup(target: str) -> None:
-    """Back up everything to a folder or s3://BUCKET/PREFIX, while Garant runs."""
+    """Back up everything to a folder or s3://BUCKET/PREFIX.
+
+    TARGET defaults to GARANT_BACKUP_TARGET. Secrets are included only with GARANT_BACKUP_PASSPHRASE.
+    """
     home, passphrase = home_folder().absolute(), BackupSettings().read_passphrase()
     if (home / "kafka").exists() and not (read_run(home) or os.environ.get("GARANT_KAFKA_BOOTSTRAP")):
         raise OperatorError(f"Garant is not running in {home}. Start it, or only `garant run kafka`.")
@@ -71,7 +74,7 @@ def backup(target: str) -> None:
 @click.option("--dump", "name", metavar="NAME", help="The dump to restore. Default: the newest.")
 @click.option("--without-secrets", is_flag=True, help="Restore all else, if the passphrase is lost.")
 def restore(target: str, name: str | None, without_secrets: bool) -> None:
-    """Restore a backup into a new GARANT_HOME, or the empty Kafka and databases that the settings name."""
+    """Restore a backup into a new GARANT_HOME, or empty servers."""
     home, passphrase = home_folder().absolute(), ""
     with _open(target, home) as (storage, folder):
         if not (names := dumps.list_dumps(storage)):
