@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import date, datetime
 from pathlib import Path
 from typing import Any
@@ -38,9 +39,10 @@ from shared.contracts.billing.invoices import (
     InvoiceResponse,
     PendingInvoiceResponse,
 )
-from shared.contracts.client import BILLING
+from shared.contracts.client import BILLING, SUPPORT
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.reading import takes_json
+from shared.errors import OperatorError
 from shared.locales.locale import Language
 
 app = click.Group(help="View, issue and void invoices.")
@@ -92,10 +94,13 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
 
     With a file about the seller, no service is needed.
     """
+    from msgspec.structs import replace
+
     from services.billing.customers.parties import read_seller
     from services.billing.invoices.documents.document import sample_invoice  # only this command needs it
     from services.billing.invoices.documents.pdf import render_pdf
     from shared.contracts.billing.seller import Seller
+    from shared.contracts.support.profile import GET_BRAND
 
     settings = read_seller(seller) if seller else Seller.model_validate(fetch_seller().seller)
     if not settings.accounts:
@@ -110,6 +115,9 @@ def preview_invoice(file: Path, seller: Path | None, language: Language, currenc
         sample = sample_invoice(settings, language, currency, today)
     except ValueError as error:
         raise click.ClickException(f"{seller or 'the seller'}: {error}") from None
+    if not seller:
+        with suppress(OperatorError):  # support may be away
+            sample = replace(sample, brand=SUPPORT.call(GET_BRAND))
     file.write_bytes(render_pdf(sample, is_sample=True))
     click.echo(f"written: {file}")
 

@@ -46,6 +46,7 @@ from services.billing.statements.emails.jobs import send_customer_emails
 from services.billing.statements.sources import Sources
 from services.billing.tables import (
     BILLING_DATABASE,
+    BRANDS,
     CREDIT_OUTBOX,
     EVENT_OUTBOX,
     MAX_IN_QUERY,
@@ -166,6 +167,7 @@ async def _run(
         "customer emails": send_customer_emails(
             engine, current, sources, gate, clock, partial(heartbeat.beat, "customer emails")
         ),
+        "brand": BRANDS.follow(engine, support, partial(heartbeat.beat, "brand")),
         "ibans": ibans.run(partial(heartbeat.beat, "ibans")),
         "gauges": _update_gauges(kafka, engine, subscriber, topics, clock, heartbeat),
     }

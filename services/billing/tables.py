@@ -34,6 +34,7 @@ from shared.database.consumer_offsets import offsets_table
 from shared.database.event_outbox import EventOutbox
 from shared.events.codec import decode_billing_event
 from shared.money import Amount
+from shared.profile.brand_store import BrandStore
 from shared.terms.store import terms_records_table
 from shared.time import Instant
 from shared.topics import BILLING_CREDITS, SUBSCRIPTION_EVENTS
@@ -50,6 +51,7 @@ MAX_IN_QUERY = 500
 """How many subscriptions one query may name."""
 
 metadata = MetaData()
+BRANDS = BrandStore(metadata)
 
 _Number = BigInteger().with_variant(Integer, "sqlite")
 

@@ -76,7 +76,7 @@ def build_api(
         page_routes(page),
         log_activity(api, engine, activity, clock),
         incident_routes(engine, clock, page, public_ids),
-        webhook_routes(engine, clock, public_ids, rules, page().language),
+        webhook_routes(engine, clock, public_ids, rules, lambda: page().language),
         *more_routes,
     ):
         api.include_router(routes, dependencies=guarded(TOKEN, token), responses={503: away})

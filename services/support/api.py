@@ -34,6 +34,7 @@ from services.support.tickets.reply_templates import reply_template_routes
 from services.support.zammad.webhook import BODY_BYTES, PATH, webhook_routes
 from shared.activity.api import log_activity
 from shared.clock import Clock
+from shared.contracts.support.profile import MAX_LOGO_BYTES
 from shared.web.api import Check, add_health, add_portal_routes, guard_bodies, guarded, new_api
 from shared.web.limits import MAX_BODY_BYTES
 
@@ -70,7 +71,8 @@ def build_api(
     api = new_api("Garant support")
     add_health(api, live, ready, metrics.REGISTRY)
     with_files = MAX_BODY_BYTES + settings.max_attachment_bytes * 3 // 2  # base64 adds a third
-    guard_bodies(api, TOKEN, token, {PATH: BODY_BYTES}, {"/tickets(/[^/]+/(response|notes))?": with_files})
+    larger = {"/tickets(/[^/]+/(response|notes))?": with_files, "/profile": 2 * MAX_LOGO_BYTES}
+    guard_bodies(api, TOKEN, token, {PATH: BODY_BYTES}, larger)
     api.description, api.openapi_tags = _DESCRIPTION, _TAGS
     needs_token = guarded(TOKEN, token)
     for routes in (

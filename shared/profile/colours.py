@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 
+from shared.user_input.errors import UnreadableValue
+
 MIN_CONTRAST = 4.5
 """What WCAG 2 level AA asks of text."""
 
 
 def read_colour(text: str) -> str:
-    """Returns #00aa55 for "00AA55" or "#0a5". Raises ValueError."""
+    """Returns #00aa55 for "00AA55" or "#0a5". Raises UnreadableValue."""
     if not (found := re.fullmatch(r"#?([0-9a-f]{6})|#([0-9a-f]{3})", text.lower())):
-        raise ValueError("write the colour as six hexadecimal digits, like #0b5fa5")
+        raise UnreadableValue("colour", text, "is not a colour; write six hexadecimal digits, like #0b5fa5")
     return "#" + (found[1] or "".join(2 * digit for digit in found[2]))
 
 

@@ -49,6 +49,7 @@ PAGES = {
 }
 """The portal's routes that need a session, each with the kind of `ids` that it takes."""
 OPEN_PAGES = {
+    "GET /static/brand/{name}",
     *("GET /live", "GET /ready", "GET /metrics", "MOUNT /static", "POST /language", "POST /sign-out"),
     *("GET /sign-in", "POST /sign-in", "GET /sign-in/link", "HEAD /sign-in/link", "POST /sign-in/link"),
     *("GET /credits/shared/{link}", "GET /credits/shared/{link}/explanation"),

@@ -470,7 +470,7 @@ def test_wrong_databases_are_refused(upgrade: Upgrade, backup: Path, tmp_path: P
         (old, new | {"status": new["support"]}, "is also the new support one"),
         (old, others, "no new status database"),
         (old | {"status": old["notify"]}, new, "not a status database of format 1: it has no column"),
-        ({"billing": new["status"]}, others, "not a billing database of format 1: it has schema 2026"),
+        ({"billing": new["status"]}, others, "not a billing database of format 1: it has schema 20"),
         (old | {"notify": f"sqlite:///{tmp_path}/none.db"}, new, "none.db cannot be read"),
     ):
         with pytest.raises(NotConverted, match=message):

@@ -28,7 +28,6 @@ from services.billing.invoices.documents.document import (
     choose_language,
     credit_what_is_left,
     decode_document,
-    encode_document,
     take_off_refund,
     write_invoice,
 )
@@ -37,7 +36,7 @@ from services.billing.invoices.emails import queue_email
 from services.billing.invoices.invoiced_terms import read_charged_rates, with_vat_number
 from services.billing.invoices.price_settlement import CREDIT_NOTE, read_price_changes
 from services.billing.invoices.schedule import is_last_month_closed, list_fully_closed
-from services.billing.invoices.store import lock_invoices, next_invoice_number
+from services.billing.invoices.store import encode_with_brand, lock_invoices, next_invoice_number
 from services.billing.invoices.unsettled import Unsettled, list_unsettled, read_unsettled
 from services.billing.subscriptions.state import Subscription
 from services.billing.subscriptions.store import read_subscription, read_subscription_pages
@@ -214,7 +213,7 @@ def _store(
         "subscription": subscription,
         "invoice": document.of_invoice,
         "issued_at": now,
-        "document": encode_document(document),
+        "document": encode_with_brand(connection, document),
     }
     connection.execute(insert(credit_notes).values(row))
     queue_email(connection, document.number, email, now)

@@ -23,7 +23,7 @@ from services.billing.customers.seller.ibans import record_ibans
 from services.billing.customers.seller.store import with_chosen_issuer
 from services.billing.customers.store import Parties, find_parties
 from services.billing.invoices.credit_notes import credit_voided_invoice
-from services.billing.invoices.documents.document import choose_language, encode_document, write_invoice
+from services.billing.invoices.documents.document import choose_language, write_invoice
 from services.billing.invoices.draft import InvoiceDraft
 from services.billing.invoices.emails import queue_email
 from services.billing.invoices.final_invoices import FinalInvoice, find_final_invoice
@@ -36,7 +36,13 @@ from services.billing.invoices.schedule import (
     list_uninvoiced_terms,
     next_term,
 )
-from services.billing.invoices.store import Invoice, lock_invoices, next_invoice_number, read_invoice
+from services.billing.invoices.store import (
+    Invoice,
+    encode_with_brand,
+    lock_invoices,
+    next_invoice_number,
+    read_invoice,
+)
 from services.billing.subscriptions.state import Subscription, Term
 from services.billing.subscriptions.store import find_held_subscriptions, read_subscription
 from services.billing.tables import invoice_lines, invoices, ledger_entries, values_of, voids
@@ -212,7 +218,7 @@ def issue_for_parties(
             rules.zone,
             replaces,
         )
-        document, due_on = encode_document(written), written.due_on
+        document, due_on = encode_with_brand(connection, written), written.due_on
         queue_email(connection, number, parties.customer.email, now)
     of_term = invoices.c.subscription == subscription.id, invoices.c.term_start == term[0]
     last_edition = connection.execute(select(func.max(invoices.c.edition)).where(*of_term)).scalar_one()

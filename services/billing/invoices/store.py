@@ -6,13 +6,22 @@ from collections import defaultdict
 from datetime import date
 from typing import Any
 
+from msgspec.structs import replace
 from sqlalchemy import Connection, Select, or_, select
 
 from services.billing.customers.store import has_name
-from services.billing.invoices.documents.document import InvoiceDocument, decode_document
+from services.billing.invoices.documents.document import InvoiceDocument, decode_document, encode_document
 from services.billing.invoices.draft import InvoiceDraft, InvoiceLine
 from services.billing.subscriptions.state import Subscription
-from services.billing.tables import MAX_IN_QUERY, credit_notes, invoice_emails, invoice_lines, invoices, voids
+from services.billing.tables import (
+    BRANDS,
+    MAX_IN_QUERY,
+    credit_notes,
+    invoice_emails,
+    invoice_lines,
+    invoices,
+    voids,
+)
 from shared.database import lock_name, next_number
 from shared.errors import NotFound
 from shared.money import Amount
@@ -96,12 +105,18 @@ def next_invoice_number(connection: Connection, today: date, prefix: str = "") -
     return f"{prefix}{today.year}-{next_number(connection, f'invoices/{today.year}'):06d}"
 
 
+def encode_with_brand(connection: Connection, document: InvoiceDocument) -> str:
+    """A new document as it is stored. It keeps today's logo and colour for ever."""
+    return encode_document(replace(document, brand_version=BRANDS.current_version(connection)))
+
+
 def read_document(connection: Connection, number: str) -> InvoiceDocument:
     """What the customer reads on an invoice or credit note. Raises NotFound."""
     for table in (invoices, credit_notes):
         row = connection.execute(select(table.c.document).where(table.c.number == number)).one_or_none()
         if row is not None and row.document is not None:
-            return decode_document(row.document)
+            document = decode_document(row.document)
+            return replace(document, brand=BRANDS.read(connection, document.brand_version))
         if row is not None:
             raise NotFound(f"{number} was issued without seller details, so it has no PDF")
     raise NotFound(f"no invoice {number}; see `garant invoice list`")

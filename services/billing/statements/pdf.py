@@ -32,7 +32,7 @@ def render_statement(statement: Statement, language: Language) -> bytes:
         page["notes"].append(statement_locale(language).text("signed_list", file=ATTACHMENT))
         page["attachment"] = {"name": ATTACHMENT, "content": statement.signed_list}
     try:
-        return typeset("statement.typ", {"page": json.encode(page).decode()})
+        return typeset("statement.typ", {"page": json.encode(page).decode()}, statement.brand)
     except TypesettingFailed as error:
         raise InvalidRequest(f"the statement of {statement.month} cannot be a PDF: {error}") from None
 

@@ -22,7 +22,7 @@ from services.billing.customers.store import read_customer
 from services.billing.statements.credits import add_calculations, list_credits
 from services.billing.statements.months import AccountMonths, read_account_months
 from services.billing.statements.sources import Sources
-from services.billing.tables import quarantine
+from services.billing.tables import BRANDS, quarantine
 from shared.calendar import local_date, month_of
 from shared.contracts.billing import statements
 from shared.contracts.billing.customers import Customer
@@ -30,6 +30,7 @@ from shared.contracts.billing.seller import Seller
 from shared.contracts.status.account_month import AccountMonth
 from shared.contracts.status.monthly_list import MonthlyList
 from shared.contracts.support.client import SupportAway
+from shared.contracts.support.profile import Brand
 from shared.database import Clock, read_transaction
 from shared.errors import NotFound, Unavailable
 from shared.locales.locale import LANGUAGES, Language
@@ -41,6 +42,7 @@ class Statement(statements.Statement):
 
     seller: Seller | None = Field(default=None, exclude=True)
     customer: Customer | None = Field(default=None, exclude=True)
+    brand: Brand | None = Field(default=None, exclude=True)
     signed_list: str | None = Field(default=None, exclude=True)
 
     @property
@@ -98,6 +100,7 @@ def _add_ledger(
         unbooked = connection.scalars(select(c.credit).where(c.account == account, c.resolved_at.is_(None)))
         has_unbooked = any(is_for_month(one.rpartition("/")[2], month, zone) for one in unbooked.all())
         seller, customer = _find_seller(connection, rules), _find_customer(connection, account)
+        brand = BRANDS.read(connection)
     spoken = [one.started.language[:2] for one in known.in_service(month)]
     language: Language = next((one for tag in spoken for one in LANGUAGES if one == tag), "en")
     is_open = any(one.closes_at is not None for one in figures.subscriptions)
@@ -116,6 +119,7 @@ def _add_ledger(
         has_unbooked_credit=has_unbooked,
         seller=seller,
         customer=customer,
+        brand=brand,
         signed_list=figures.signed_list,
     )
 

@@ -69,6 +69,7 @@ def build_app(
     app.include_router(credit_links.ROUTES)  # before /credits/CREDIT
     for routes in _find_pages():
         app.include_router(routes, dependencies=[Depends(read_customer)])
+    app.get("/static/brand/{name}")(portal.vendor.serve_file)
     app.mount("/static", Assets())
     add_error_pages(app)
     app.add_middleware(GZipMiddleware, minimum_size=500)

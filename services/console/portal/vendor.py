@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from fastapi.responses import Response
 from msgspec import Struct
 
 from shared.clock import Clock
 from shared.contracts.client import RequestRefused, ServiceClient
 from shared.contracts.support.portal import GET_VENDOR
+from shared.profile.brand_files import BrandFile, brand_files
 from shared.security.tokens import TokenMissing
 from shared.terms.model import BUILT_IN
 from shared.time import SECOND
@@ -23,6 +25,7 @@ class Vendor(Struct, frozen=True):
     name: str = ""
     address: str = ""
     zone: str = BUILT_IN.zone
+    files: dict[str, BrandFile] = {}
 
 
 class KnownVendor:
@@ -33,11 +36,19 @@ class KnownVendor:
         self._vendor: Vendor | None = None
         self._ask_at = 0
 
+    def serve_file(self, name: str) -> Response:
+        """The stylesheet or the logo. Another pod may have named a newer version than this one knows."""
+        if (file := self.read().files.get(name.rpartition(".")[2])) is None:
+            return Response(status_code=404)
+        cache = "public, max-age=31536000, immutable" if file.name == name else "no-store"
+        return Response(file.content, headers={"Cache-Control": cache}, media_type=file.media_type)
+
     def read(self) -> Vendor:
         """The vendor. Now and then it waits for support."""
         if self._vendor is None or self._clock() >= self._ask_at:
             self._ask_at = self._clock() + _ASK_AFTER_MS
             with suppress(RequestRefused, TokenMissing):
                 found = self._support.call(GET_VENDOR)
-                self._vendor = Vendor(found.name, found.address, found.zone)
+                files = brand_files(found.brand.plain()) if found.brand else {}
+                self._vendor = Vendor(found.name, found.address, found.zone, files)
         return self._vendor or Vendor()

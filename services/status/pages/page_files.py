@@ -31,6 +31,7 @@ from services.status.pages.statuspage_api import statuspage_documents, uptime_do
 from services.status.site.model import Component, ConditionChange, Group, MaintenanceWindow, Site
 from shared.calendar import add_months, day_start, local_date
 from shared.locales.locale import LANGUAGES, Language
+from shared.profile.brand_files import brand_files
 from shared.terms.wording.locale import terms_locale
 from shared.time import DAY
 
@@ -68,7 +69,7 @@ class SiteFiles:
         silence = site.last_report_at if site.silent else None
         self._names = tuple((one.id, one.name) for one in site.components.values())
         self._components = tuple(renderer.shown_values(one) for one in site.components.values())
-        self._head = (site.vendor, site.product, site.url, site.contact, site.zone)
+        self._head = (site.vendor, site.product, site.url, site.contact, site.zone, site.brand)
         self._frame = (
             *(*self._head, site.silent, silence, site.decides_credits, bool(site.sla), bool(site.keys)),
             *(asset_name("style.css"), site.month_at(site.written_at)),
@@ -80,6 +81,8 @@ class SiteFiles:
         site, default, locale = self._site, self._default, LOCALES[self._default]
         for name in ("style.css", "refresh.js"):
             yield PageFile(asset_name(name), (), partial(asset, name))
+        for file in brand_files(site.brand).values():
+            yield PageFile(file.name, (), partial(bytes, file.content))
         yield from self._front_pages()
         for path, document in statuspage_documents(site, locale):
             yield PageFile(f"api/v2/{path}", (site,), partial(bytes, document))

@@ -22,6 +22,7 @@ from services.status.pages.plain_text import displayable, one_line
 from services.status.pages.text_links import feed_html, linked_paragraphs
 from services.status.site.model import Component, ConditionChange, Site
 from shared.locales.locale import Language
+from shared.profile.brand_files import brand_files
 from shared.time import format_instant
 
 _FRAGMENTS_MOST = 20_000
@@ -60,6 +61,7 @@ class PageRenderer:
             "root": root,
             "way": way,
             "rest": rest,
+            "brand": brand_files(site.brand),
             "product": product,
             "title": locale.text("title", product=product),
             "section": "",

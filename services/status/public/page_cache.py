@@ -27,6 +27,7 @@ _CONTENT_TYPES = {
     ".css": b"text/css; charset=utf-8",
     ".js": b"text/javascript; charset=utf-8",
     ".svg": b"image/svg+xml",
+    ".png": b"image/png",
     ".json": b"application/json",
     ".pem": b"application/x-pem-file",
     ".atom": b"application/atom+xml; charset=utf-8",

@@ -21,6 +21,7 @@ from shared.calendar import local_date, month_of
 from shared.contracts.status.incidents import Impact, Status
 from shared.contracts.status.maintenance import Phase
 from shared.contracts.status.targets import Condition
+from shared.contracts.support.profile import Brand
 from shared.locales.locale import LANGUAGES, Language
 from shared.terms.rules import measured_time
 from shared.terms.wording.sections import Section
@@ -369,6 +370,12 @@ class Site(Struct, frozen=True):
     that 0.2.0 gave them, so that readers do not show them again. None until the database has been read."""
     keys: tuple[PublicKey, ...] = ()
     """The current one first."""
+    brand: Brand = Brand()
+
+    def with_brand(self, brand: Brand) -> Site:
+        """The page with the names, logo and colour of the Settings screen."""
+        product = {language: brand.name_product(name, self.vendor) for language, name in self.product.items()}
+        return replace(self, vendor=brand.company or self.vendor, product=product, brand=brand)
 
     @property
     def as_of(self) -> int:

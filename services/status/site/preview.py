@@ -20,6 +20,7 @@ from shared.contracts.status.requests.page import NewIncident, NewMaintenance, N
 from shared.database import Clock, read_transaction
 from shared.errors import NotFound, Unavailable
 from shared.locales.locale import Language
+from shared.profile.brand_files import brand_files
 from shared.web.api import AnyId
 
 _ID = "preview"
@@ -94,7 +95,10 @@ def preview_routes(
 
     @routes.get("/previews/{name}")
     def stylesheet(name: Annotated[str, Path(max_length=100)]) -> Response:
-        """The stylesheet that the pages above name."""
+        """A stylesheet or the logo that the pages above name."""
+        for file in brand_files(page.brand).values() if (page := site()) else ():
+            if file.name == name:
+                return Response(file.content, media_type=file.media_type)
         if name != asset_name("style.css"):
             raise NotFound(f"no file {name}")
         return Response(asset("style.css"), media_type="text/css")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 
 from fastapi import APIRouter, Response
 from sqlalchemy import Engine
@@ -34,7 +35,11 @@ from shared.web.api import AnyId, IdempotencyKey
 
 
 def webhook_routes(
-    engine: Engine, clock: Clock, public_ids: PublicIds, rules: AddressRules, language: Language
+    engine: Engine,
+    clock: Clock,
+    public_ids: PublicIds,
+    rules: AddressRules,
+    language: Language | Callable[[], Language],
 ) -> APIRouter:
     routes = APIRouter(tags=["webhooks"])
 
@@ -43,7 +48,7 @@ def webhook_routes(
         """Adds a webhook. The same Idempotency-Key adds no second one, and shows the secret again."""
         await check_reachable(new.url, rules)
         check_components(new.components or (), public_ids(new.components))
-        options = _webhook_options(new, language)
+        options = _webhook_options(new, language() if callable(language) else language)
 
         def save() -> tuple[WebhookResponse, str, bool]:
             with write_transaction(engine) as connection:

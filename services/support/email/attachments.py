@@ -10,7 +10,7 @@ from urllib.parse import quote, unquote
 from fastapi import Response
 from msgspec.structs import replace
 
-from services.support.email.compose_email import AttachedFile
+from services.support.email.compose_email import LOGO_DOMAIN, AttachedFile
 from services.support.email.mime_parts import Part, content_parameters, iterate_parts, parse_headers
 from services.support.email.pasted_files import PastedFile, find_pasted_files
 from services.support.email.text_formats import read_signed_content
@@ -80,7 +80,7 @@ def _find_files(raw: bytes) -> Iterator[tuple[bytes, Part]]:
     sources, room, seen = [raw], _OPENED_MOST, set[bytes]()
     for source in sources:
         parts = list(iterate_parts(source, *parse_headers(source)))
-        yield from ((source, part) for part in parts if part.attached)
+        yield from ((source, part) for part in parts if part.attached and not _is_our_logo(part))
         for part in parts:
             length, is_page = part.end - part.start, part.kind == "text/html" and not part.attached
             if is_page and length > room:
@@ -92,6 +92,10 @@ def _find_files(raw: bytes) -> Iterator[tuple[bytes, Part]]:
             elif part.is_smime and length <= room and len(sources) <= _SIGNATURES_MOST:
                 room -= length
                 sources.append(read_signed_content(_decode(source, part)))
+
+
+def _is_our_logo(part: Part) -> bool:
+    return LOGO_DOMAIN in (part.headers.first("content-id") or "")
 
 
 def _decode(raw: bytes, part: Part) -> bytes:

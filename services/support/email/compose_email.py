@@ -25,6 +25,7 @@ _OURS = re.compile(r"<[a-z][a-z0-9-]*\.[A-Za-z0-9/+=_.-]{1,60}@([A-Za-z0-9.-]{1,
 _BODY_CONTROL = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]")
 _FILE_NAME = re.compile(r"[A-Za-z0-9 ._()-]{1,60}")
 _LINE = 76
+LOGO_DOMAIN = "@logo.garant.invalid"
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -59,6 +60,8 @@ class Email(Struct, frozen=True):
     references: tuple[str, ...] = ()
     headers: tuple[tuple[str, str], ...] = ()
     attachments: tuple[AttachedFile, ...] = ()
+    logo: bytes = b""
+    """A PNG that `html` shows under its `logo_id`."""
 
 
 def compose_email(email: Email) -> bytes:
@@ -87,9 +90,9 @@ def compose_email(email: Email) -> bytes:
 def _body(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:
     """The body, whose type and encoding are added to `headers`."""
     if not email.attachments:
-        return _text_body(email, headers)
+        return _body_with_logo(email, headers)
     of_text: list[tuple[str, list[str]]] = []
-    text = _text_body(email, of_text)
+    text = _body_with_logo(email, of_text)
     boundary = "=_a" + sha256(email.message_id.encode()).hexdigest()[:40]
     headers.append(("Content-Type", ["multipart/mixed;", f'boundary="{boundary}"']))
     start = f"--{boundary}\r\n".encode()
@@ -124,6 +127,27 @@ def _disposition(file_name: str) -> list[str]:
         return ["attachment;", f"filename*={parts[0]}"]
     numbered = "; ".join(f"filename*{number}*={part}" for number, part in enumerate(parts))
     return ["attachment;", *numbered.split(" ")]
+
+
+def logo_id(png: bytes) -> str:
+    """The logo's Content-ID, without brackets."""
+    return sha256(png).hexdigest()[:16] + LOGO_DOMAIN
+
+
+def _body_with_logo(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:
+    if not email.logo:
+        return _text_body(email, headers)
+    of_text: list[tuple[str, list[str]]] = []
+    text = _text_body(email, of_text)
+    headers.append(
+        ("Content-Type", ["multipart/related;", 'type="multipart/alternative";', 'boundary="=_r"'])
+    )
+    image = (
+        f"--=_r\nContent-Type: image/png\nContent-ID: <{logo_id(email.logo)}>\n"
+        'Content-Disposition: inline; filename="logo.png"\nContent-Transfer-Encoding: base64\n\n'
+        f"{base64.encodebytes(email.logo).decode()}--=_r--\n"
+    ).replace("\n", "\r\n")
+    return b"".join([b"--=_r\r\n", *(_folded(*one) for one in of_text), b"\r\n", text, image.encode()])
 
 
 def _text_body(email: Email, headers: list[tuple[str, list[str]]]) -> bytes:

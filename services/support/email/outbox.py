@@ -14,6 +14,7 @@ from sqlalchemy import Connection, Row, case, select, update
 
 from services.support.email.attachments import list_attachments
 from services.support.email.bounces import Bounce, new_return_token
+from services.support.email.brand_email import brand_email
 from services.support.email.compose_email import Email, compose_email
 from services.support.email.parse_email import parse_email
 from services.support.email.sending_limits import (
@@ -24,6 +25,7 @@ from services.support.email.sending_limits import (
     fit_into_budget,
 )
 from services.support.email.smtp_client import Accepted, Deferred, Refused, SmtpResult
+from services.support.profile.store import read_brand
 from services.support.sign_in.secret_values import PURPOSE as SIGN_IN
 from services.support.sign_in.secret_values import hide_link_secrets
 from services.support.tables import ERASED, outgoing_emails
@@ -86,7 +88,7 @@ def queue_email(
         "notification": notification,
         "recipient": email.to,
         "message_id": email.message_id,
-        "data": compose_email(email),
+        "data": compose_email(brand_email(email, read_brand(connection))),
         "state": "waiting",
         "attempts": 0,
         "created_at": email.date_ms,

@@ -11,6 +11,7 @@ from sqlalchemy.exc import DBAPIError
 
 from services.support.accepted_terms import local_zone
 from services.support.notifications.staff_alerts import email_staff
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from shared.alerts.kinds import parse_kinds
 from shared.alerts.wording import AlertText, alert_locale, describe_expiry
@@ -40,9 +41,9 @@ def queue_certificate_alerts(
     engine: Engine, settings: SupportSettings, expiring: Sequence[Expiry], clock: Clock
 ) -> None:
     """Queues the first email about each certificate, or the due reminder, unless the outbox has it."""
-    locale, now = alert_locale(settings.staff_language), clock()
-    rows = [(locale.text("certificate_advice"), RUNBOOK)]
     with write_transaction(engine) as connection:
+        locale, now = alert_locale(apply_profile(connection, settings).staff_language), clock()
+        rows = [(locale.text("certificate_advice"), RUNBOOK)]
         for one in expiring:
             title = describe_expiry(one.name, one.at, now, local_zone(connection, settings), locale.language)
             reminder = sum(one.at - now <= left for left in _REMINDERS_MS)

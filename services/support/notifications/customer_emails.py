@@ -15,6 +15,7 @@ from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
 from services.support.notifications.pending_notifications import make_id
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import announced_credits, outgoing_emails
 from services.support.translations import email_locale
@@ -128,6 +129,7 @@ def _queue(
 ) -> bool:
     """Whether the email is new, and can be sent to that address."""
     id = f"{purpose}/{key}/{make_id(contact.contact)}"
+    settings = apply_profile(connection, settings)
     about_us = {"vendor": settings.vendor, "product": settings.product, "support_address": settings.address}
     rendered = render_email(
         purpose,

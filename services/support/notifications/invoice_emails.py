@@ -12,6 +12,7 @@ from services.support.email.compose_email import AttachedFile
 from services.support.email.outbox import UNDELIVERED, get_email, queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from shared.clock import Clock
@@ -29,6 +30,7 @@ def queue_invoice_email(
     stays as it is."""
     key = invoice.number if invoice.resent_at is None else f"{invoice.number}/{invoice.resent_at}"
     id = f"{invoice.kind}/{key}"
+    settings = apply_profile(connection, settings)
     rendered = render_email(
         invoice.kind,
         invoice.language,

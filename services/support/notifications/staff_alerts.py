@@ -10,6 +10,7 @@ from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
 from services.support.notifications.pending_notifications import make_id
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from shared.alerts.kinds import parse_kinds
@@ -30,6 +31,7 @@ def queue_alert(
     """Queue an email to each recipient in the caller's transaction, unless the outbox has it."""
     if not alert.is_among(parse_kinds(settings.alert_kinds)):
         return AlertReceipt(state="off")
+    settings = apply_profile(connection, settings)
     text, locale = describe_alert(alert, settings.staff_language), alert_locale(settings.staff_language)
     subject, contact = _find_subject(connection, alert)
     if subject:
@@ -48,6 +50,7 @@ def email_staff(
     contact: str | None = None,
 ) -> list[str]:
     """Queue `text` for each recipient of alerts, once for the id `alert`. Returns the ids of the emails."""
+    settings = apply_profile(connection, settings)
     addresses = dict.fromkeys(one.lower() for one in settings.alert_to or settings.staff)
     language, locale = settings.staff_language, alert_locale(settings.staff_language)
     values = {

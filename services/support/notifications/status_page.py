@@ -16,6 +16,7 @@ from services.support.email.compose_email import Email
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import AUTOMATIC_HEADERS, write_email
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.translations import email_locale, format_instant
@@ -54,6 +55,7 @@ def queue_status_notifications(
 ) -> list[NotificationState]:
     """Queue the emails in the caller's transaction and return the state of each. One whose id is in the
     outbox already changes nothing."""
+    settings = apply_profile(connection, settings)
     now = clock()  # each gets a time of its own: the relay gets them in this order
     states = [
         NotificationState(id=one.id, state=_queue(connection, settings, one, Instant(now + number)))

@@ -25,6 +25,7 @@ from services.support.notifications.pending_notifications import (
 from services.support.notifications.template_values import deadline_values, quota_values, terms_values
 from services.support.notifications.terms_notices import TermsUnknown, find_notice
 from services.support.plans import read_terms
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import notifications, quotas, subscriptions, tickets
 from shared import events
@@ -103,6 +104,7 @@ def _write_notification(
         set_state(connection, row.notification, "cancelled", str(obsolete))
         metrics.NOTIFICATIONS.labels("cancelled").inc()
         return
+    settings = apply_profile(connection, settings)
     recipients = _find_recipients(connection, settings, row)
     written = [_write_email(connection, settings, row, recipient, values, now) for recipient in recipients]
     if not any(written):

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
+from hashlib import sha256
+
 from fastapi import APIRouter
 from sqlalchemy import Engine
 
-from services.support.profile.store import read_profile, update_profile
-from shared.contracts.support.profile import Profile
+from services.support.profile.store import read_brand, read_profile, update_profile
+from shared.contracts.support.profile import Brand, Profile
 from shared.contracts.support.requests.profile import ProfileChange
 from shared.database import read_transaction, write_transaction
 
@@ -20,10 +23,21 @@ def profile_routes(engine: Engine) -> APIRouter:
         with read_transaction(engine) as connection:
             return read_profile(connection)
 
+    @routes.get("/brand")
+    def show_brand() -> Brand:
+        """What pages, emails and PDFs show of it, with the logo itself."""
+        with read_transaction(engine) as connection:
+            return read_brand(connection)
+
     @routes.patch("")
     def update(body: ProfileChange) -> Profile:
         """Change some fields. The other services follow without a restart."""
-        changes = body.model_dump(exclude_unset=True)
+        changes = body.model_dump(exclude_unset=True, exclude={"logo_file"})
+        if "logo_file" in body.model_fields_set:
+            from services.support.profile.logo import encode_logo  # Pillow takes memory
+
+            png = body.logo_file and encode_logo(body.logo_file)
+            changes |= {"png": b64encode(png).decode(), "logo": sha256(png).hexdigest() if png else ""}
         with write_transaction(engine) as connection:
             update_profile(connection, changes)
             return read_profile(connection)

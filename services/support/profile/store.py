@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from sqlalchemy import Column, Connection, String, Table, Text, select
 
 from services.support.tables import metadata
-from shared.contracts.support.profile import Profile
+from shared.contracts.support.profile import Brand, Profile
 from shared.database import upsert
 
 profile = Table(
@@ -23,3 +23,8 @@ def read_profile(connection: Connection) -> Profile:
 def update_profile(connection: Connection, changes: Mapping[str, str]) -> None:
     for field, value in sorted(changes.items()):
         upsert(connection, profile, {"field": field, "value": value})
+
+
+def read_brand(connection: Connection) -> Brand:
+    rows = connection.execute(select(profile).where(profile.c.field.in_(Brand.__match_args__)))
+    return Brand(**{row.field: row.value for row in rows})

@@ -12,6 +12,7 @@ from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import SQLAlchemyError
 
 from services.support.accepted_terms import local_zone
+from services.support.profile.store import read_brand
 from services.support.settings import SupportSettings
 from services.support.sign_in import links, sessions
 from shared.contracts.support.portal import NewSession, SignedInContact, Vendor
@@ -50,9 +51,8 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
     def show_vendor() -> Vendor:
         """What the portal's pages say of the vendor."""
         with read_transaction(engine) as connection:
-            return Vendor(
-                name=settings.vendor, address=settings.address, zone=local_zone(connection, settings)
-            )
+            brand, zone = read_brand(connection), local_zone(connection, settings)
+        return Vendor(name=brand.company or settings.vendor, address=settings.address, zone=zone, brand=brand)
 
     @routes.post("/sign-in-links", status_code=202, response_class=Response)
     def request_link(body: LinkRequest, afterwards: BackgroundTasks) -> None:

@@ -16,6 +16,7 @@ from services.support.contacts.contacts import find_by_address
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.sign_in.secret_values import LINK_SECRET, PURPOSE, digest_of, new_link_secret
 from services.support.tables import outgoing_emails, sign_in_links, staff_links
@@ -82,7 +83,7 @@ def email_link(
     """Makes a link and queues its email. Every emailed link, to a contact or to staff, is sent here."""
     is_staff, key = table is staff_links, secrets.token_hex(12)
     link = make_link(connection, table, row, settings.console_url if is_staff else settings.portal_url, now)
-    values = {"name": to.name, "vendor": settings.vendor, "link": link}
+    values = {"name": to.name, "vendor": apply_profile(connection, settings).vendor, "link": link}
     rendered = render_email("staff-link" if is_staff else PURPOSE, to.language, values, longest_value=1_000)
     # Without the account, a bounce is not on the work list, which strangers could fill otherwise.
     email = write_email(settings, PURPOSE, key, to, rendered, now)

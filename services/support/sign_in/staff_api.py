@@ -10,6 +10,7 @@ from sqlalchemy import Engine
 from services.support.email.outbox import queue_email
 from services.support.email.render_email import render_email
 from services.support.email.write_email import write_email
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.sign_in import links, sessions, staff_access
 from services.support.sign_in.api import send_afterwards
@@ -35,8 +36,8 @@ def staff_access_routes(engine: Engine, settings: SupportSettings, clock: Clock)
     @routes.post("", status_code=201)
     def invite(body: bodies.Invitation) -> StaffMember:
         """Let somebody sign in by email. The invitation has the console's address, and no secret."""
-        values = {"vendor": settings.vendor, "link": require_console_url()}
         with write_transaction(engine) as connection:
+            values = {"vendor": apply_profile(connection, settings).vendor, "link": require_console_url()}
             member, key = staff_access.invite(connection, body), secrets.token_hex(12)
             if body.language:
                 to = Recipient(body.address, body.name, body.language, None)

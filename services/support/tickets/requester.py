@@ -11,6 +11,7 @@ from sqlalchemy import Connection, Row, select
 
 from services.support.accepted_terms import local_zone
 from services.support.contacts.contacts import get_contact
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import subscriptions
 from shared.calendar import local_date
@@ -62,7 +63,7 @@ def find_requester(
     return Requester(
         account,
         contact.contact if contact else None,
-        contact.language if contact else settings.default_language,
+        contact.language if contact else apply_profile(connection, settings).default_language,
         choose_subscription(
             preferred, connection.execute(its_subscriptions).all(), local_date(received_at, zone)
         ),

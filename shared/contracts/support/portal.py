@@ -9,6 +9,7 @@ from shared.contracts.answer import Answer, Field
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import Time
 from shared.contracts.support.inbox import Attachment
+from shared.contracts.support.profile import Brand
 
 
 class Vendor(Answer):
@@ -17,6 +18,7 @@ class Vendor(Answer):
     name: str
     address: str = Field(description="The address that customers write to")
     zone: str
+    brand: Brand | None = None
 
 
 class SignedInContact(Answer):

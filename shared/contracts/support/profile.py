@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Literal
 
 from shared.choices import Language
 from shared.contracts.answer import Answer, Field
 from shared.contracts.endpoint import Endpoint
+
+MAX_LOGO_BYTES = 5_000_000
+MAX_LOGO_PIXELS = 16_000_000
 
 
 class Profile(Answer):
@@ -22,5 +26,26 @@ class Profile(Answer):
     zone: str = Field(default="", description="Like Europe/Berlin")
 
 
+@dataclass(frozen=True)
+class Brand:
+    """What pages, emails and PDFs show of the profile. `png` is the logo in base64."""
+
+    company: str = ""
+    product: str = ""
+    colour: str = ""
+    language: Literal["", Language] = ""
+    png: str = ""
+
+    def plain(self) -> Brand:
+        """A client's view of the brand as a value that can be compared and hashed."""
+        return Brand(self.company, self.product, self.colour, self.language, self.png)
+
+    def name_product(self, product: str, company: str) -> str:
+        """The product's name, given the names in variables or files. A product that is named after the
+        company there follows the company's new name."""
+        return self.product or (self.company if product == company else "") or product
+
+
+GET_BRAND = Endpoint("GET", "/profile/brand", Brand)
 GET_PROFILE = Endpoint("GET", "/profile", Profile)
 UPDATE_PROFILE = Endpoint("PATCH", "/profile", Profile)

@@ -32,9 +32,11 @@ from services.billing.invoices.documents.pdf import render_pdf
 from services.billing.invoices.emails import cancel_emails, send_next
 from services.billing.invoices.schedule import list_pending_invoices
 from services.billing.invoices.store import Invoice, list_invoices, read_document, read_invoice
+from services.billing.tables import BRANDS
 from services.support.tables import outgoing_emails
 from shared.contracts.billing.customers import Customer, check_vat_number
 from shared.contracts.support.client import SupportAway, SupportClient
+from shared.contracts.support.profile import Brand
 from shared.database import write_transaction
 from shared.errors import InvalidRequest
 from shared.locales.locale import LANGUAGES, Language
@@ -42,6 +44,7 @@ from shared.money import Amount, format_amount
 from shared.user_input.yaml_text import ConfigurationInvalid
 from tests.billing.helper import RULES, Billing, credit, month_closed
 from tests.billing.invoice_kinds import SELLER, write_long_names
+from tests.logos import BRAND
 from tests.status.helper import rows
 from tests.support.helper import TOKEN, api_client, serve_api, support_database
 
@@ -283,6 +286,18 @@ def test_a_voided_invoice_gets_a_credit_note_unless_another_one_replaces_it(
     assert f"For invoice {second.number}" in text_of(render_pdf(billing.read(read_document, note.number)))
     voided = billing.read(read_invoice, second.number)
     assert (voided.credit_note, voided.email_problem) == (note.number, "no-address")
+
+
+def test_an_invoice_keeps_the_logo_that_it_was_issued_with(billing: Billing, rules: InvoicingRules) -> None:
+    put(billing)
+    billing.start()
+    (plain,) = billing.issue("2025-01-01", rules)
+    BRANDS.save(billing.engine, BRAND)
+    billing.void(plain.number, rules=rules)
+    BRANDS.save(billing.engine, Brand(colour="#000080"))
+    note = billing.read(read_document, "2026-000002")
+    assert (document_of(billing, plain).brand, note.brand) == (Brand(), BRAND)
+    assert b"/Subtype/Image" in render_pdf(note)
 
 
 def test_credit_left_at_the_end_is_given_back_with_its_vat(billing: Billing, rules: InvoicingRules) -> None:

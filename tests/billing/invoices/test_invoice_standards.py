@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from rich.console import Console
 
 from cli.local.jars import fetch_jars
@@ -15,6 +16,7 @@ from cli.local.java import java_command
 from services.billing.customers.parties import read_seller
 from services.billing.invoices.documents.pdf import render_pdf
 from tests.billing.invoice_kinds import SELLER, write_every_kind
+from tests.logos import BRAND
 
 
 @pytest.mark.slow
@@ -24,6 +26,7 @@ def test_every_kind_is_valid_pdf_a_3_and_factur_x(tmp_path: Path) -> None:
     settings.write_text(SELLER)
     folder.mkdir()
     kinds = write_every_kind(read_seller(settings))
+    kinds["branded"] = replace(next(iter(kinds.values())), brand=BRAND)
     for name, document in kinds.items():
         (folder / f"{name}.pdf").write_bytes(render_pdf(document))
     jars = fetch_jars(Path(__file__).with_name("mustang.lock"), Console(file=sys.__stderr__))

@@ -19,6 +19,7 @@ from services.billing.invoices.draft import InvoiceDraft, InvoiceLine, draft_inv
 from shared.calendar import month_of, next_month
 from shared.contracts.billing.customers import Customer, Party
 from shared.contracts.billing.seller import Seller
+from shared.contracts.support.profile import Brand
 from shared.locales.durations import format_started_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount, has_minor_unit
@@ -84,6 +85,9 @@ class InvoiceDocument(Struct, frozen=True):
     is_reverse_charge: bool = False
     """Whether the customer owes the VAT on the lines that have none."""
     has_swiss_vat: bool = True
+    brand_version: int = 0
+    brand: Brand | None = None
+    """The logo and colour of that version. They are stored once, and `read_document` fills them in."""
 
     @property
     def vat(self) -> tuple[VatAmount, ...]:

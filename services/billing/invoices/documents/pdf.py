@@ -55,7 +55,9 @@ def render_pdf(document: InvoiceDocument, *, is_sample: bool = False) -> bytes:
     locale = invoice_locale(document.language, document.has_swiss_vat)
     page = json.encode({**_page(document, locale), "sample": locale.text("sample") if is_sample else ""})
     try:
-        pdf = typeset_invoice({"page": page.decode(), "factur-x": render_factur_x(document).decode()})
+        pdf = typeset_invoice(
+            {"page": page.decode(), "factur-x": render_factur_x(document).decode()}, document.brand
+        )
     except TypesettingFailed as error:
         raise InvalidRequest(f"{document.number} cannot be a PDF: {error}") from None
     return declare_factur_x(pdf)

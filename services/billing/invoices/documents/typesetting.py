@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import ctypes
+from base64 import b64decode
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+from shared.contracts.support.profile import Brand
+from shared.profile.colours import readable_shade
 
 if TYPE_CHECKING:
     import typst
@@ -25,14 +29,18 @@ class TypesettingFailed(Exception):
     """Typst cannot set the document; the message says why."""
 
 
-def typeset_invoice(inputs: dict[str, str]) -> bytes:
+def typeset_invoice(inputs: dict[str, str], brand: Brand | None = None) -> bytes:
     """The template as PDF/A-3, with `inputs` as its `sys.inputs`. Waits for the documents of other threads.
     Raises TypesettingFailed."""
-    return typeset("invoice.typ", inputs)
+    return typeset("invoice.typ", inputs, brand)
 
 
-def typeset(template: str, inputs: dict[str, str]) -> bytes:
+def typeset(template: str, inputs: dict[str, str], brand: Brand | None = None) -> bytes:
     """`typeset_invoice` for any file in `templates/`."""
+    if brand and brand.colour:
+        inputs = inputs | {"colour": readable_shade(brand.colour)}
+    if brand and brand.png:  # inputs are text, and Typst reads no base64
+        inputs = inputs | {"logo": str(list(b64decode(brand.png)))}
     return _typesetter.submit(_typeset, template, inputs).result()
 
 

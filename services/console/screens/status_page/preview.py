@@ -19,10 +19,10 @@ _UNWRITTEN = "…"
 
 @SCREEN.get("/preview/{name}")
 def stylesheet(request: StaffRequest, name: str) -> Response:
-    """The stylesheet of the public page."""
+    """A stylesheet or the logo of the public page."""
     found = request.status.request("GET", f"/previews/{quote_path(name)}")
     headers = {"Cache-Control": "public, max-age=31536000, immutable"}  # other content has another name
-    return Response(found.body, media_type="text/css", headers=headers)
+    return Response(found.body, media_type=found.headers["Content-Type"], headers=headers)
 
 
 @SCREEN.post("/preview/incident", *WRITERS)

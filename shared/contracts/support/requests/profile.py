@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Annotated, Literal
 
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, Base64Bytes, Field
 
 from shared.calendar import spell_zone
 from shared.choices import Language
@@ -29,6 +29,7 @@ class ProfileChange(RequestBody):
     company: Annotated[_Text, _unless_empty(check_one_line)] = ""
     product: Annotated[_Text, _unless_empty(check_one_line)] = ""
     colour: Annotated[_Text, _unless_empty(read_colour)] = ""
+    logo_file: Base64Bytes = Field(default=b"", description="A PNG or JPEG")
     language: Literal["", Language] = ""
     country: Annotated[_Text, _unless_empty(read_country)] = ""
     currency: Annotated[_Text, _unless_empty(read_currency)] = ""

@@ -1,6 +1,13 @@
 // What invoices and statements have in common: the head of the first page, and that of the others.
 #let grey = luma(100)
 #let margin = 20mm
+#let accent = if "colour" in sys.inputs { rgb(sys.inputs.colour) } else { black }
+#let logo = if "logo" in sys.inputs {
+  let png = bytes(json(bytes(sys.inputs.logo)))
+  block(below: 2.5mm, context {
+    image(png, width: calc.min(60mm, measure(image(png, height: 11mm)).width))
+  })
+}
 
 #let stacked(lines) = lines.map(line => [#line]).join(linebreak())
 // Addresses and numbers without blanks break anywhere, instead of running into what stands beside them.
@@ -18,6 +25,7 @@
     block(height: 32mm, below: 0mm, grid(
       columns: (1fr, 72mm), column-gutter: 6mm,
       {
+        logo
         let name = page-data.seller.address.first()
         text(if name.clusters().len() > 40 { 12pt } else { 15pt }, weight: "bold", name)
         v(2mm, weak: true)
@@ -25,7 +33,7 @@
       },
       align(right, text(8.5pt, grey, stacked(page-data.seller.contact.map(breakable)))),
     ))
-  }
+  } else { logo }
 
   // The customer's address, where the window of a Swiss envelope (C5/6, right) is, and the facts beside it
   grid(
@@ -39,6 +47,6 @@
   )
   v(3mm)
 
-  heading(level: 1, outlined: false, text(16pt, page-data.title))
+  heading(level: 1, outlined: false, text(16pt, accent, page-data.title))
   v(3mm)
 }

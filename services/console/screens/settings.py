@@ -1,0 +1,95 @@
+"""The Settings screen: the vendor's names, look and region, and the webhooks of the team's chat."""
+
+from __future__ import annotations
+
+from base64 import b64decode, b64encode
+from urllib.parse import urlsplit
+
+from fastapi.responses import Response
+
+from services.console.access.people import Role
+from services.console.staff.request import StaffRequest
+from services.console.staff.screen import Screen
+from shared.alerts.kinds import ALERT_KINDS
+from shared.contracts.status import webhooks
+from shared.contracts.support.profile import GET_BRAND, GET_PROFILE, MAX_LOGO_BYTES, UPDATE_PROFILE
+from shared.locales.locale import LANGUAGES
+from shared.profile.colours import read_colour
+from shared.user_input.countries import country_names
+from shared.user_input.numbers import read_currency
+
+SCREEN = Screen("settings", position=9, shortcut="n")
+
+
+@SCREEN.get()
+def show(request: StaffRequest) -> Response:
+    def read_chats() -> list[tuple[str, webhooks.WebhookWithCallsResponse]]:
+        """Each with its host. The rest of its address is a secret."""
+        return [
+            (urlsplit(one.url).netloc, request.status.call(webhooks.GET_WEBHOOK, one.hook))
+            for one in request.status.call(webhooks.LIST_WEBHOOKS)
+            if one.format == "slack"
+        ]
+
+    profile, chats = request.start(lambda: request.support.call(GET_PROFILE)), request.start(read_chats)
+    values = {"countries": country_names(request.locale.language), "kinds": ALERT_KINDS}
+    return request.render(
+        "settings.html", None, profile=profile(), chats=chats(), most=MAX_LOGO_BYTES, **values
+    )
+
+
+@SCREEN.get("/logo")
+def show_logo(request: StaffRequest) -> Response:
+    png = b64decode(request.support.call(GET_BRAND).png)
+    return Response(png, 200 if png else 404, media_type="image/png")
+
+
+@SCREEN.post("", Role.ADMIN)
+def save(request: StaffRequest) -> Response:
+    form = request.form
+    body = {
+        **{name: form.line(name, 100, required=False) for name in ("company", "product")},
+        "colour": form.read("colour", read_colour, required=False) or "",
+        "language": form.choice("language", ("", *LANGUAGES)),
+        "country": form.country("country", required=False) or "",
+        "currency": form.read("currency", read_currency, required=False) or "",
+    }
+    if form.errors.pop("currency", None):  # the usual message is about amounts
+        form.refuse("currency", "no_currency", typed=form.values["currency"])
+    if (logo := request.read_file("logo_file")) or "remove_logo" in form.values:
+        body["logo_file"] = b64encode(logo or b"").decode()
+    if logo is not None and not 0 < len(logo) <= MAX_LOGO_BYTES:
+        form.refuse("logo_file", "logo_refused")
+    if not form.errors:
+        with form.sending():
+            request.support.call(UPDATE_PROFILE, body=body)
+            return request.redirect("/settings", request.locale.text("settings_saved"))
+    if form.errors.get("", "").startswith("the logo"):  # support speaks only English
+        form.errors = {"logo_file": request.locale.text("logo_refused")}
+    return show(request)
+
+
+@SCREEN.post("/chats", Role.ADMIN)
+def add_chat(request: StaffRequest) -> Response:
+    form = request.form
+    url, alerts = form.line("url", webhooks.URL_MOST), [one for one in ALERT_KINDS if one in form.values]
+    body = {"url": url, "format": "slack", "alerts": alerts, "announcements": "announcements" in form.values}
+    if not alerts and not body["announcements"]:
+        form.refuse("", "chat_choose")
+    if not form.errors:
+        with form.sending():
+            request.status.call(webhooks.ADD_WEBHOOK, body=body, key=form.key)
+            return request.redirect("/settings", request.locale.text("chat_added"))
+    return show(request)
+
+
+@SCREEN.post("/chats/{hook}/test", Role.ADMIN)
+def send_test(request: StaffRequest, hook: str) -> Response:
+    request.status.call(webhooks.TEST_WEBHOOK, hook)
+    return request.redirect("/settings", request.locale.text("chat_tested"))
+
+
+@SCREEN.post("/chats/{hook}/remove", Role.ADMIN)
+def remove_chat(request: StaffRequest, hook: str) -> Response:
+    request.status.call(webhooks.REMOVE_WEBHOOK, hook)
+    return request.redirect("/settings", request.locale.text("chat_removed"))

@@ -1,0 +1,18 @@
+"""Lets the profile win over support's variables."""
+
+from sqlalchemy import Connection
+
+from services.support.profile.store import read_brand
+from services.support.settings import SupportSettings
+
+
+def apply_profile(connection: Connection, settings: SupportSettings) -> SupportSettings:
+    """The settings with the profile's names and language in place of the variables'."""
+    brand = read_brand(connection)
+    values = {
+        "vendor": brand.company,
+        "product": brand.name_product(settings.product, settings.vendor),
+        "default_language": brand.language,
+        "staff_language": brand.language,
+    }
+    return settings.model_copy(update={name: value for name, value in values.items() if value})

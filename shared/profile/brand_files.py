@@ -1,0 +1,39 @@
+"""The files that give the status page and the portal the vendor's look. Their content security policy allows
+neither inline styles nor data URLs."""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from functools import lru_cache
+from hashlib import sha256
+from typing import NamedTuple
+
+from shared.contracts.support.profile import Brand
+from shared.profile.colours import readable_shade
+
+_LIGHT, _DARK = "#eceff3", "#222b37"
+"""Of the backgrounds of links in each scheme, these give the least contrast."""
+
+
+class BrandFile(NamedTuple):
+    """Its name changes with its content, so browsers may keep it for ever."""
+
+    name: str
+    media_type: str
+    content: bytes
+
+
+@lru_cache(maxsize=2)
+def brand_files(brand: Brand) -> dict[str, BrandFile]:
+    """The stylesheet under "css" if there is a colour, and the logo under "png" if there is one."""
+    css = brand.colour and (
+        f":root {{ --link: {readable_shade(brand.colour, _LIGHT)}; }}\n"
+        "@media screen and (prefers-color-scheme: dark) "
+        f"{{ :root {{ --link: {readable_shade(brand.colour, _DARK)}; }} }}\n"
+        f".top, .portal > .side, .portal > .bar {{ box-shadow: inset 0 4px {brand.colour}; }}\n"
+    )
+    return {
+        kind: BrandFile(f"brand.{sha256(content).hexdigest()[:10]}.{kind}", f"{family}/{kind}", content)
+        for family, kind, content in (("text", "css", css.encode()), ("image", "png", b64decode(brand.png)))
+        if content
+    }

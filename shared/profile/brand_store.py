@@ -1,0 +1,50 @@
+"""A service's own copy of the vendor's brand, so that even a new pod has it while support is away. Every
+version is kept, because an invoice keeps the look that it was issued with."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from contextlib import suppress
+
+from msgspec import json
+from sqlalchemy import Column, Connection, Engine, Integer, MetaData, Table, Text, func, select
+
+from shared.contracts.support.client import SupportAway, SupportClient
+from shared.contracts.support.profile import GET_BRAND, Brand
+from shared.database import insert_missing, read_transaction, write_transaction
+from shared.profile.reader import ASK_EVERY_S
+
+
+class BrandStore:
+    """The table `brands` of a service. Version 0 is the empty brand."""
+
+    def __init__(self, metadata: MetaData) -> None:
+        self._version = Column("version", Integer, primary_key=True, autoincrement=False)
+        self._table = Table("brands", metadata, self._version, Column("brand", Text, nullable=False))
+        self._newest = select(self._table.c.brand).order_by(self._version.desc()).limit(1)
+
+    def current_version(self, connection: Connection) -> int:
+        return connection.scalar(select(func.max(self._version))) or 0
+
+    def read(self, connection: Connection, version: int | None = None) -> Brand:
+        """A version of the brand, by default the current one."""
+        query = self._newest if version is None else self._newest.where(self._version == version)
+        return json.decode(connection.scalar(query) or "{}", type=Brand)
+
+    def save(self, engine: Engine, brand: Brand) -> None:
+        """Adds a version if `brand` differs from the current one."""
+        with read_transaction(engine) as connection:
+            if self.read(connection) == brand:
+                return
+        with write_transaction(engine) as connection:
+            row = {"version": self.current_version(connection) + 1, "brand": json.encode(brand).decode()}
+            insert_missing(connection, self._table, [row])
+
+    async def follow(self, engine: Engine, support: SupportClient, beat: Callable[[], None]) -> None:
+        """Copies the brand from support until it is cancelled."""
+        while True:
+            with suppress(SupportAway):
+                await asyncio.to_thread(lambda: self.save(engine, support.get(GET_BRAND, 3.0).plain()))
+            beat()
+            await asyncio.sleep(ASK_EVERY_S)

@@ -1,0 +1,98 @@
+"""The Settings screen, and how what it saves reaches the portal and the other services."""
+
+import asyncio
+import re
+
+import pytest
+
+from services.status.api import build_api as status_api
+from services.status.settings import DATABASE
+from services.status.subscribers.webhook_addresses import AddressRules
+from services.status.tables import BRANDS
+from services.support.api import build_api
+from services.support.settings import SupportSettings
+from shared.contracts.client import STATUS, SUPPORT
+from shared.contracts.status.webhooks import LIST_WEBHOOKS
+from shared.contracts.support.client import SupportClient
+from shared.database import read_transaction
+from tests.billing.statement_services import closed_port
+from tests.commands.helper import TOKEN, serve_api
+from tests.console.console import form_token, new_console, sign_in
+from tests.console.portal import new_portal
+from tests.databases import migrated_database
+from tests.logos import BRAND, draw_logo, save
+from tests.status.helper import clock
+from tests.status.projected_page import page_config
+from tests.support.helper import support_database
+
+FIELDS = {"company": "Acme", "product": "Acme", "colour": "FF8800", "language": "it"}
+
+
+@pytest.fixture
+def nowhere():
+    with closed_port() as url:
+        yield url
+
+
+@pytest.fixture
+def status(tmp_path, clean_environment, nowhere):
+    """The status service's database, while its API and support's answer."""
+    config, rules = page_config({"app": ["a"]}), AddressRules(True, True)
+    for name, value in {"HOME": str(tmp_path), "SLA_URL": nowhere, "BILLING_URL": nowhere}.items():
+        clean_environment.setenv(f"GARANT_{name}", value)
+    with (
+        support_database("sqlite", tmp_path) as support,
+        migrated_database("sqlite", tmp_path, DATABASE) as engine,
+        serve_api(build_api(support, SupportSettings(), TOKEN, clock(), list, list), "support"),
+        serve_api(status_api(engine, TOKEN, clock(), lambda: config, rules, list, list), "status"),
+    ):
+        yield engine
+
+
+@pytest.fixture
+def console(status, tmp_path):
+    browser = new_console(tmp_path, clock())
+    sign_in(browser, "ida")
+    return browser
+
+
+def post(console, path="", logo=None, **fields):
+    data = {"form": form_token(console.get("/settings").text), **fields}
+    return console.post(f"/settings{path}", data=data, files=logo and {"logo_file": ("a.png", logo)})
+
+
+async def test_the_brand_reaches_portal_and_status_and_outlasts_support(console, status, nowhere):
+    assert 'aria-describedby="field-logo-error"' in post(console, logo=b"<svg/>", **FIELDS).text
+    assert "hexadecimal" in post(console, **FIELDS | {"colour": "red"}).text
+    assert post(console, logo=save(draw_logo()), **FIELDS).status_code == 303
+    post(console, **FIELDS)  # keeps the logo
+    portal = new_portal()
+    files = re.findall(r'/static/brand/[^"]+', portal.get("/sign-in").text)
+    assert "--link" in portal.get(files[0]).text
+    assert portal.get(files[1]).content == console.get("/settings/logo").content
+    for url in (SUPPORT.url, SUPPORT.url, nowhere):
+        asked = asyncio.Event()
+        task = asyncio.create_task(BRANDS.follow(status, SupportClient(url, lambda: TOKEN, ""), asked.set))
+        await asked.wait()
+        task.cancel()
+    with read_transaction(status) as connection:
+        assert (BRANDS.read(connection), BRANDS.current_version(connection)) == (BRAND, 1)
+    post(console, remove_logo="on", **FIELDS)
+    assert console.get("/settings/logo").status_code == 404
+
+
+def test_only_admins_manage_chats_and_nobody_sees_their_addresses(console, nowhere):
+    post(console, "/chats", url=f"{nowhere}/hush", ticket="on")
+    [chat] = STATUS.call(LIST_WEBHOOKS)
+    assert (chat.format, chat.alerts, chat.announcements) == ("slack", ["ticket"], False)
+    post(console, f"/chats/{chat.hook}/test")
+    page = console.get("/settings").text
+    assert "Sending" in page
+    assert "hush" not in page
+    sign_in(console, "olga")
+    assert "Only admins" in console.get("/settings").text
+    for path in ("", "/chats", f"/chats/{chat.hook}/test", f"/chats/{chat.hook}/remove"):
+        assert post(console, path).status_code == 403
+    sign_in(console, "ida")
+    post(console, f"/chats/{chat.hook}/remove")
+    assert STATUS.call(LIST_WEBHOOKS) == []
