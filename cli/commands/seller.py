@@ -132,6 +132,7 @@ def show_seller(as_json: bool) -> None:
         }
         accounts = {f"iban {currency}": number for currency, number in seller.accounts.items()}
         rates = ", ".join(f"{one.percent} % from {one.since}" for one in seller.vat_rates)
+        rates = rates.replace(f" from {ALWAYS}", "")
         origin = {"source": found.source, "changed_at": found.changed_at, "author": found.author}
         print_fields(fields | accounts | {"vat_rates": rates if seller.vat_number else None} | origin)
 

@@ -250,3 +250,12 @@ def test_in_any_history_the_books_agree_with_the_lists_and_the_events(billing):
         assert expected, status
     nothing_published = SimpleNamespace(read_topic=lambda _: [], archived_at=None)
     assert compare_billing_credits(nothing_published, billing.engine, 0).differences == []
+
+
+def test_a_switch_to_another_system_is_refused_while_it_would_write_credit_off(billing, http):
+    billing.start()
+    billing.cancel("2026-01-01")
+    billing.book(credit("30.00", **LOST))
+    assert "would lapse" in http.put("/seller/issuer", json={"invoiced_here": False}).text
+    billing.issue("2025-01-01")
+    assert http.put("/seller/issuer", json={"invoiced_here": False}).is_success
