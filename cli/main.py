@@ -76,6 +76,7 @@ app = _Garant(
         "Support": {
             "ticket": ("cli.commands.ticket:app", "View and reply to tickets; log time."),
             "contact": ("cli.commands.contact:app", "Manage the contacts of your customers."),
+            "staff": ("cli.commands.staff:app", "Invite and remove staff; print sign-in links."),
             "email": ("cli.commands.email:app", "View received emails; review the quarantine."),
             "outbox": ("cli.commands.outbox:app", "View and resend sent emails."),
         },

@@ -32,6 +32,10 @@ def configured_systems(
     for inputs in services:
         for name, diagnose in _systems_of(inputs, secrets, location):
             yield OutsideSystem(inputs.service, name, diagnose)
+        if isinstance(console := inputs.settings, ConsoleSettings) and console.email_sign_in:
+            yield OutsideSystem(
+                inputs.service, "sign-in by email", partial(_diagnose_links, console, services)
+            )
     if os.environ.get(ENDPOINT):
         from shared.tracing.diagnose_collector import diagnose as diagnose_collector
 
@@ -77,6 +81,17 @@ def _systems_of(
             from services.console.access import diagnose_sign_in
 
             yield "identity provider", partial(diagnose_sign_in.diagnose, settings)
+
+
+def _diagnose_links(console: ConsoleSettings, services: Sequence[ServiceInputs]) -> list[Diagnosis]:
+    support = next((one.settings for one in services if isinstance(one.settings, SupportSettings)), None)
+    if support and console.public_url and support.console_url != console.public_url:
+        return [Diagnosis("error", f"links need GARANT_SUPPORT_CONSOLE_URL={console.public_url}.")]
+    if not console.secure:
+        return [Diagnosis("warning", "sessions are not encrypted: set GARANT_CONSOLE_PUBLIC_URL to https.")]
+    if support and not support.smtp_host:
+        return [Diagnosis("warning", "only `garant staff link` works: set GARANT_SUPPORT_SMTP_HOST.")]
+    return [Diagnosis("ok", "it is on; `garant staff invite` adds the first person")]
 
 
 def _diagnose_connector(kind: str, secrets: Secrets) -> list[Diagnosis]:

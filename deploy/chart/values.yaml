@@ -123,7 +123,7 @@ secrets:
   support: ""
   # -- Secret of the status service: `kafka-password`, `database-url`, `token`.
   status: ""
-  # -- Secret of the console: `kafka-password`, `session-key` (40 random characters), `oidc-client-secret`.
+  # -- Secret of the console: `kafka-password`, `session-key` (40 random characters), and with an identity provider `oidc-client-secret`.
   console: ""
   # -- Secret of the portal, if there is one: `kafka-password`, `token`. Billing, support and the status service read its `token`, too.
   portal: ""
@@ -256,8 +256,10 @@ console:
   replicas: 1
   # -- Where staff find the console, and where emails to them lead: `https://garant.intranet.example.ch`. It has no public address unless httpRoute.console names one.
   publicUrl: ""
+  # -- Staff sign in by an emailed link, instead of at an identity provider.
+  emailSignIn: false
   oidc:
-    # -- The identity provider (OpenID Connect) at which staff sign in. Without one a production has no console, and in a
+    # -- The identity provider (OpenID Connect) at which staff sign in. Without one or console.emailSignIn a production has no console, and in a
     # trial everybody who reaches the console may be anybody.
     issuer: ""
     # -- The console's name there.

@@ -14,12 +14,13 @@ from typing import cast
 from urllib.parse import quote
 
 import structlog
-from fastapi import FastAPI, Request
+from fastapi import Depends, FastAPI, Request
 from fastapi.responses import RedirectResponse, Response, StreamingResponse
 from prometheus_client import CollectorRegistry
 from starlette.exceptions import HTTPException
 from starlette.middleware.gzip import GZipMiddleware
 
+from services.console.access import email_sign_in
 from services.console.access.browser_security import BrowserSecurity
 from services.console.access.errors import ForeignForm, RoleMissing, SignInNeeded
 from services.console.access.sessions import Sessions
@@ -68,7 +69,8 @@ def build_app(
 ) -> FastAPI:
     """The application, with the task that tells browsers what has changed."""
     key = service_token(SESSION_KEY, settings.session_key, home)
-    console = Console(settings, Sessions(key, settings.secure, clock, settings.oidc_issuer), clock)
+    issuer = "email" if settings.email_sign_in else settings.oidc_issuer
+    console = Console(settings, Sessions(key, settings.secure, clock, issuer), clock)
     live = LiveUpdates(kafka, read_counters)
 
     @contextlib.asynccontextmanager
@@ -82,7 +84,8 @@ def build_app(
         console.calls.shutdown(wait=False, cancel_futures=True)
         console.imports.shutdown(wait=False, cancel_futures=True)
 
-    app = FastAPI(title="Garant console", openapi_url=None, lifespan=lifespan)
+    checks = [Depends(email_sign_in.check_at_support)] if settings.email_sign_in else []
+    app = FastAPI(title="Garant console", openapi_url=None, lifespan=lifespan, dependencies=checks)
     app.state.console, app.state.live = console, live
     app.state.kafka = kafka
     app.state.explanations, app.state.comparisons = CreditExplanations(kafka), TermsComparisons(kafka)
@@ -91,6 +94,8 @@ def build_app(
     register_process_metrics(registry, "console")
     add_health(app, live=lambda: [], ready=lambda: [], registry=registry)
     app.include_router(sign_in_routes(console))
+    if settings.email_sign_in:
+        app.include_router(email_sign_in.ROUTES)
     _add_common_routes(app, live)
     for screen in find_screens():
         app.include_router(screen.routes)
@@ -115,7 +120,10 @@ def _add_common_routes(app: FastAPI, live: LiveUpdates) -> None:
             return session is not None and sessions.is_valid(session)
 
         headers = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
-        return StreamingResponse(live.stream(is_open), headers=headers, media_type="text/event-stream")
+        messages = live.stream(is_open)
+        if session and request.console.settings.email_sign_in:
+            messages = email_sign_in.while_unchanged(messages, session)
+        return StreamingResponse(messages, headers=headers, media_type="text/event-stream")
 
     @app.get("/search")
     def search(request: StaffRequest, q: str = "") -> Response:

@@ -18,8 +18,8 @@ from shared.settings import Settings, ZoneName, check_web_address
 SESSION_KEY = Token("console", "GARANT_CONSOLE_SESSION_KEY")
 """The secret that signs sessions."""
 SIGN_IN_ADVICE = (
-    "Set GARANT_CONSOLE_OIDC_ISSUER to your identity provider; or, where everybody who reaches the console "
-    "may do everything, GARANT_CONSOLE_LOCAL_SIGN_IN=true."
+    "Set GARANT_CONSOLE_OIDC_ISSUER to your identity provider, or GARANT_CONSOLE_EMAIL_SIGN_IN=true; or, "
+    "where everybody who reaches the console may do everything, GARANT_CONSOLE_LOCAL_SIGN_IN=true."
 )
 _ADDRESS_OR_DOMAIN = re.compile(r"[a-z0-9._%+'-]*@[a-z0-9-]+(\.[a-z0-9-]+)+")
 
@@ -46,6 +46,8 @@ class ConsoleSettings(Settings):
     zone: ZoneName = "Europe/Zurich"
     """The time zone in which instants are shown. Unless it is set, the terms decide: see `ConsoleZone`."""
     session_key: SecretStr = SecretStr("")
+    email_sign_in: bool = False
+    """Staff who were invited sign in by a link, and nobody signs in any other way."""
     oidc_issuer: str = ""
     """The identity provider, such as https://login.example.com/realms/staff."""
     oidc_client_id: str = ""
@@ -132,7 +134,7 @@ class ConsoleSettings(Settings):
     @property
     def is_local_only(self) -> bool:
         """Whether staff's pages are only for people at this machine, because they need no password."""
-        return not self.oidc_issuer and not self.local_sign_in
+        return not (self.oidc_issuer or self.email_sign_in or self.local_sign_in)
 
     @property
     def own_names(self) -> tuple[str, ...]:
@@ -144,7 +146,9 @@ class ConsoleSettings(Settings):
         return ("127.0.0.1", "localhost", "::1", self.host, *(name for name in own if name))
 
     def check_sign_in(self) -> None:
-        """Raises SignInMissing where no identity provider is configured and others can reach the console."""
+        """Raises SignInMissing where the settings conflict, or others can reach a console without sign-in."""
+        if self.oidc_issuer and self.email_sign_in:
+            raise SignInMissing("Set GARANT_CONSOLE_OIDC_ISSUER or GARANT_CONSOLE_EMAIL_SIGN_IN, not both.")
         if self.oidc_issuer:
             if not self.oidc_client_id or not self.public_url:
                 raise SignInMissing(

@@ -28,7 +28,7 @@ from tests.shared.contracts.test_endpoints import build_api, name_route
 from tests.support.helper import add_subscription
 
 CHANGE_NOTHING = ("/check", "/preview", "/warnings", "/trials", "/viewers", "/alerts/test")
-SIGN_IN = ("/portal/sessions", "/portal/sign-in-links")
+SIGN_IN = ("/sessions", "/sign-in-links")
 BETWEEN_SERVICES = {
     *("POST /notifications", "POST /staff-alerts", "POST /alerts", "POST /invoice-emails"),
     *("POST /statement-emails", "POST /credit-emails", "PUT /staff/{}"),

@@ -68,6 +68,8 @@
 - {name: GARANT_CONSOLE_OIDC_ISSUER, value: {{ .values.oidc.issuer | quote }}}
 - {name: GARANT_CONSOLE_OIDC_CLIENT_ID, value: {{ .values.oidc.clientId | quote }}}
 {{ include "garant.secretEnv" (dict "name" "GARANT_CONSOLE_OIDC_CLIENT_SECRET" "secret" $secret "key" "oidc-client-secret") }}
+{{- else if .values.emailSignIn }}
+- {name: GARANT_CONSOLE_EMAIL_SIGN_IN, value: "true"}
 {{- else }}
 - {name: GARANT_CONSOLE_TUNNEL_SIGN_IN, value: "true"}
 {{- end }}

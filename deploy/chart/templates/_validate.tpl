@@ -3,7 +3,8 @@
 {{- $v := .Values -}}
 {{- $production := eq $v.mode "production" -}}
 {{- $services := list "sla" "billing" "support" "status" "probe" -}}
-{{- if $v.console.oidc.issuer }}{{ $services = append $services "console" }}{{ end -}}
+{{- $signIn := or $v.console.oidc.issuer $v.console.emailSignIn -}}
+{{- if $signIn }}{{ $services = append $services "console" }}{{ end -}}
 {{- $portal := $v.portal | default dict -}}
 {{- if $portal.publicUrl }}{{ $services = append $services "portal" }}{{ end -}}
 {{- $agents := (include "garant.probeAgents" . | fromYaml).agents -}}
@@ -102,7 +103,7 @@ externalSecrets.enabled is true, but a trial creates its own secrets: set mode t
 console.oidc.issuer is set, but a trial has no secret for it: set mode to production, or remove it
 {{- end }}
 {{- $isLocal := regexMatch `^(https?://(127(\.[0-9]+){3}|\[::1\]|([^/]+\.)?localhost)(:[0-9]+)?(/.*)?)?$` $v.console.publicUrl }}
-{{- if not (or $isLocal ($v.console.settings).GARANT_CONSOLE_LOCAL_SIGN_IN) }}
+{{- if not (or $isLocal $v.console.emailSignIn ($v.console.settings).GARANT_CONSOLE_LOCAL_SIGN_IN) }}
 console.publicUrl is not local, but a trial has no passwords: remove it and use kubectl port-forward; or, where everybody who reaches the console may do everything, set console.settings.GARANT_CONSOLE_LOCAL_SIGN_IN to true
 {{- end }}
 {{- if $v.kafka.topics.apply }}
@@ -143,11 +144,14 @@ probe.config has location {{ $location }}, for which probe.agents has no agent: 
 {{- if and $v.console.oidc.issuer (not $v.console.oidc.clientId) }}
 console.oidc.clientId is empty: set it to the name under which the identity provider knows the console
 {{- end }}
-{{- if and $v.console.oidc.issuer (not $v.console.publicUrl) }}
-console.publicUrl is empty: set it to where staff find the console; the identity provider sends them back there
+{{- if and $v.console.oidc.issuer $v.console.emailSignIn }}
+console.oidc.issuer and console.emailSignIn are both set: remove one of them
 {{- end }}
-{{- if and $v.httpRoute.console.hostnames (not $v.console.oidc.issuer) }}
-httpRoute.console.hostnames is set, but nobody has to sign in: set console.oidc.issuer to your identity provider, or remove it
+{{- if and $signIn (not $v.console.publicUrl) }}
+console.publicUrl is empty: set it to where staff find the console; signing in leads them there
+{{- end }}
+{{- if and $v.httpRoute.console.hostnames (not $signIn) }}
+httpRoute.console.hostnames is set, but nobody has to sign in: set console.oidc.issuer to your identity provider or console.emailSignIn to true, or remove it
 {{- end }}
 {{- with $hosts := ($v.httpRoute.portal).hostnames }}
 {{- $host := regexReplaceAll "^https?://|:[0-9]+$" ($portal.publicUrl | default "") "" | lower }}
@@ -209,7 +213,8 @@ certManager.kafka is true, but kafka.security.protocol is {{ $v.kafka.security.p
 {{- $keys := list -}}
 {{- if hasPrefix "SASL_" $v.kafka.security.protocol }}{{ $keys = append $keys (include "garant.kafkaSecretKey" .) }}{{ end -}}
 {{- if has .component (list "billing" "support" "status") }}{{ $keys = concat $keys (list "database-url" "token") }}{{ end -}}
-{{- if eq .component "console" }}{{ $keys = concat $keys (list "session-key" "oidc-client-secret") }}{{ end -}}
+{{- if eq .component "console" }}{{ $keys = append $keys "session-key" }}{{ end -}}
+{{- if and (eq .component "console") $v.console.oidc.issuer }}{{ $keys = append $keys "oidc-client-secret" }}{{ end -}}
 {{- if eq .component "portal" }}{{ $keys = append $keys "token" }}{{ end -}}
 {{- if eq .component "support" -}}
 {{- $keys = concat $keys (include "garant.mailSecretKeys" $v.support.mail | fromJsonArray) -}}

@@ -13,7 +13,7 @@ from services.console.access.openid_connect import GroupsMissing, IdentityProvid
 from services.console.access.people import Person
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
 from shared.contracts.client import SUPPORT, RequestRefused
-from shared.contracts.support.staff import PUT_STAFF_MEMBER
+from shared.contracts.support.staff import END_STAFF_SESSION, PUT_STAFF_MEMBER
 from shared.locales.locale import LANGUAGES
 from shared.security.tokens import TokenMissing
 from shared.time import DAY, MINUTE
@@ -92,7 +92,9 @@ def sign_in_routes(console: Console) -> APIRouter:
         log.error("console.sign-in.failed", reason=str(failure))
         return answer(request, "sign_in_failed", 502)
 
-    if not settings.oidc_issuer:
+    if settings.email_sign_in:
+        routes = APIRouter()  # without the routes above: `email_sign_in.py` has its own
+    elif not settings.oidc_issuer:
 
         @routes.post("/sign-in")
         async def choose(request: Request) -> Response:
@@ -106,6 +108,10 @@ def sign_in_routes(console: Console) -> APIRouter:
     async def sign_out(context: StaffRequest) -> Response:
         if context.session is not None:
             sessions.end(context.session)
+            if settings.email_sign_in:
+                with suppress(RequestRefused):  # the cookie is deleted in any case
+                    body = {"secret": context.session.id}
+                    await asyncio.to_thread(lambda: SUPPORT.call(END_STAFF_SESSION, body=body))
         response = RedirectResponse("/sign-in", 303)
         # Browsers ignore what changes a cookie named __Host- without saying that it is secure.
         response.delete_cookie(sessions.cookie_name, secure=settings.secure, httponly=True)

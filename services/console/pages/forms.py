@@ -173,6 +173,13 @@ class Form:
             self.refuse(name, "form_required")
         return None if name in self.errors else found or []
 
+    def address(self, name: str) -> NamedAddress | None:
+        """Exactly one email address."""
+        found = self.addresses(name)
+        if found and len(found) > 1:
+            self.refuse(name, "one_address")
+        return found[0] if found and name not in self.errors else None
+
     def day(self, name: str) -> date | None:
         """A date."""
         return self.read(name, read_date)

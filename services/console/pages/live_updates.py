@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncGenerator, Callable, Mapping
 
 import msgspec
 import structlog
@@ -95,7 +95,7 @@ class LiveUpdates:
             for task in (self._read_topics(), self._poll_counters(), self._send()):
                 tasks.create_task(task)
 
-    async def stream(self, is_open: Callable[[], bool]) -> AsyncIterator[bytes]:
+    async def stream(self, is_open: Callable[[], bool]) -> AsyncGenerator[bytes, None]:
         """The server-sent events for a browser, for as long as `is_open`."""
         messages: asyncio.Queue[bytes] = asyncio.Queue(maxsize=100)
         self._browsers.add(messages)

@@ -57,13 +57,10 @@ def show(
 def request_link(request: Visitor) -> Response:
     """Answers the same for every address."""
     page = _own_page(request.form.values.get("after", "/"))
-    found = request.form.addresses("address")
-    if found and len(found) > 1:
-        request.form.refuse("address", "one_address")
-    if not found or request.form.errors:
+    if (found := request.form.address("address")) is None:
         return _show_form(request, page)
-    request.support.call(REQUEST_SIGN_IN_LINK, body={"address": found[0].address, "page": page})
-    return request.render("portal/link_sent.html", address=found[0].address, here=_form_address(page))
+    request.support.call(REQUEST_SIGN_IN_LINK, body={"address": found.address, "page": page})
+    return request.render("portal/link_sent.html", address=found.address, here=_form_address(page))
 
 
 @ROUTES.api_route("/sign-in/link", methods=["GET", "HEAD"])

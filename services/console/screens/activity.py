@@ -27,6 +27,7 @@ _LINKS = {
     "terms": "/terms/versions/{id}",
     "message": "/tickets/quarantine/{id}",
     "email": "/tickets/emails/sent/{id}",
+    "person": "/people",
     "template": "/tickets/templates",
 }
 """The page of each kind of object."""

@@ -1,4 +1,4 @@
-/* Puts the secret of the portal's sign-in link into the form. It must never send the form: mail scanners run scripts. */
+/* Puts the secret of a sign-in link into the form. It must never send the form: mail scanners run scripts. */
 "use strict";
 
 function fillInLink() {

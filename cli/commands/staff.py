@@ -1,0 +1,66 @@
+"""`garant staff`: the people who sign in to the console by a link."""
+
+from __future__ import annotations
+
+import click
+
+from cli.commands.options import json_option
+from cli.commands.output import print_rows
+from cli.commands.typed_values import ADDRESS, SENDER
+from shared.choices import Role
+from shared.contracts.client import SUPPORT
+from shared.contracts.support import staff
+
+app = click.Group(help="Manage the staff who sign in to the console by email.")
+_ROLES = click.Choice([*map(str, Role), "all"])
+_person_argument = click.argument("person", type=SENDER, metavar="ADDRESS|ID")
+
+
+@app.command("list")
+@json_option
+def list_staff(as_json: bool) -> None:
+    """List staff. Only those who are invited can sign in by a link."""
+    print_rows(SUPPORT.call(staff.LIST_STAFF), ("person", "name", "email", "roles", "invited"), as_json)
+
+
+@app.command()
+@click.argument("address", type=ADDRESS)
+@click.option("--role", "roles", type=_ROLES, multiple=True, required=True, help="May be repeated.")
+@click.option("--name", default="", help="What colleagues see; the address if left out.")
+def invite(address: str, roles: tuple[str, ...], name: str) -> None:
+    """Give somebody access, or other roles, and print a sign-in link."""
+    chosen = [one for one in Role if one in roles or "all" in roles]
+    body = {"address": address, "name": name, "roles": chosen, "force": True}
+    _print_link(SUPPORT.call(staff.INVITE_STAFF_MEMBER, body=body).person)
+
+
+@app.command()
+@_person_argument
+def link(person: str) -> None:
+    """Print a sign-in link. This needs no email."""
+    _print_link(_find(person).person)
+
+
+@app.command()
+@_person_argument
+def remove(person: str) -> None:
+    """Remove somebody, even the last admin, and end their sessions."""
+    member = _find(person)
+    SUPPORT.call(staff.REMOVE_STAFF_MEMBER, member.person, body={"force": True})
+    click.echo(
+        "Removed." if member.invited else "Removed here. Also end any access at your identity provider."
+    )
+
+
+def _find(person: str) -> staff.StaffMember:
+    found = [
+        one for one in SUPPORT.call(staff.LIST_STAFF) if one.person == person or one.email == person.lower()
+    ]
+    if not found:
+        raise click.ClickException("nobody has this address or ID: see `garant staff list`")
+    return max(found, key=lambda one: one.invited)
+
+
+def _print_link(person: str) -> None:
+    click.echo(SUPPORT.call(staff.MAKE_STAFF_LINK, person).url)
+    click.echo("This link works once, for one hour, in any browser. Keep it secret.", err=True)

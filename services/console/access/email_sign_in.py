@@ -1,0 +1,125 @@
+"""Staff sign in by a link, as customers do in the portal. The id of such a session is its secret at support,
+which says at each request whether the person still has access, and with which roles."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import secrets
+from collections.abc import AsyncGenerator
+from contextlib import aclosing, suppress
+from typing import Annotated, Any
+
+import structlog
+from fastapi import APIRouter, Depends, Request
+from fastapi.responses import RedirectResponse, Response
+from msgspec import structs
+
+from services.console.access.people import Person, Role
+from services.console.access.sessions import Session
+from services.console.access.sign_in import local_path
+from services.console.pages.renderer import read_locale
+from services.console.staff.request import RequestContext
+from shared.contracts.client import SUPPORT, RequestRefused
+from shared.contracts.support import staff
+from shared.time import DAY
+
+log = structlog.get_logger()
+
+ROUTES = APIRouter()
+_SUPPORT = SUPPORT._replace(timeout_s=10)
+_LINK_SECRET = re.compile(r"signin[0-9a-f]{40}")
+
+
+def _as_person(member: staff.StaffMember) -> Person:
+    return Person(member.person, member.name, tuple(one for one in Role if one in (member.roles or ())))
+
+
+async def _refresh(session: Session) -> Session | None:
+    body = {"secret": session.id}
+    try:
+        found = await asyncio.to_thread(lambda: _SUPPORT.call(staff.CHECK_STAFF_SESSION, body=body))
+    except RequestRefused as refusal:
+        if refusal.status == 404:
+            return None
+        raise
+    return structs.replace(session, person=_as_person(found))
+
+
+async def check_at_support(request: Request) -> None:
+    """Runs before every route. While support is away, people can only sign out."""
+    if (session := getattr(request.state, "session", None)) and request.scope["path"] != "/sign-out":
+        request.state.session = await _refresh(session)
+
+
+async def while_unchanged(
+    messages: AsyncGenerator[bytes, None], session: Session
+) -> AsyncGenerator[bytes, None]:
+    """Passes live updates on until the session ends or its roles change. The page then reloads itself."""
+    with suppress(RequestRefused):
+        async with aclosing(messages):
+            async for message in messages:
+                if await _refresh(session) != session:
+                    return
+                yield message
+
+
+async def _read_visitor(request: Request) -> RequestContext:
+    form = await request.form(max_files=0, max_fields=10)
+    visitor = RequestContext(request, request.app.state.console, None, form)
+    visitor.locale = read_locale(visitor.locale.language, "portal", "people")
+    return visitor
+
+
+_Visitor = Annotated[RequestContext, Depends(_read_visitor)]
+
+
+def _read_pending(request: RequestContext) -> dict[str, Any]:
+    """What this browser last asked for, and the page that it wanted."""
+    sessions = request.console.sessions
+    return sessions.unseal(request.request.cookies.get(f"{sessions.cookie_name}-link", ""), "link") or {}
+
+
+@ROUTES.get("/sign-in")
+def show(request: _Visitor, after: str = "/") -> Response:
+    return request.render("people/sign_in.html", step="ask", after=after)
+
+
+@ROUTES.post("/sign-in")
+def request_link(request: _Visitor) -> Response:
+    """Answers the same for every address."""
+    sessions, after = request.console.sessions, request.form.values.get("after", "/")[:1_000]
+    if (found := request.form.address("address")) is None:
+        return show(request, after)
+    # A browser keeps its secret, so that asking again does not spoil the link that is on its way.
+    browser = _read_pending(request).get("asked", {}).get("browser") or secrets.token_urlsafe(32)
+    asked = {"address": found.address, "browser": browser, "language": request.locale.language}
+    _SUPPORT.call(staff.REQUEST_STAFF_LINK, body=asked)
+    response = request.render("people/sign_in.html", step="sent", address=found.address, after=after)
+    pending = sessions.seal({"asked": asked, "after": after}, "link", DAY)
+    response.set_cookie(**sessions.cookie_arguments(f"{sessions.cookie_name}-link", pending, DAY))
+    return response
+
+
+@ROUTES.api_route("/sign-in/link", methods=["GET", "HEAD"])
+def show_link(request: _Visitor) -> Response:
+    """Where a link leads. Only the click on this page uses it up."""
+    return request.render("people/sign_in.html", step="use")
+
+
+@ROUTES.post("/sign-in/link")
+def use_link(request: _Visitor) -> Response:
+    sessions, pending = request.console.sessions, _read_pending(request)
+    secret, after = _LINK_SECRET.search(request.form.values.get("link", "")), pending.get("after", "/")
+    body = {"secret": secret[0] if secret else "missing", "asked": pending.get("asked")}
+    try:
+        started = _SUPPORT.call(staff.START_STAFF_SESSION, body=body)
+    except RequestRefused as refusal:
+        if refusal.status not in (404, 409):
+            raise
+        status, step = (410, "link_refused") if refusal.status == 404 else (409, "other_browser")
+        return request.render("people/sign_in.html", status, step=step, after=after)
+    person, response = _as_person(started.member), RedirectResponse(local_path(after), 303)
+    log.info("console.signed-in", person=person.id, roles=person.roles)
+    response.set_cookie(**sessions.cookie(structs.replace(sessions.start(person), id=started.secret)))
+    return response
