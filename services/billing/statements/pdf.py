@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from msgspec import json, to_builtins
 
 from services.billing.invoices.documents.document import address_of, seller_party
-from services.billing.invoices.documents.pdf import address_lines
+from services.billing.invoices.documents.pdf import address_lines, postal_lines
 from services.billing.invoices.documents.printable import MISSING, printable, transliterate
 from services.billing.invoices.documents.typesetting import TypesettingFailed, typeset
 from services.billing.statements.sections import Section, write_sections
@@ -39,7 +40,13 @@ def render_statement(statement: Statement, language: Language) -> bytes:
 
 def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
     """Everything that `templates/statement.typ` prints."""
-    seller = statement.seller and seller_party(statement.seller)
+    is_abroad = statement.seller and not statement.seller.has_swiss_vat
+    write_address = partial(postal_lines, locale=locale) if is_abroad else address_lines
+    vendor = None
+    if seller := statement.seller and seller_party(statement.seller):
+        vendor = {"address": write_address(seller.address), "contact": [*map(transliterate, seller.contact)]}
+    elif statement.brand and statement.brand.company:
+        vendor = {"address": [transliterate(statement.brand.company)], "contact": []}
     month, sections = locale.month(statement.first_day), write_sections(statement, locale)
     _shorten(sections, locale)
     facts = {
@@ -52,9 +59,8 @@ def _page(statement: Statement, locale: Locale) -> dict[str, Any]:
         "language": locale.language,
         "title": locale.text("title_provisional" if statement.provisional else "title", month=month),
         "page_of": locale.translations["page"],
-        "seller": seller
-        and {"address": address_lines(seller.address), "contact": [*map(transliterate, seller.contact)]},
-        "customer": address_lines(address_of(statement.customer)) if statement.customer else [],
+        "seller": vendor,
+        "customer": write_address(address_of(statement.customer)) if statement.customer else [],
         "facts": [(locale.text(key), value) for key, value in facts.items() if value],
         "notice": locale.text("provisional") if statement.provisional else "",
         "sections": sections,

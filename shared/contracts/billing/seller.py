@@ -104,6 +104,12 @@ class Seller(Party):
         raise ValueError(f"accounts.{currency}: a QR-IBAN is for CHF only; enter the account's ordinary IBAN")
 
 
+class IssuerChoice(Answer):
+    model_config = ConfigDict(extra="forbid")
+
+    invoiced_here: bool = Field(description="false: another system issues the invoices")
+
+
 class SellerResponse(Answer):
     seller: Seller | None = Field(description="null: there is none, or it has a `problem`")
     source: Literal["file", "database"] | None = Field(description="The file wins; null: there is no seller")

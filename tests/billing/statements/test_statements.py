@@ -10,10 +10,13 @@ from services.billing.invoices.documents.typesetting import typeset
 from services.billing.statements import pdf
 from services.billing.statements.sources import Sources
 from services.billing.statements.wording import statement_locale
+from services.billing.tables import BRANDS
 from shared.contracts.support.client import SupportClient
+from shared.contracts.support.profile import Brand
 from shared.locales.locale import LANGUAGES
 from shared.money import parse_amount
 from tests.audit.test_evidence_check import check, evidence
+from tests.billing.customers.test_seller_abroad import BARE, client
 from tests.billing.helper import RULES, credit
 from tests.billing.invoice_kinds import SELLER
 from tests.billing.invoices.test_invoice_documents import put, text_of
@@ -168,6 +171,15 @@ def test_a_long_table_says_how_many_rows_it_leaves_out(services, monkeypatch):
     assert "rows in its middle are left out (10)" in text
     assert "1 Nov 2026, 08:10" in text
     assert "30 Nov 2026, 08:10" in text
+
+
+def test_it_names_a_seller_without_a_bank_account_or_else_the_company(services, billing):
+    close_november(services)
+    BRANDS.save(billing.engine, Brand(company="Havel GmbH"))
+    http = services.client(RULES)
+    assert read(http).startswith("Havel GmbH")
+    client(billing).put("/seller", json=BARE)
+    assert read(http).startswith("Spree 10115 Berlin · Germany")
 
 
 def test_every_character_that_is_kept_can_be_printed():

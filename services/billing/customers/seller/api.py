@@ -29,6 +29,7 @@ from shared.contracts.billing.customers import SWISS
 from shared.contracts.billing.seller import (
     CurrenciesResponse,
     IbanChange,
+    IssuerChoice,
     Seller,
     SellerPreviewResponse,
     SellerResponse,
@@ -88,9 +89,9 @@ def seller_routes(
             return _describe(connection, rules)
 
     @routes.put("/issuer")
-    def put_issuer(invoiced_here: Annotated[bool, Body(embed=True)]) -> SellerResponse:
+    def put_issuer(body: Annotated[IssuerChoice, Body()]) -> SellerResponse:
         """Stores whether Garant or another system issues the invoices."""
-        switch_issuer(engine, rules, clock, invoiced_here=invoiced_here)
+        switch_issuer(engine, rules, clock, invoiced_here=body.invoiced_here)
         on_switch()
         return show()
 
