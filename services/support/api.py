@@ -97,7 +97,7 @@ def build_api(
         log_activity(api, engine, activity, clock, tickets, contacts),
     ):
         api.include_router(routes, dependencies=needs_token)
-    add_portal_routes(api, portal_ticket_routes(engine, settings))
+    add_portal_routes(api, portal_ticket_routes(engine, settings, clock))
     add_portal_routes(api, sign_in_routes(engine, settings, clock))
     api.include_router(webhook_routes(engine, settings, clock))
     return api

@@ -80,6 +80,8 @@ class SupportSettings(ServiceSettings):
     """Where staff find the console, for the links in emails to them; empty: no links."""
     portal_url: str = ""
     """Where customers find their portal, for the links in emails to them; empty: there is none."""
+    portal_tickets: bool | None = None
+    """Whether customers can open tickets in the portal. Empty: if emails arrive here and Zammad is off."""
     default_severity: Severity = "moderate"
     default_language: Language = "fr"
     """The language for people who are not contacts."""

@@ -56,7 +56,12 @@ _CAUSES = {
     "signing.replaced": ["POST /signing-keys/replace"],
     "signing.restored": ["POST /signing-keys/restore"],
     "terms.published": ["POST /terms", "TermsPublished", "TermsPublishedV2"],
-    "ticket.opened": ["POST /tickets", "POST /messages/{}/split", "TicketOpened"],
+    "ticket.opened": [
+        "POST /tickets",
+        "POST /messages/{}/split",
+        "POST /portal/accounts/{}/tickets",
+        "TicketOpened",
+    ],
     "ticket.answered": ["POST /tickets/{}/response", "FirstResponseSent"],
     "ticket.participants": ["POST /tickets/{}/participants"],
     "ticket.classified": ["POST /tickets/{}/kind", "TicketClassified"],

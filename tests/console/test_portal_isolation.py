@@ -48,6 +48,8 @@ PAGES = {
     "GET /evidence/file": "account",
 }
 """The portal's routes that need a session, each with the kind of `ids` that it takes."""
+NEW_TICKET_PAGES = {"GET /tickets/new", "POST /tickets/new"}
+"""These and their route in support are tried in test_portal_new_ticket.py."""
 OPEN_PAGES = {
     "GET /static/brand/{name}",
     *("GET /live", "GET /ready", "GET /metrics", "MOUNT /static", "POST /language", "POST /sign-out"),
@@ -78,6 +80,7 @@ APIS = {
 SIGN_IN_API = {
     *("GET /portal/vendor", "POST /portal/sign-in-links"),
     *("POST /portal/sessions", "POST /portal/sessions/check", "POST /portal/sessions/end"),
+    "POST /portal/accounts/{account}/tickets",  # it takes a session
 }
 WIRED = {
     "billing": ["portal_routes", "statements"],
@@ -210,7 +213,7 @@ def calls(portal, monkeypatch):
 
 
 def test_every_route_is_tried_here(services):
-    assert list_routes(new_portal().app) == PAGES.keys() | OPEN_PAGES
+    assert list_routes(new_portal().app) == PAGES.keys() | OPEN_PAGES | NEW_TICKET_PAGES
     for service, api in services.apis.items():
         known = {route.replace(" ", " /portal/accounts/{account}") for route in APIS[service]}
         found = {route for route in list_routes(api) if " /portal" in route}

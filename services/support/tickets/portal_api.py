@@ -15,15 +15,16 @@ from sqlalchemy import Connection, Engine, Row, select
 from services.support.email.attachments import download_attachment
 from services.support.email.outbox import get_email, with_text
 from services.support.inbox.message_queries import get_message, read_raw_message, with_files
+from services.support.inbox.portal_tickets import can_open_tickets, open_portal_ticket, read_active_plans
 from services.support.inbox.threads import ticket_ids_in
 from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
 from services.support.tickets.requester import UNKNOWN_ACCOUNT
 from services.support.translations import severity_keywords
-from shared.contracts.support.portal import HowToWrite, OwnEmail, OwnThread, OwnTickets
-from shared.contracts.support.requests.portal import OwnTicketQuery
-from shared.database import read_transaction
+from shared.contracts.support.portal import HowToWrite, OpenedTicket, OwnEmail, OwnThread, OwnTickets
+from shared.contracts.support.requests.portal import OpenOwnTicket, OwnTicketQuery
+from shared.database import Clock, read_transaction, wall_clock, write_transaction
 from shared.errors import NotFound
 from shared.locales.locale import LANGUAGES
 from shared.web.api import AnyId
@@ -34,7 +35,7 @@ _EMAILS_MOST = 50
 """How many emails of a ticket are read: a machine may write thousands."""
 
 
-def portal_ticket_routes(engine: Engine, settings: SupportSettings) -> APIRouter:
+def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock = wall_clock) -> APIRouter:
     """The routes, for `shared.web.api.add_portal_routes`."""
     routes = APIRouter(prefix="/accounts/{account}/tickets", tags=["portal"])
     write_to = HowToWrite(
@@ -57,8 +58,18 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings) -> APIRouter
         with read_transaction(engine) as connection:
             rows = connection.execute(query).all()
             found = _describe_tickets(connection, account, list(rows[: page.limit]))
+            plans = read_active_plans(connection, settings, account, clock())
+        form = {"can_open": can_open_tickets(settings, account), "subscriptions": plans}
         following = rows[page.limit - 1].number if len(rows) > page.limit else None
-        return OwnTickets.model_validate({"tickets": found, "next": following, "write_to": write_to})
+        return OwnTickets.model_validate({"tickets": found, "next": following, "write_to": write_to, **form})
+
+    @routes.post("", status_code=201)
+    def open_own_ticket(account: AnyId, body: OpenOwnTicket, response: Response) -> OpenedTicket:
+        """Open a ticket for a contact who is signed in; 409 after too many within an hour."""
+        with write_transaction(engine) as connection:
+            ticket, is_new = open_portal_ticket(connection, settings, account, body, clock)
+        response.status_code = 201 if is_new else 200
+        return OpenedTicket(ticket=ticket)
 
     @routes.get("/{ticket}")
     def show_ticket(account: AnyId, ticket: AnyId) -> OwnThread:

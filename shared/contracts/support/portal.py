@@ -62,6 +62,12 @@ class OwnTickets(Answer):
     tickets: list[OwnTicket]
     next: int | None = Field(description="The `after` of the next page")
     write_to: HowToWrite
+    can_open: bool = Field(default=False, description="Whether tickets can be opened in the portal")
+    subscriptions: dict[str, str | None] = Field(default={}, description="The active ones, with their plans")
+
+
+class OpenedTicket(Answer):
+    ticket: str
 
 
 class OwnEmail(Answer):
@@ -88,3 +94,4 @@ CHECK_SESSION = Endpoint("POST", "/portal/sessions/check", SignedInContact)
 END_SESSION = Endpoint("POST", "/portal/sessions/end", NoneType)
 LIST_OWN_TICKETS = Endpoint("GET", "/portal/accounts/{account}/tickets", OwnTickets)
 GET_OWN_TICKET = Endpoint("GET", "/portal/accounts/{account}/tickets/{ticket}", OwnThread)
+OPEN_OWN_TICKET = Endpoint("POST", "/portal/accounts/{account}/tickets", OpenedTicket)

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fastapi import APIRouter
+from fastapi import APIRouter, HTTPException
 from fastapi.responses import Response
 
 from services.console.portal.customer_request import CustomerContext, CustomerRequest
 from services.console.portal.pages.lists import PAGE_LENGTH, After
 from services.console.screens.tickets.timeline import split_quote
-from shared.contracts.client import quote_path
-from shared.contracts.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OwnTicket
+from shared.contracts.client import RequestRefused, quote_path
+from shared.contracts.support.portal import GET_OWN_TICKET, LIST_OWN_TICKETS, OPEN_OWN_TICKET, OwnTicket
+from shared.terms.wording.locale import terms_locale
 
 ROUTES = APIRouter(prefix="/tickets")
 
@@ -22,6 +23,32 @@ _NAMED_MOST = 200
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
     found = request.support.call(LIST_OWN_TICKETS, request.account, limit=PAGE_LENGTH, after=after)
     return request.render("tickets.html", is_first_page=not after, found=found)
+
+
+@ROUTES.api_route("/new", methods=["GET", "POST"])
+def open_ticket(request: CustomerRequest) -> Response:
+    """Shows the form for a new ticket, and sends it to support, which checks the session again."""
+    found, form = request.support.call(LIST_OWN_TICKETS, request.account, limit=1), request.form
+    if not found.can_open:
+        raise HTTPException(404)
+    severities, plans = terms_locale(request.locale.language).severity_names, found.subscriptions
+    if form.values and request.session:
+        body = {"secret": request.session.secret, "contact": request.contact.contact, "key": form.key}
+        typed = {
+            "subject": form.line("subject", 200),
+            "text": form.text("text", 50_000),
+            "severity": form.choice("severity", list(severities)),
+            "subscription": form.choice("subscription", list(plans)) if len(plans) > 1 else None,
+        }
+        if not form.errors:
+            try:
+                ticket = request.support.call(OPEN_OWN_TICKET, request.account, body=body | typed).ticket
+                return request.redirect(f"/tickets/{ticket}", request.locale.text("ticket_received"))
+            except RequestRefused as refusal:  # an error page would lose the text
+                problem = "ticket_too_many" if refusal.status == 409 else "ticket_not_sent"
+                form.refuse("", problem, address=found.write_to.address)
+    named = [(one, f"{one} · {plan}" if plan else one) for one, plan in plans.items()]
+    return request.render("new_ticket.html", found=found, severities=severities, subscriptions=named)
 
 
 @ROUTES.get("/{ticket}")

@@ -7,7 +7,9 @@ from typing import Annotated
 from pydantic import Field
 
 from shared.contracts.request_body import RequestBody
-from shared.contracts.support.fields import EmailAddress
+from shared.contracts.support.fields import EmailAddress, Line
+from shared.contracts.support.requests.tickets import LongText
+from shared.events import Severity
 from shared.web.api import AnyId
 from shared.web.paging import PageByNumber
 
@@ -23,6 +25,17 @@ class Secret(RequestBody):
     """The secret of a link or a session."""
 
     secret: Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,100}$")]
+
+
+class OpenOwnTicket(Secret):
+    """A request of the contact whose session this is."""
+
+    contact: AnyId
+    key: str = Field(max_length=200, description="The same form with the same key opens one ticket")
+    subject: Annotated[Line, Field(min_length=1)]
+    text: LongText
+    severity: Severity
+    subscription: AnyId | None = Field(default=None, description="By default the same as for an email")
 
 
 class OwnTicketQuery(PageByNumber):

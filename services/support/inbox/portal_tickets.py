@@ -1,0 +1,94 @@
+"""Open a ticket from the portal's form. The text is stored as an email from the contact, so it is shown,
+searched, answered and erased like any other request."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+
+from msgspec.structs import replace
+from sqlalchemy import Connection, func, select
+
+from services.support.accepted_terms import local_zone
+from services.support.contacts.contacts import get_contact
+from services.support.email.compose_email import Email, compose_email, make_message_id
+from services.support.email.mailbox import FetchedEmail
+from services.support.inbox.ingest_email import NO_UID
+from services.support.inbox.message_store import HandledEmail, lock_inbox, store_message
+from services.support.inbox.received_email import parse_received_email
+from services.support.inbox.threads import link_message
+from services.support.plans import plan_on, read_plans
+from services.support.settings import SupportSettings
+from services.support.sign_in.links import find_quoted_links, revoke_links
+from services.support.sign_in.sessions import check_session
+from services.support.tables import messages, subscriptions
+from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
+from services.support.tickets.ticket_events import NewTicket, email_origin, event_with_key, open_ticket
+from shared.calendar import local_date
+from shared.contracts.support.requests.portal import OpenOwnTicket
+from shared.database import Clock, next_number
+from shared.errors import Conflict, InvalidRequest, NotFound
+from shared.events import TicketOpened
+from shared.time import HOUR
+from shared.user_input.encoded_words import sanitize_header
+
+_MAILBOX = "portal"
+_MOST_PER_HOUR = 10
+
+
+def can_open_tickets(settings: SupportSettings, account: str) -> bool:
+    """Whether the portal offers its form. Without a mailbox or with Zammad, staff work in another tool."""
+    is_help_desk = settings.receives_email() and not settings.zammad_secret.get_secret_value()
+    is_on = is_help_desk if settings.portal_tickets is None else settings.portal_tickets
+    return is_on and account != UNKNOWN_ACCOUNT
+
+
+def read_active_plans(
+    connection: Connection, settings: SupportSettings, account: str, now: int
+) -> dict[str, str | None]:
+    """The plan of each of the account's subscriptions that is active at `now` (ms)."""
+    c, today = subscriptions.c, local_date(now, local_zone(connection, settings))
+    is_active = (c.starts_on <= today) & (c.ends_on.is_(None) | (c.ends_on > today))
+    plans = read_plans(connection, c.account == account, is_active)
+    return {one: plan_on(plans[one], today) for one in sorted(plans)}
+
+
+def open_portal_ticket(
+    connection: Connection, settings: SupportSettings, account: str, form: OpenOwnTicket, clock: Clock
+) -> tuple[str, bool]:
+    """Returns the ticket and whether it is new. Raises NotFound without a session of this contact and
+    account, InvalidRequest for a wrong subscription, and Conflict for too many tickets."""
+    lock_inbox(connection)
+    c, now = messages.c, clock()
+    contact = get_contact(connection, check_session(connection, form.secret, now).contact)
+    if (contact.contact, contact.account) != (form.contact, account):
+        raise NotFound("this session is not of that contact and account")
+    if not can_open_tickets(settings, account):
+        raise NotFound("the portal opens no tickets; see GARANT_SUPPORT_PORTAL_TICKETS")
+    # The content is part of the key: somebody who goes back and writes another request means a new ticket.
+    key = sha256(form.model_dump_json().encode()).hexdigest()
+    if isinstance(opened := event_with_key(connection, key), TicketOpened):
+        return opened.ticket, False
+    lately = (c.contact == contact.contact) & (c.mailbox == _MAILBOX) & (c.received_at > now - HOUR)
+    if connection.execute(select(func.count()).where(lately)).scalar_one() >= _MOST_PER_HOUR:
+        raise Conflict(f"a contact can open {_MOST_PER_HOUR} tickets an hour; wait, or write an email")
+    if form.subscription not in (None, *read_active_plans(connection, settings, account, now)):
+        raise InvalidRequest("choose one of the account's active subscriptions")
+    who, number = (
+        find_requester(connection, settings, account, contact, now),
+        next_number(connection, "messages"),
+    )
+    who = replace(who, subscription=form.subscription or who.subscription)
+    new = NewTicket(who, form.severity, now, email_origin(number), subject=form.subject, acknowledge=True)
+    ticket, _ = open_ticket(connection, new, clock, key)
+
+    message_id = make_message_id(_MAILBOX, key, settings.id_domain())
+    sender = sanitize_header(contact.name), contact.addresses[0]
+    raw = compose_email(
+        Email(message_id, *sender, "", settings.address, sanitize_header(form.subject), form.text, now)
+    )
+    email = parse_received_email(FetchedEmail(0, NO_UID, now, len(raw), raw), settings, clock)
+    handled = HandledEmail("opened", "written in the portal", ticket, contact.contact)
+    store_message(connection, _MAILBOX, number, email, handled, clock)
+    link_message(connection, message_id, ticket)
+    revoke_links(connection, find_quoted_links(connection, raw, form.text, now))  # staff can read them now
+    return ticket, True

@@ -1,0 +1,103 @@
+"""A contact opens a ticket in the portal, against the real support service."""
+
+import os
+
+import pytest
+
+from services.support.contacts.erase_contact import erase_contact
+from services.support.inbox.portal_tickets import can_open_tickets
+from services.support.settings import SupportSettings
+from services.support.tables import activity, messages, subscriptions, tickets
+from services.support.tickets.acknowledgements import acknowledge_ticket
+from shared.contracts.client import SUPPORT, send_request
+from shared.database import write_transaction
+from shared.time import HOUR
+from tests.console.console import form_token
+from tests.console.portal import new_portal, sign_in
+from tests.console.portal_services import portal_services
+from tests.support.helper import ANNA
+
+FORM = {
+    "subject": "Wie [T-000002] 🔥",
+    "text": "Grüße <b>\n.\nx=1",
+    "severity": "down",
+    "subscription": "S-3",
+}
+
+
+@pytest.fixture(scope="module")
+def services(tmp_path_factory):
+    settings = {"portal_url": "https://my.example", "portal_tickets": True}
+    with portal_services(tmp_path_factory.mktemp("new-ticket"), **settings) as running:
+        first = next(one for one in running.inbox.rows(subscriptions) if one.subscription == "S-1")
+        with write_transaction(running.inbox.engine) as connection:
+            connection.execute(subscriptions.insert(), {**first._mapping, "subscription": "S-3"})
+        yield running
+
+
+@pytest.fixture
+def portal(services):
+    services.clock.now += HOUR
+    browser = new_portal(clock=services.clock)
+    sign_in(browser, services.inbox.engine, ANNA)
+    browser.post("/language", data={"language": "en"})
+    return browser
+
+
+def send(portal, **fields):
+    token = form_token(portal.get("/tickets").text)
+    return portal.post("/tickets/new", data={"form": token, "key": "k", **FORM, **fields})
+
+
+def test_a_form_sent_twice_opens_one_ticket_that_is_acknowledged_like_an_email(services, portal):
+    assert "Application down in production" in portal.get("/tickets/new").text
+    assert [send(portal, **{name: " "}).status_code for name in FORM] == [422] * 4
+    (address,) = {send(portal).headers["location"] for _ in range(2)}
+    assert "Grüße &lt;b&gt;\n.\nx=1" in portal.get(address).text
+    row = services.inbox.rows(tickets)[-1]
+    assert (row.subject, row.severity, row.subscription) == (FORM["subject"], "down", "S-3")
+    assert [one.author for one in services.inbox.rows(activity) if one.subject == row.ticket] == [
+        "contact/C-1"
+    ]
+    with write_transaction(services.inbox.engine) as connection:
+        acknowledge_ticket(connection, services.inbox.settings, row, row.received_at + HOUR, services.clock)
+    assert [one["recipient"] for one in SUPPORT.get(address)["emails"]] == [ANNA]
+
+
+def test_the_eleventh_ticket_of_an_hour_is_refused_and_keeps_its_text(services, portal):
+    assert {send(portal, key=str(number)).status_code for number in range(10)} == {303}
+    refused = send(portal).text
+    assert ("too many tickets" in refused, "Grüße" in refused) == (True, True)
+    services.clock.now += HOUR
+    assert send(portal).status_code == 303
+
+
+def test_only_a_session_opens_a_ticket_for_its_own_account_and_erasure_takes_the_text(services, monkeypatch):
+    SUPPORT.put("/contacts/C-7", {"account": "A-1", "addresses": ["eva@demo.example"], "language": "en"})
+    portal = new_portal(clock=services.clock)
+    assert portal.post("/tickets/new", data=FORM).headers["location"] == "/sign-in"
+    sign_in(portal, services.inbox.engine, "eva@demo.example")
+
+    def ask(account="A-1", **fields):
+        body = FORM | {"secret": portal.cookies["garant-portal"], "contact": "C-7", "key": "k"} | fields
+        headers = {"Authorization": f"Bearer {os.environ['GARANT_PORTAL_TOKEN']}"}
+        return send_request("POST", f"{SUPPORT.url}/portal/accounts/{account}/tickets", body, headers).status
+
+    assert (ask("B-1"), ask(contact="C-1"), ask(secret="x" * 43), ask(subscription="S-2")) == (
+        404,
+        404,
+        404,
+        422,
+    )
+    with monkeypatch.context() as patch:
+        patch.setattr(services.inbox.settings, "portal_tickets", False)
+        assert (ask(), portal.get("/tickets/new").status_code) == (404, 404)
+        assert "/tickets/new" not in portal.get("/tickets").text
+    assert (ask(), ask()) == (201, 200)
+    erase_contact(services.inbox.engine, "C-7", services.clock)
+    assert (ask(), services.inbox.rows(messages)[-1].text) == (404, None)
+
+
+def test_the_form_is_offered_where_garant_is_the_help_desk():
+    cases = ({"imap_host": "x"}, {}, {"imap_host": "x", "zammad_secret": "s" * 16})
+    assert [can_open_tickets(SupportSettings(**one), "A-1") for one in cases] == [True, False, False]
