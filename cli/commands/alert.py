@@ -28,7 +28,7 @@ _NOBODY = (
 @json_option
 def list_alerts(limit: int, as_json: bool) -> None:
     """List the alerts of the last 30 days, the newest first."""
-    alerts = STATUS.call(LIST_ALERTS, limit=limit, ibans=True)
+    alerts = STATUS.call(LIST_ALERTS, limit=limit, ibans=True, quarantine=True)
     if not alerts and not as_json:
         click.echo("No alerts in the last 30 days. See who would get one: garant alert test")
         return

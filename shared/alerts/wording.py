@@ -14,6 +14,7 @@ from shared.contracts.support.staff_alerts import (
     AlertedTicket,
     BudgetsUsed,
     CreditSum,
+    EmailsQuarantined,
     IbanChanged,
     OutagesNearCredit,
     StaffAlert,
@@ -63,6 +64,11 @@ def describe_alert(alert: StaffAlert, language: Language) -> AlertText:
         case UrgentTickets():
             title, rows = writer.tickets_title(about), writer.tickets_rows(about)
             path = _page("tickets", about.tickets[0].ticket) if about.count == 1 else "/"
+        case EmailsQuarantined():
+            names = writer.names([one.account for one in about.accounts], about.count)
+            title, path = writer.text("quarantined", names=names), "/tickets/quarantine"
+            times = ((_short(one.account), writer.time(one.at)) for one in about.accounts)
+            rows = ((account, writer.text("quarantined_at", at=at)) for account, at in times)
         case BudgetsUsed():
             key = "budget_missed" if about.missed == about.count else f"budget_{about.percent}"
             title, rows = writer.text(key, who=writer.customers(about)), writer.budgets_rows(about)

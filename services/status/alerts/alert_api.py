@@ -22,11 +22,13 @@ def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, cloc
     routes = APIRouter(tags=["alerts"])
 
     @routes.get("/alerts")
-    def list_(limit: Annotated[int, Query(ge=1, le=1_000)] = 50, ibans: bool = False) -> list[SentAlert]:
+    def list_(
+        limit: Annotated[int, Query(ge=1, le=1_000)] = 50, ibans: bool = False, quarantine: bool = False
+    ) -> list[SentAlert]:
         """The alerts to staff of the last 30 days, the newest first, and whom they reached. Those about
-        an IBAN come only with `ibans`, since older programs do not know their type."""
+        an IBAN or the quarantine come only on request, since older programs do not know their types."""
         with read_transaction(engine) as connection:
-            return list_alerts(connection, limit, ibans=ibans)
+            return list_alerts(connection, limit, ibans=ibans, quarantine=quarantine)
 
     @routes.get("/alerts/{alert}")
     def show(alert: AnyId) -> SentAlert:

@@ -29,6 +29,7 @@ from services.status.alerts.checkpoints import (
 from services.status.alerts.dependents import find_dependents
 from services.status.alerts.outage_alerts import find_outage_alerts
 from services.status.alerts.pacing import is_held_back, note_sent
+from services.status.alerts.quarantine_alerts import QuarantineWatch
 from services.status.alerts.recent_outages import TargetOutages, find_recent_outages
 from services.status.alerts.target_alerts import find_target_alerts
 from services.status.alerts.ticket_alerts import find_ticket_alerts
@@ -63,6 +64,7 @@ class AlertDispatcher:
         self._engine, self._projection, self._clock = engine, projection, clock
         self._replica, self._budgets, self._console_url = replica, budgets, console_url
         self._budget_watch = BudgetWatch(replica, budgets)
+        self.quarantine = QuarantineWatch()
         self._checkpoints: Checkpoints = {}
 
     async def run(self, is_up_to_date: Callable[[], bool], gather_s: float, beat: Callable[[], None]) -> None:
@@ -97,7 +99,7 @@ class AlertDispatcher:
                     await asyncio.sleep(0)
         except Exception as error:  # tickets need none of it
             log.error("status.alerts.failed", kind="target", error=str(error), exc_info=error)
-        if targets or state.journal.urgent_tickets:
+        if targets or state.journal.urgent_tickets or self.quarantine.waiting:
             tickets = dict(state.journal.urgent_tickets)
             await asyncio.to_thread(self._dispatch_all, targets, tickets, state.terms.zone, now)
 
@@ -112,6 +114,7 @@ class AlertDispatcher:
         finders: dict[str, _Finder] = {
             "target": partial(find_target_alerts, targets, dependents, now),
             "ticket": partial(find_ticket_alerts, tickets, self._replica, now),
+            "quarantine": partial(self.quarantine.find_alerts, now),
             "budget": partial(self._budget_watch.find_alerts, targets, now),
             "outage": partial(find_outage_alerts, targets, self._budgets, now),
         }

@@ -32,12 +32,19 @@ def queue_alert(connection: Connection, alert: StaffAlert, console_url: str) -> 
 
 
 def list_alerts(
-    connection: Connection, limit: int, only: str | None = None, *, ibans: bool = True
+    connection: Connection,
+    limit: int,
+    only: str | None = None,
+    *,
+    ibans: bool = True,
+    quarantine: bool = True,
 ) -> list[SentAlert]:
     """The latest, the newest first; or `only` the one with that id."""
     query = select(alerts).order_by(alerts.c.at.desc(), alerts.c.alert).limit(limit)
     if not ibans:
         query = query.where(~alerts.c.body.contains('"type":"iban.changed"'))
+    if not quarantine:
+        query = query.where(~alerts.c.body.contains('"type":"ticket.quarantined"'))
     rows = connection.execute(query if only is None else query.where(alerts.c.alert == only)).all()
     c, calls = webhook_calls.c, defaultdict[str, list[AlertCall]](list)
     theirs = select(c.announcement, c.hook, c.state, c.reason).order_by(c.hook)

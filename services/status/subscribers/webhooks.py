@@ -133,7 +133,7 @@ def queue_alert_calls(connection: Connection, alert: StaffAlert, console_url: st
     """Queues a call to each webhook that has asked for such alerts, in the caller's transaction."""
     key, now = f"{ALERT_PREFIX}{alert.alert}", Instant(alert.at)
     for hook in connection.execute(_ACTIVE).all():
-        if hook.format == "json" and alert.about.type == "iban.changed":
+        if hook.format == "json" and alert.about.type in ("iban.changed", "ticket.quarantined"):
             continue  # a program gets only the types that it has asked for
         if alert.is_among(hook.alerts or ()):
             text = describe_alert(alert, hook.language)

@@ -16,6 +16,7 @@ from services.support.inbox.message_queries import (
     get_message,
     list_messages,
     list_quarantine,
+    list_quarantined_accounts,
     read_raw_message,
     with_files,
 )
@@ -28,6 +29,7 @@ from shared.contracts.support.inbox import (
     Message,
     MessageWithFiles,
     MessageWithText,
+    QuarantinedAccount,
 )
 from shared.contracts.support.requests.inbox import (
     DiscardEmail,
@@ -38,6 +40,7 @@ from shared.contracts.support.requests.inbox import (
 )
 from shared.contracts.support.tickets import Ticket
 from shared.database import Clock, read_transaction, write_transaction
+from shared.time import DAY
 
 MessageNumber = Annotated[int, Path(ge=1, le=2**53)]
 
@@ -95,6 +98,12 @@ def quarantine_routes(engine: Engine, settings: SupportSettings, clock: Clock) -
         ones, each the oldest first. `automatic` asks for one of the two."""
         with read_transaction(engine) as connection:
             return list_quarantine(connection, automatic=automatic)
+
+    @routes.get("/accounts")
+    def list_accounts() -> list[QuarantinedAccount]:
+        """The customers for whom an email of the last 24 hours waits, going by its unverified sender."""
+        with read_transaction(engine) as connection:
+            return list_quarantined_accounts(connection, clock() - DAY)
 
     @routes.post("/discard")
     def discard_sender(body: DiscardSender) -> DiscardedEmails:

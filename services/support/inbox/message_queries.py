@@ -7,13 +7,15 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, func, select
 
+from services.support.contacts.tagged_addresses import read_owners
 from services.support.email.attachments import list_attachments
 from services.support.tables import messages, raw_messages
-from shared.contracts.support.inbox import MessageWithFiles
+from shared.contracts.support.inbox import MessageWithFiles, QuarantinedAccount
 from shared.contracts.support.requests.inbox import MessageFilter
 from shared.errors import NotFound
 
 _QUARANTINE_LENGTH = 500
+_SENDERS_MOST = 10_000
 
 
 def get_message(connection: Connection, message: int) -> Row[Any]:
@@ -71,3 +73,14 @@ def list_quarantine(connection: Connection, *, automatic: bool | None = None) ->
     return list(
         connection.execute(query.order_by(from_machine, c.received_at, c.message).limit(_QUARANTINE_LENGTH))
     )
+
+
+def list_quarantined_accounts(connection: Connection, since: int) -> list[QuarantinedAccount]:
+    """The accounts whose contacts seem to have sent a quarantined email after `since` (ms)."""
+    c = messages.c
+    sender, at = func.lower(c.sender), func.max(c.received_at)
+    query = select(sender, at).where(c.state == "quarantined", c.received_at > since, c.sender.is_not(None))
+    latest = dict(connection.execute(query.group_by(sender).order_by(at.desc()).limit(_SENDERS_MOST)).all())
+    owners = read_owners(connection, list(reversed(latest)))  # an account's latest email comes last, and wins
+    accounts = {one.account: latest[address] for address, one in owners.items() if one.is_present}
+    return [QuarantinedAccount(account=account, at=at) for account, at in accounts.items()]

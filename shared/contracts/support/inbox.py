@@ -77,6 +77,11 @@ class MessageWithFiles(MessageWithText):
     )
 
 
+class QuarantinedAccount(Answer):
+    account: str
+    at: Time = Field(description="When the latest email with the address of one of its contacts arrived")
+
+
 class DiscardedEmails(Answer):
     discarded: int
 
@@ -101,6 +106,7 @@ LIST_MESSAGES = Endpoint("GET", "/messages", list[Message])
 GET_MESSAGE = Endpoint("GET", "/messages/{message}", MessageWithFiles)
 ERASE_MESSAGE = Endpoint("DELETE", "/messages/{message}", ErasedMessage)
 LIST_QUARANTINE = Endpoint("GET", "/quarantine", list[MessageWithText])
+LIST_QUARANTINED_ACCOUNTS = Endpoint("GET", "/quarantine/accounts", list[QuarantinedAccount])
 RELEASE_EMAIL = Endpoint("POST", "/quarantine/{message}/release", MessageWithText)
 DISCARD_EMAIL = Endpoint("POST", "/quarantine/{message}/discard", MessageWithText)
 DISCARD_SENDER = Endpoint("POST", "/quarantine/discard", DiscardedEmails)

@@ -13,6 +13,7 @@ from shared.contracts.billing.seller import IbanChange
 from shared.contracts.fields import Money, Time
 from shared.contracts.reading import ReadWith, read
 from shared.contracts.status.figures import Figures
+from shared.contracts.support.inbox import QuarantinedAccount
 
 MAX_LISTED = 10
 SETTLED_MINUTES = 30
@@ -65,6 +66,12 @@ class UrgentTickets(Figures):
     type: Literal["ticket.down"] = "ticket.down"
     count: int
     tickets: list[AlertedTicket] = Field(min_length=1)
+
+
+class EmailsQuarantined(Figures):
+    type: Literal["ticket.quarantined"] = "ticket.quarantined"
+    count: int
+    accounts: list[QuarantinedAccount] = Field(min_length=1)
 
 
 class CreditSum(Figures):
@@ -126,7 +133,15 @@ class TrialAlert(Figures):
     type: Literal["test"] = "test"
 
 
-AlertSubject = TargetsChanged | UrgentTickets | BudgetsUsed | OutagesNearCredit | IbanChanged | TrialAlert
+AlertSubject = (
+    TargetsChanged
+    | UrgentTickets
+    | BudgetsUsed
+    | OutagesNearCredit
+    | IbanChanged
+    | TrialAlert
+    | EmailsQuarantined
+)
 
 
 def _read_subject(json: Any) -> Any:

@@ -1,0 +1,42 @@
+"""Alerts about emails in support's quarantine that bear a contact's address."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import suppress
+
+from services.status.alerts.checkpoints import Checkpoints, Finding, Reached, checkpoint_of
+from shared.contracts.support.client import SupportAway, SupportClient
+from shared.contracts.support.inbox import LIST_QUARANTINED_ACCOUNTS, QuarantinedAccount
+from shared.contracts.support.staff_alerts import MAX_LISTED, EmailsQuarantined
+from shared.time import HOUR
+
+_ASK_EVERY_S = 30.0
+
+
+class QuarantineWatch:
+    """Keeps support's last answer: the quarantine is in no topic, and support cannot call this service."""
+
+    def __init__(self) -> None:
+        self.waiting: list[QuarantinedAccount] = []
+
+    async def run(self, support: SupportClient) -> None:
+        """Runs until it is cancelled."""
+        while True:
+            await asyncio.sleep(_ASK_EVERY_S)
+            with suppress(SupportAway):  # or of an older release
+                answer = await support.call(LIST_QUARANTINED_ACCOUNTS)
+                self.waiting = answer if isinstance(answer, list) else []
+
+    def find_alerts(self, now: int, checkpoints: Checkpoints) -> Iterator[Finding]:
+        """Anybody can forge a contact's address, so a customer is reported once an hour at most."""
+        due = [
+            one
+            for one in self.waiting
+            if checkpoint_of(checkpoints, "quarantine", one.account, Reached(0)).at < min(one.at, now - HOUR)
+        ]
+        if due:
+            reached = {("quarantine", one.account): Reached(max(now, one.at)) for one in due}
+            about = EmailsQuarantined(count=len(due), accounts=due[:MAX_LISTED])
+            yield Finding(reached, about.type, lambda: about)

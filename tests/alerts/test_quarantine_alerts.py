@@ -1,0 +1,54 @@
+"""Staff hear of a contact's email in quarantine, but not what it says."""
+
+import asyncio
+
+from services.status.alerts import quarantine_alerts
+from services.status.alerts.alert_store import list_alerts
+from services.support.inbox.message_queries import list_quarantined_accounts
+from shared.alerts.kinds import ALERT_KINDS
+from shared.contracts.support.client import SupportClient
+from shared.database import read_transaction
+from tests.alerts.installation import Installation
+from tests.alerts.test_alert_delivery import add, bodies, emails, hand_over, support
+from tests.databases import SetClock
+from tests.support import helper as desk
+from tests.waiting import eventually
+
+__all__ = ["support"]
+
+
+async def ask_support(watch, url):
+    task = asyncio.create_task(watch.run(SupportClient(url, lambda: desk.TOKEN, "X")))
+    await asyncio.to_thread(eventually, lambda: watch.waiting)
+    task.cancel()
+
+
+def test_people_are_alerted_once_an_hour_and_programs_only_on_request(engine, support, monkeypatch):
+    monkeypatch.setattr(quarantine_alerts, "_ASK_EVERY_S", 0.02)
+    program, chat = add(engine, alerts=ALERT_KINDS), add(engine, alerts=("ticket",), format="slack")
+    here, inbox = Installation(engine), desk.Inbox(support, SetClock())
+    desk.add_customers(support, inbox.clock)
+    title = "Customer email in quarantine: A-1"
+
+    def receive(sender):
+        here.wait(1)
+        inbox.clock.now = here.now
+        inbox.receive(
+            desk.email("Bait", "Bait", sender=sender, verdict="dkim=fail", message_id=f"<{here.now}@x>")
+        )
+
+    with desk.serve_api(support, here.clock, inbox.settings) as url:
+        receive("zoe@elsewhere.example")
+        with read_transaction(support) as connection:
+            assert list_quarantined_accounts(connection, 0) == []
+        for sender, titles in ((desk.ANNA.replace("@", "+bait@"), [title]), (desk.ANNA, [])):
+            receive(sender)
+            here.start()
+            asyncio.run(ask_support(here.instance.dispatcher.quarantine, url))
+            assert here.titles() == titles
+        assert (here.titles(60), here.titles(120)) == ([title], [])
+        assert hand_over(here, url) == [("queued", "")] * 2
+    assert (len(bodies(engine, chat)), bodies(engine, program)) == (2, [])
+    assert "bait" not in f"{emails(support)[0]} {bodies(engine, chat)}".lower()
+    with read_transaction(engine) as connection:
+        assert list_alerts(connection, 10, quarantine=False) == []
