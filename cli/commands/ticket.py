@@ -206,6 +206,9 @@ def open_ticket(key: str | None, files: tuple[Path, ...], **ticket: Any) -> None
     multiple=True,
     help="A Cc recipient, in place of those in the ticket; may be repeated.",
 )
+@click.option(
+    "--keep-open", is_flag=True, help="Keep the ticket on Today instead of waiting for the customer."
+)
 @at_option
 @key_option
 def respond_to_ticket(
@@ -215,6 +218,7 @@ def respond_to_ticket(
     copy_to: tuple[list[Any], ...],
     at: str | None,
     key: str | None,
+    keep_open: bool = False,
 ) -> None:
     """Reply to a ticket by email.
 
@@ -222,7 +226,8 @@ def respond_to_ticket(
     """
     text = sys.stdin.read() if text == "-" else text
     copies_to = [one.address for given in copy_to for one in given] or None
-    _act(RESPOND, ticket, key=key, text=text, attachments=_read_files(files), copies_to=copies_to, at=at)
+    reply = {"text": text, "attachments": _read_files(files), "copies_to": copies_to}
+    _act(RESPOND, ticket, key=key, at=at, keep_open=keep_open or None, **reply)
 
 
 @app.command("exclude")

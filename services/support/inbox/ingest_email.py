@@ -32,11 +32,13 @@ from services.support.inbox.threads import find_linked_ticket, link_message
 from services.support.settings import SupportSettings
 from services.support.sign_in.links import find_quoted_links, revoke_links
 from services.support.tables import ERASED
+from services.support.tickets.handover import awaits_assignee
 from services.support.tickets.replies import queue_reply
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
 from services.support.tickets.ticket_events import (
     NewTicket,
     email_origin,
+    get_ticket,
     note_customer_message,
     open_ticket,
     record_event,
@@ -156,9 +158,12 @@ def apply_decision(
     contact = context.contact if email.authenticated_domain else None
     if decision.state == "opened":
         ticket = _open_ticket(connection, settings, email, number, contact, clock)
+    needs_us = decision.state == "joined"
+    if ticket is not None and decision.state == "staff":
+        needs_us = awaits_assignee(connection, get_ticket(connection, ticket), None, email.sender)
     if decision.event is not None:
         record_event(connection, decision.event, clock)
-    if ticket is not None and decision.state == "joined":
+    if ticket is not None and needs_us:
         note_customer_message(connection, ticket)
     if ticket is not None and decision.forward:
         files, key = read_attachments(email.fetched.raw), email.raw_digest[:32]

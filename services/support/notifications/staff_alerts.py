@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import structlog
 from msgspec.structs import replace
 from sqlalchemy import Connection, select
@@ -48,10 +50,11 @@ def email_staff(
     text: AlertText,
     clock: Clock,
     contact: str | None = None,
+    to: Sequence[str] = (),
 ) -> list[str]:
-    """Queue `text` for each recipient of alerts, once for the id `alert`. Returns the ids of the emails."""
+    """Queue `text` for `to`, or else the recipients of alerts, once for `alert`. Returns the emails' ids."""
     settings = apply_profile(connection, settings)
-    addresses = dict.fromkeys(one.lower() for one in settings.alert_to or settings.staff)
+    addresses = dict.fromkeys(one.lower() for one in to or settings.alert_to or settings.staff)
     language, locale = settings.staff_language, alert_locale(settings.staff_language)
     values = {
         "title": text.title,

@@ -8,7 +8,13 @@ from typing import Any
 from sqlalchemy import Connection, Row, select, update
 
 from services.support.tables import tickets, work_entries
-from services.support.tickets.ticket_events import event_with_key, lock_ticket, record_event
+from services.support.tickets.handover import awaits_assignee
+from services.support.tickets.ticket_events import (
+    event_with_key,
+    lock_ticket,
+    note_customer_message,
+    record_event,
+)
 from shared import events
 from shared.clock import Clock
 from shared.errors import InvalidRequest
@@ -27,6 +33,8 @@ def record_response(
         raise InvalidRequest(f"that is before ticket {ticket} was received; enter when it was answered")
     response = events.FirstResponseSent(row.account, ticket, Instant(answered_at))
     is_new = record_event(connection, response, clock, key)
+    if awaits_assignee(connection, row, current_author()):
+        note_customer_message(connection, ticket)
     if (author := current_author()) is not None and row.assignee is None:
         assign_ticket(connection, ticket, author, clock)
     return is_new

@@ -132,7 +132,7 @@ def opening_note(ticket: str) -> str:
 
 
 def note_customer_message(connection: Connection, ticket: str) -> None:
-    """The customer wrote: the ticket waits for us again."""
+    """The ticket waits for us again: the customer wrote, or staff have more to do."""
     _update(connection, ticket, waiting_for_customer=False)
 
 

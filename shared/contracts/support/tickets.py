@@ -50,7 +50,7 @@ class Ticket(Answer):
     late_by_ms: int | None = Field(
         description="Open time after the due instant; elapsed time where its severity is always open"
     )
-    waiting_for_customer: bool = Field(description="Whether we wrote last")
+    waiting_for_customer: bool = Field(description="We wrote last, and did not keep it open or hand it over")
     assignee: str | None = Field(description="The staff id of whoever takes care of it")
     assigned_at: Time | None
     assigned_by: str | None

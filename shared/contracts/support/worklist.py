@@ -26,9 +26,7 @@ class OpenTickets(Answer):
     now: Time
     waiting: list[Ticket] = Field(description="Without a first response")
     waiting_count: int
-    answered: list[Ticket] = Field(
-        description="Answered, and still open; first those whose customer wrote again"
-    )
+    answered: list[Ticket] = Field(description="Answered, and still open; first those that wait for us")
     answered_count: int
 
 

@@ -7,7 +7,7 @@ from typing import Any, Literal
 
 from fastapi.responses import Response
 
-from services.console.access.people import Role
+from services.console.access.people import LOCAL_PEOPLE, Role
 from services.console.screens.tickets.attachments import PICTURES
 from services.console.screens.tickets.screen import (
     KINDS,
@@ -21,7 +21,7 @@ from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
 from shared.contracts.client import quote_path
-from shared.contracts.support.staff import LIST_REPLY_TEMPLATES, ReplyTemplate
+from shared.contracts.support.staff import LIST_REPLY_TEMPLATES, LIST_STAFF, ReplyTemplate
 from shared.contracts.support.tickets import (
     ADD_NOTE,
     ASSIGN_TICKET,
@@ -98,13 +98,14 @@ def report_presence(request: StaffRequest, ticket: str) -> Response:
 
 @SCREEN.post("/{ticket}/reply", Role.SUPPORT)
 def reply(request: StaffRequest, ticket: str) -> Response:
-    """Emails an answer to the person who asked, with files; `then` may say to close the ticket."""
+    """Emails an answer to the person who asked, with files; `then` may say to close it or keep it open."""
     text = request.form.text("text", 100_000)
     if text and not _has_changed_meanwhile(request, ticket):
         with request.form.sending():
             copies_to = _read_copies(request)
             answer = {"text": text, "attachments": request.read_files("files"), "copies_to": copies_to}
-            request.support.call(RESPOND, ticket, body=answer, key=request.form.key)
+            keep = {"keep_open": True} if request.form.values.get("then") == "keep" else {}
+            request.support.call(RESPOND, ticket, body=answer | keep, key=request.form.key)
             _remember_copies(request, ticket, copies_to)
             if request.form.values.get("then") == "close":
                 request.support.call(CHANGE_STATUS, ticket, "close", body={})
@@ -288,9 +289,12 @@ def _list_mergeable(request: RequestContext, details: TicketDetails) -> list[Tic
 
 
 def _list_people(request: RequestContext) -> list[tuple[str, str]]:
-    """Who may take care of a ticket: oneself first, then nobody, then the colleagues by name."""
+    """Who may take care of a ticket: oneself first, then nobody, then colleagues who can answer."""
     me = request.person.id
-    others = sorted((name, id) for id, name in request.colleagues.items() if id != me)
+    roles = {one.id: list[str](one.roles) for one in LOCAL_PEOPLE if request.person in LOCAL_PEOPLE}
+    roles |= {one.person: one.roles for one in request.support.call(LIST_STAFF) if one.roles is not None}
+    left_out = {me, *(id for id in roles if Role.SUPPORT not in roles[id])}
+    others = sorted((name, id) for id, name in request.colleagues.items() if id not in left_out)
     return [
         (me, request.locale.text("me", name=request.person.name)),
         ("", request.locale.text("nobody")),

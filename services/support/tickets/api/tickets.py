@@ -18,6 +18,7 @@ from services.support.settings import SupportSettings
 from services.support.tickets import ticket_commands
 from services.support.tickets.find_tickets import list_tickets
 from services.support.tickets.full_text import index_ticket
+from services.support.tickets.handover import hand_over
 from services.support.tickets.move_ticket import merge_tickets, reassign_ticket
 from services.support.tickets.notes import add_note
 from services.support.tickets.participants import choose_participant
@@ -28,6 +29,7 @@ from services.support.tickets.ticket_events import (
     NewTicket,
     follow_move,
     lock_current_ticket,
+    note_customer_message,
     open_ticket,
     opening_note,
     record_event,
@@ -54,7 +56,7 @@ from shared.contracts.support.requests.tickets import (
     TicketFilter,
 )
 from shared.contracts.support.tickets import LoggedWork, Ticket, TicketDetails, Viewer
-from shared.database import Clock, read_transaction, write_transaction
+from shared.database import Clock, lock_name, read_transaction, write_transaction
 from shared.errors import Conflict, InvalidRequest
 from shared.time import Instant
 from shared.web.api import IdempotencyKey
@@ -156,13 +158,17 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
         counts. The same text goes out once, or once for each key."""
         files = read_files(body.attachments)
         with write_transaction(engine) as connection:
-            ticket = lock_current_ticket(connection, ticket).ticket
+            row = lock_current_ticket(connection, ticket)
+            ticket = row.ticket
             if body.text is not None:
                 is_new = answer_ticket(
                     connection, settings, ticket, body.text, clock, key, files, body.copies_to
                 )
             else:
                 is_new = ticket_commands.record_response(connection, ticket, body.at, clock, key)
+            if body.keep_open and (is_new or body.text is None or key is None):  # not for a late retry
+                record_event(connection, events.TicketReopened(row.account, ticket, clock()), clock)
+                note_customer_message(connection, ticket)
             return answer(connection, ticket, response, is_new)
 
     @routes.post("/{ticket}/participants")
@@ -212,10 +218,12 @@ def ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> AP
 
     @routes.post("/{ticket}/assignee", status_code=201)
     def assign_to_person(ticket: TicketId, body: AssignTicket, response: Response) -> Ticket:
-        """Say who of our staff takes care of the ticket."""
+        """Say who takes care of the ticket. They get an email, unless they take it themselves."""
         with write_transaction(engine) as connection:
+            lock_name(connection, "contacts")  # before the ticket's lock, as erasing takes them
             ticket = lock_current_ticket(connection, ticket).ticket
-            is_new = ticket_commands.assign_ticket(connection, ticket, body.assignee, clock)
+            if is_new := ticket_commands.assign_ticket(connection, ticket, body.assignee, clock):
+                hand_over(connection, settings, ticket, clock)
             return answer(connection, ticket, response, is_new)
 
     @routes.post("/{ticket}/notes", status_code=201)

@@ -87,6 +87,7 @@ class Respond(ChangeTicket):
         description="Exactly who else gets the text, each in an email of their own; by default the ticket's "
         "`copies_to`",
     )
+    keep_open: bool = Field(default=False, description="The ticket then waits for us, not for the customer")
 
     @model_validator(mode="after")
     def _text_is_sent_now(self) -> Respond:
@@ -175,7 +176,7 @@ class TicketFilter(BaseModel):
         default=None, description="Whether it is open, and its first response is late and still missing"
     )
     waiting_for_customer: bool | None = Field(
-        default=None, description="Whether it is open, and we wrote last"
+        default=None, description="Whether it is open, and the customer is to write next"
     )
     q: Annotated[str, StringConstraints(max_length=200, pattern=r"^[^\x00]*$")] = Field(
         default="",
