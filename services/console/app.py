@@ -60,6 +60,7 @@ async def serve(settings: ConsoleSettings, kafka: KafkaSettings, home: Path) -> 
     settings.check_sign_in()
     health.check_port(settings.host, settings.port, "GARANT_CONSOLE_PORT")
     larger = {"/tickets/(new|[^/]+/(reply|notes))": _REPLY_BYTES, "/.+/import": _IMPORT_BYTES}
+    larger["/settings"] = _REPLY_BYTES  # so that the form itself can refuse a large logo
     app = wrap_api("console", build_app(settings, kafka, home))
     await health.serve(app, settings.host, settings.port, larger)
 
