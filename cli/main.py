@@ -110,6 +110,7 @@ app = _Garant(
         "Platform": {
             "backup": ("cli.backup.command:backup", "Back up everything to a folder or S3."),
             "restore": ("cli.backup.command:restore", "Restore a backup into a new installation."),
+            "settings": ("cli.commands.settings:app", "Set your company's names, look and region."),
             "archive": ("cli.archive.command:archive", "Archive the whole history; restore Kafka."),
             "platform": ("cli.platform.commands:app", "Prepare and check an installation."),
         },

@@ -17,6 +17,7 @@ from cli.local import ports
 from cli.local.local_kafka import LocalKafka, fetch_kafka, start_local_kafka
 from cli.local.ports import free_port
 from shared.kafka.topic_admin import ensure_topics
+from shared.locales.locale import format_for_country
 from shared.settings import KafkaSettings
 from tests.broker import (
     FEW_PARTITIONS,
@@ -53,6 +54,12 @@ _console = Console(file=sys.__stderr__)
 
 StartKafka = Callable[..., LocalKafka]
 StartMail = Callable[..., MailServer]
+
+
+@pytest.fixture(autouse=True)
+def default_number_format() -> None:
+    """Undoes what a vendor's profile has set in an earlier test."""
+    format_for_country("")
 
 
 @pytest.fixture(autouse=True)

@@ -10,8 +10,7 @@ from cli.commands.options import account_option, json_option
 from cli.commands.output import format_time, print_table
 from cli.commands.typed_values import DATE
 from shared.activity.listing import between_days, name_action, read_activity
-from shared.terms.model import BUILT_IN
-from shared.terms.zone import ask_zone
+from shared.terms.zone import ask_working_zone
 
 
 @click.command()
@@ -31,7 +30,7 @@ def activity(first: str | None, last: str | None, limit: int, as_json: bool, **q
         raise click.BadParameter("it must not be before --from", param_hint="--to")
     if first or last:
         start, end = (date.fromisoformat(day) if day else None for day in (first, last))
-        query |= between_days(start, end, ask_zone() or BUILT_IN.zone)
+        query |= between_days(start, end, ask_working_zone())
     changes, after, missing = read_activity(limit, **query)
     print_table(
         changes,

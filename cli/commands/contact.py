@@ -18,6 +18,7 @@ from shared.contracts.support.contacts import (
     REMOVE_CONTACT,
     Contact,
 )
+from shared.profile.reader import KnownProfile
 
 app = click.Group(help="Manage the contacts who write to support and receive notifications.")
 
@@ -44,7 +45,7 @@ def list_contacts(account: str | None, as_json: bool) -> None:
     help="An email address; may be repeated. Notifications go to the first.",
 )
 @click.option("--name", default="", help="If left out, the one in an address such as Eva <eva@example.com>.")
-@click.option("--language", type=LANGUAGES, default="fr", show_default=True)
+@click.option("--language", type=LANGUAGES, help="Default: that of your settings, or fr.")
 @click.option(
     "--notifications/--no-notifications", default=True, help="Whether the contact receives notifications."
 )
@@ -54,6 +55,7 @@ def put_contact(contact: str, **values: Any) -> None:
     named = [one for given in values["addresses"] for one in given]
     values["addresses"] = [one.address for one in named]
     values["name"] = values["name"] or next((one.name for one in named if one.name), "")
+    values["language"] = values.get("language") or KnownProfile(SUPPORT.call).read().language or "fr"
     _print([SUPPORT.call(PUT_CONTACT, contact, body=values)])
 
 

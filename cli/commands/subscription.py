@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import Any, BinaryIO
 
@@ -17,6 +18,7 @@ from shared.contracts.billing.subscriptions import (
     CANCEL_SUBSCRIPTION,
     CHANGE_SUBSCRIPTION,
     CHECK_CHANGE,
+    GET_REGION,
     GET_SUBSCRIPTION,
     LIST_QUOTA_WARNINGS,
     LIST_SUBSCRIPTIONS,
@@ -79,9 +81,7 @@ def show_subscription(subscription: str, as_json: bool) -> None:
     "--currency", help="Such as EUR. Default: your installation's, or you are asked. Scripts should give it."
 )
 @click.option("--term", type=click.Choice(["year", "month"]), default="year", show_default=True)
-@click.option(
-    "--language", type=LANGUAGES, default="fr", show_default=True, help="The language of its invoices."
-)
+@click.option("--language", type=LANGUAGES, help="Of its invoices. Default: that of your settings, or fr.")
 @click.option(
     "--invoice-from",
     type=DATE,
@@ -95,6 +95,9 @@ def start_subscription(**subscription: Any) -> None:
         raise click.UsageError("Missing option '--target': this subscription has a promise of uptime.")
     if not subscription.get("currency") and is_interactive():
         subscription["currency"] = _choose_currency()
+    with suppress(RequestRefused):  # an older billing has no such route
+        subscription["language"] = subscription.get("language") or BILLING.call(GET_REGION).language
+    subscription["language"] = subscription.get("language") or "fr"
     started = BILLING.call(START_SUBSCRIPTION, body=subscription)
     _print(started)
     _warn_of_entry(started.subscription, subscription, starts_on)

@@ -18,6 +18,7 @@ from shared.contracts.status.terms import (
     TermsResponse,
 )
 from shared.errors import OperatorError
+from shared.profile.reader import KnownProfile
 
 if TYPE_CHECKING:
     from shared.events import TermsPublished
@@ -41,7 +42,7 @@ _YEARS_OPTION = click.option(
 @click.argument("shape", required=False, default="built-in")
 @click.option("--yaml", "as_yaml", is_flag=True, help="Print YAML with comments instead of JSON.")
 @click.option(
-    "--zone", metavar="ZONE", help="Like America/New_York. Default: that of your terms, or Europe/Zurich."
+    "--zone", metavar="ZONE", help="Like America/New_York. Default: that of your terms, or of your settings."
 )
 @click.option(
     "--effective-on", metavar="DATE", help="The first day. Default: the first of the month after next."
@@ -72,8 +73,7 @@ def print_template(
     from shared.calendar import add_months, month_of
     from shared.terms.drafts.shapes import SHAPES, shape_terms, with_holidays
     from shared.terms.drafts.zones import read_zone
-    from shared.terms.model import BUILT_IN
-    from shared.terms.zone import ask_zone
+    from shared.terms.zone import ask_working_zone
     from shared.user_input.holiday_lines import date_and_hours
     from shared.user_input.terms_values import read_day
     from shared.user_input.words import read_choice
@@ -81,9 +81,8 @@ def print_template(
     if years and not holidays:
         raise click.UsageError("--years needs --holidays.")
     shape = _read_option("SHAPE", lambda typed: read_choice(typed, dict.fromkeys(SHAPES, ())), shape)
-    terms = shape_terms(
-        shape, _read_option("--zone", read_zone, zone) if zone else ask_zone() or BUILT_IN.zone
-    )
+    zone = _read_option("--zone", read_zone, zone) if zone else ask_working_zone()
+    terms = shape_terms(shape, zone, KnownProfile(SUPPORT.call).read().currency)
     if holidays and terms.support is None:
         raise click.UsageError(f"--holidays are for support hours, which the shape {shape} has none of.")
     # The first terms may begin in the past, where they would change closed months: nobody gets that unasked.
@@ -117,6 +116,8 @@ def show_terms(version: str | None, effective_on: str | None, as_json: bool) -> 
             f"No terms have the version {version!r}; `garant terms list` shows those that exist."
         )
     terms = msgspec.convert(found.terms, Terms)
+    if found.effective_on is None:  # a copy of the built-in terms must not bring their zone along
+        terms = msgspec.structs.replace(terms, zone=KnownProfile(SUPPORT.call).read().zone or terms.zone)
     if first_day is None:
         draft = terms_event(found.version, found.first_day, found.major, terms)
     else:
@@ -152,7 +153,7 @@ def _print_draft(draft: TermsPublished, as_yaml: bool, holiday_names: dict[date,
     from shared.terms.drafts.template import file_fields, format_yaml
 
     if as_yaml:
-        click.echo(format_yaml(draft, holiday_names))
+        click.echo(format_yaml(draft, holiday_names, KnownProfile(SUPPORT.call).read().currency))
     else:
         print_json(file_fields(draft))
 
@@ -164,7 +165,8 @@ def _list_holidays(
     from shared.terms.drafts import public_holidays
     from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT
 
-    region = _read_option(option, public_holidays.read_region, typed)
+    home = KnownProfile(SUPPORT.call).read().country or "CH"
+    region = _read_option(option, lambda text: public_holidays.read_region(text, home), typed)
     years = public_holidays.default_years(first_day, _today(BUILT_IN.zone))
     if typed_years:
         years = _read_option("--years", public_holidays.read_years, typed_years)

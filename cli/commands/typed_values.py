@@ -18,7 +18,7 @@ from shared.errors import OperatorError
 from shared.time import MINUTE, SECOND, format_instant, parse_instant
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 
-_ZONE_SETTING, _USUAL_ZONE = "GARANT_CONSOLE_ZONE", "Europe/Zurich"
+_ZONE_SETTING = "GARANT_CONSOLE_ZONE"
 
 
 class TypedValue(click.ParamType[Any]):
@@ -65,9 +65,9 @@ def _read_instant(text: str) -> str:
     instant = read_moment(text, "UTC")
     if instant == read_moment(text, "Etc/GMT-1"):  # it names its offset
         return format_instant(instant)
-    from shared.terms.zone import ask_zone
+    from shared.terms.zone import ask_working_zone
 
-    zone_name = os.environ.get(_ZONE_SETTING) or ask_zone() or _USUAL_ZONE
+    zone_name = os.environ.get(_ZONE_SETTING) or ask_working_zone()
     here = datetime.fromtimestamp(instant / SECOND, UTC).replace(tzinfo=None).astimezone()
     instant = read_moment(text, zone_name)
     if round(here.timestamp() * SECOND) != instant:

@@ -49,11 +49,10 @@ def check_zone(zone: str) -> str | None:
 def read_period(observed_from: str, observed_until: str, zone: str) -> tuple[int, int]:
     """The observed period (ms). Without a `zone` its dates are those of the terms. Raises BadParameter."""
     from services.sla.audit.outage_import.period import read_period_end
-    from shared.terms.model import BUILT_IN
-    from shared.terms.zone import ask_zone
+    from shared.terms.zone import ask_working_zone
     from shared.user_input.dates import read_moment
 
-    name, now = check_zone(zone) or ask_zone() or BUILT_IN.zone, time.time_ns() // 1_000_000
+    name, now = check_zone(zone) or ask_working_zone(), time.time_ns() // 1_000_000
     start = _read("--observed-from", lambda: read_moment(observed_from, name))
     end = _read("--observed-until", lambda: read_period_end(observed_until, name, now))
     if not start < end <= now:

@@ -52,6 +52,7 @@ def build_api(
     connector: Connector | None = None,
     partitions: int = 1,
     on_switch: Callable[[], object] = lambda: None,
+    copy_profile: Callable[[], None] = lambda: None,
 ) -> FastAPI:
     """Builds the application. `live` and `ready` return what is wrong, for /live and /ready. `connector`
     leads to the system that issues the invoices. `partitions` is how many subscription.events has."""
@@ -60,7 +61,7 @@ def build_api(
     guard_bodies(api, TOKEN, token)
     needs_token = guarded(TOKEN, token)
     for routes in (
-        subscription_routes(engine, rules, clock),
+        subscription_routes(engine, rules, clock, copy_profile),
         invoice_routes(engine, rules, clock),
         final_invoice_routes(engine, rules, clock),
         invoice_email_routes(engine, clock),

@@ -138,6 +138,7 @@ async def _run(
             connector,
             partitions=kafka.partitions(EVENT_OUTBOX.topic),
             on_switch=rules.refresh,
+            copy_profile=partial(BRANDS.copy, engine, support),
         )
         api.include_router(
             limit_preview_routes(engine, local.limits, clock), dependencies=guarded(TOKEN, token)

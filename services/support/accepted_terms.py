@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from sqlalchemy import Connection
+from sqlalchemy import Connection, select
 
+from services.support.profile.store import read_profile
 from services.support.settings import SupportSettings
-from services.support.tables import terms_records
+from services.support.tables import subscriptions, terms_records
+from shared.terms.model import BUILT_IN
 from shared.terms.store import read_accepted_terms
 from shared.terms.versions import TermsVersions
 
@@ -15,6 +17,12 @@ def accepted_terms(connection: Connection) -> TermsVersions:
     return read_accepted_terms(connection, terms_records)
 
 
+def fixed_zone(connection: Connection) -> str | None:
+    """The time zone, once terms or a subscription under the built-in ones have fixed it."""
+    terms = accepted_terms(connection)
+    return terms.zone if terms.accepted or connection.scalar(select(subscriptions).limit(1)) else None
+
+
 def local_zone(connection: Connection, settings: SupportSettings) -> str:
-    """The time zone of dates and times: GARANT_SUPPORT_ZONE where it is set, else that of the terms."""
-    return settings.set_zone or accepted_terms(connection).zone
+    """The time zone of dates and times: that of GARANT_SUPPORT_ZONE, of the terms, or of the profile."""
+    return settings.set_zone or fixed_zone(connection) or read_profile(connection).zone or BUILT_IN.zone

@@ -50,7 +50,7 @@ def format_number(value: Decimal | int, language: Language) -> str:
 
 def format_percent(value: Decimal | int, language: Language) -> str:
     """A percentage: "99,5 %"."""
-    return email_locale(language).percent(format_number(value, language))
+    return terms_locale(language).share(value)
 
 
 def format_money(value: Decimal, language: Language) -> str:

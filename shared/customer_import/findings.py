@@ -81,6 +81,7 @@ MESSAGES = {
         "customers who are stored without a complete address: {count}. An invoice needs a town, and a postal "
         "code or a country other than Switzerland"
     ),
+    "own_country_assumed": "billing addresses without a country are taken to be in yours: {count}",
     "country_assumed": "billing addresses without a country are taken to be in Switzerland: {count}",
     "credits_may_follow": (
         "subscriptions that cover days in the past: {count}. Outages that are recorded for their targets on "

@@ -33,6 +33,14 @@ _ITALIAN_ARTICLE = re.compile(
 )
 """Before a day or a percentage that is spoken with a vowel first: uno, undici, otto, ottanta, ottocento."""
 
+_vendor_is_swiss = True
+
+
+def format_for_country(country: str) -> None:
+    """Makes this process write numbers for a vendor in `country`. Without one they are Swiss."""
+    global _vendor_is_swiss
+    _vendor_is_swiss = country in ("", "CH", "LI")
+
 
 def elide_articles(text: str, language: Language) -> str:
     """Italian "dall’8 marzo" for "dal 8 marzo", which no translation can foresee."""
@@ -94,13 +102,24 @@ class _Translations(dict[str, Any]):
 
 
 class Locale:
-    """`translations` are the pages' own. Raises KeyError for a key that has no translation."""
+    """`translations` are the pages' own. Raises KeyError for a key that has no translation.
 
-    def __init__(self, language: Language, translations: Mapping[str, Any]) -> None:
-        self.language = language
+    Numbers follow the vendor's country, unless `is_swiss` fixes their format, as an issued document must."""
+
+    def __init__(
+        self, language: Language, translations: Mapping[str, Any], is_swiss: bool | None = None
+    ) -> None:
+        self.language, self._is_swiss = language, is_swiss
         self.translations: dict[str, Any] = _Translations(language, translations)
-        self.tag: str = self.translations["tag"]
         self.name: str = self.translations["name"]
+
+    @property
+    def is_swiss(self) -> bool:
+        return _vendor_is_swiss if self._is_swiss is None else self._is_swiss
+
+    @property
+    def tag(self) -> str:
+        return self.text("tag") if self.is_swiss else self.language
 
     def text(self, key: str, **values: object) -> str:
         """The translation of `key`, with `values` in it."""
@@ -174,21 +193,24 @@ class Locale:
         """A number without zeros at its end: "1’000", "99,5"."""
         whole, _, fraction = f"{Decimal(value):,f}".partition(".")
         decimals = fraction.rstrip("0")
-        return whole.replace(",", self.text("thousands")) + (
-            decimals and self.text("decimal_mark") + decimals
-        )
+        thousands = self.text("thousands" if self.is_swiss else "thousands_abroad")
+        return whole.replace(",", thousands) + (decimals and self.text("decimal_mark") + decimals)
+
+    def decimal(self, value: object) -> str:
+        """ "99.950" with its decimal mark. In Switzerland, money and percentages keep the point."""
+        return str(value).replace(".", "." if self.is_swiss else self.text("decimal_mark"))
 
     def percent(self, value: str | None) -> str:
         """ "99.950 %", with the digits that were given; a dash for None."""
-        return "–" if value is None else nowrap(self.text("percent").format(value))
+        return "–" if value is None else nowrap(self.text("percent").format(self.decimal(value)))
 
     def money(self, amount: str, currency: str) -> str:
-        """ "CHF 1’234.50": an amount as our APIs write it, "1234.50". Whole yen have no decimals."""
+        """ "CHF 1’234.50" or "1.234,50 EUR" for our APIs' "1234.50". Whole yen have no decimals."""
         whole, _, hundredths = amount.removeprefix("-").partition(".")
-        grouped = f"{int(whole):,}".replace(",", self.text("thousands"))
         minus = "−" if amount.startswith("-") else ""
-        text = f"{currency}{_HARD_BLANK}{minus}{grouped}.{hundredths or '00'}"
-        return text if has_minor_unit(currency) else text.removesuffix(".00")
+        cents = f".{hundredths or '00'}".removesuffix("" if has_minor_unit(currency) else ".00")
+        parts = currency, f"{minus}{self.number(int(whole))}{self.decimal(cents)}"
+        return _HARD_BLANK.join(parts if self.is_swiss or self.language == "en" else parts[::-1])
 
     def duration(self, ms: int) -> str:
         """A duration in its three greatest units, rounded down to the second, but at least "1 s"; a dash for

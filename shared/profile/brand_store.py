@@ -13,6 +13,7 @@ from sqlalchemy import Column, Connection, Engine, Integer, MetaData, Table, Tex
 from shared.contracts.support.client import SupportAway, SupportClient
 from shared.contracts.support.profile import GET_BRAND, Brand
 from shared.database import insert_missing, read_transaction, write_transaction
+from shared.locales.locale import format_for_country
 from shared.profile.reader import ASK_EVERY_S
 
 
@@ -28,9 +29,12 @@ class BrandStore:
         return connection.scalar(select(func.max(self._version))) or 0
 
     def read(self, connection: Connection, version: int | None = None) -> Brand:
-        """A version of the brand, by default the current one."""
+        """A version of the brand, by default the current one, whose country sets the format of numbers."""
         query = self._newest if version is None else self._newest.where(self._version == version)
-        return json.decode(connection.scalar(query) or "{}", type=Brand)
+        brand = json.decode(connection.scalar(query) or "{}", type=Brand)
+        if version is None:
+            format_for_country(brand.country)
+        return brand
 
     def save(self, engine: Engine, brand: Brand) -> None:
         """Adds a version if `brand` differs from the current one."""
@@ -41,10 +45,13 @@ class BrandStore:
             row = {"version": self.current_version(connection) + 1, "brand": json.encode(brand).decode()}
             insert_missing(connection, self._table, [row])
 
+    def copy(self, engine: Engine, support: SupportClient) -> None:
+        with suppress(SupportAway):
+            self.save(engine, support.get(GET_BRAND, 3.0).plain())
+
     async def follow(self, engine: Engine, support: SupportClient, beat: Callable[[], None]) -> None:
         """Copies the brand from support until it is cancelled."""
         while True:
-            with suppress(SupportAway):
-                await asyncio.to_thread(lambda: self.save(engine, support.get(GET_BRAND, 3.0).plain()))
+            await asyncio.to_thread(self.copy, engine, support)
             beat()
             await asyncio.sleep(ASK_EVERY_S)

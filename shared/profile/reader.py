@@ -10,6 +10,7 @@ from shared.clock import Clock, wall_clock
 from shared.contracts.client import RequestRefused
 from shared.contracts.support.client import SupportAway
 from shared.contracts.support.profile import GET_PROFILE, Profile
+from shared.locales.locale import format_for_country
 from shared.security.tokens import TokenMissing
 
 ASK_EVERY_S = 10
@@ -24,10 +25,15 @@ class KnownProfile:
         self._ask, self._clock, self._ask_at = ask, clock, 0
         self.last: Profile | None = None
 
+    def keep(self, profile: Profile) -> None:
+        """Notes an answer of support, and writes numbers for its country from now on."""
+        self.last = profile
+        format_for_country(profile.country)
+
     def read(self) -> Profile:
         """The profile, which is empty until support has answered. Now and then it waits for support."""
-        if self.last is None or self._clock() >= self._ask_at:
+        if self._clock() >= self._ask_at:
             self._ask_at = self._clock() + ASK_EVERY_S * 1_000
             with suppress(RequestRefused, SupportAway, TokenMissing):
-                self.last = self._ask(GET_PROFILE, timeout_s=_TIMEOUT_S)
+                self.keep(self._ask(GET_PROFILE, timeout_s=_TIMEOUT_S))
         return self.last or GET_PROFILE.read({})

@@ -7,9 +7,16 @@ from contextlib import suppress
 from shared.contracts.client import STATUS, SUPPORT, RequestRefused
 from shared.contracts.status.terms import LIST_TERMS
 from shared.contracts.support.setup import GET_SETUP
+from shared.profile.reader import KnownProfile
 from shared.security.tokens import TokenMissing
+from shared.terms.model import BUILT_IN
 
 _TIMEOUT_S = 3.0
+
+
+def ask_working_zone() -> str:
+    """The zone of the terms, or before the first ones that of the vendor's profile."""
+    return ask_zone() or KnownProfile(SUPPORT.call).read().zone or BUILT_IN.zone
 
 
 def ask_zone() -> str | None:

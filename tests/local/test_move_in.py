@@ -85,7 +85,7 @@ def write_outages(year):
 
 def mailbox_settings(mail, relay):
     """The page's settings, with the test's servers in place of the vendor's."""
-    settings = dict(word.split("=") for words in commands(1, "export") for word in words)
+    settings = dict(re.findall(r"^    (GARANT_\w+)=(.*)", STEPS[0], re.M))
     address = mail.new_user()
     ours = {
         "ADDRESS": address,

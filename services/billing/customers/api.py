@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from asyncio import to_thread
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Annotated
 
-from fastapi import APIRouter, Body, Path, Query, Response
+from fastapi import APIRouter, Body, Depends, Path, Query, Request, Response
 from pydantic import ValidationError
 from sqlalchemy import Connection, Engine, Row
 
@@ -17,6 +18,7 @@ from services.billing.customers.vat import rate_on
 from services.billing.invoices.api import document_routes
 from services.billing.invoices.documents.printable import find_transliterated
 from services.billing.invoices.emails import cancel_emails
+from services.billing.tables import BRANDS
 from shared.calendar import local_date
 from shared.contracts.billing.customers import (
     Customer,
@@ -55,9 +57,23 @@ def customer_routes(engine: Engine, clock: Clock) -> APIRouter:
             found = list_names(connection, page.account, page.search, page.after, page.limit + 1)
         return cut(found, page, lambda one: one.account)
 
-    @routes.put("/customers/{account}")
+    def default_country(account: str) -> str:
+        with read_transaction(engine) as connection:
+            own = BRANDS.read(connection).country
+            with suppress(NotFound, ValidationError):
+                return own and read_customer(connection, account).country
+            return own
+
+    async def fill_country(account: Annotated[Id, Path()], request: Request) -> None:
+        """Completes the body before it is validated, because a VAT number is checked against the country."""
+        with suppress(ValueError):
+            if isinstance(body := await request.json(), dict) and "country" not in body:
+                body["country"] = await to_thread(default_country, account) or "CH"
+
+    @routes.put("/customers/{account}", dependencies=[Depends(fill_country)])
     def put(account: Annotated[Id, Path()], body: Annotated[PutCustomer, Body()]) -> StoredCustomer:
-        """Stores the billing details of an account: name, address and what else its invoices need."""
+        """Stores the billing details of an account: name, address and what else its invoices need. Once your
+        settings have a country, it is the default for a new customer, and a known one keeps its own."""
         with write_transaction(engine) as connection:
             _check_address_is_kept(connection, account, body)
             put_customer(connection, account, body, clock)

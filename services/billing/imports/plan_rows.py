@@ -17,6 +17,7 @@ from services.billing.imports.quota_check import check_quota
 from services.billing.invoices.documents.printable import PRINTED_AS, find_transliterated
 from services.billing.subscriptions.accepted_terms import accepted_terms
 from services.billing.subscriptions.plans import PlanMissing, check_plan, first_day_of, list_plans, match_plan
+from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.subscriptions.state import Subscription, apply_event
 from services.billing.subscriptions.store import read_subscriptions
 from services.billing.tables import customers, invoice_starts
@@ -62,6 +63,7 @@ class ImportPlan(Struct):
 
 def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) -> ImportPlan:
     """What importing the rows on the local date `today` would do."""
+    check_terms_come_first(region := read_region(connection))
     ids = [row.subscription for row in rows]
     known, c = read_subscriptions(connection, ids), invoice_starts.c
     starts = select(c.subscription, c.invoice_from).where(c.subscription.in_(ids)).order_by(c.sequence)
@@ -72,7 +74,9 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
     for row, result in zip(rows, results, strict=True):
         current = known.get(row.subscription)
         plan = (
-            _plan_start(row, result, today) if current is None else _plan_change(row, result, current, today)
+            _plan_start(row, result, today, region.language)
+            if current is None
+            else _plan_change(row, result, current, today)
         )
         if plan is not None:
             _check_country(plan)
@@ -90,7 +94,8 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
     changed = {
         account: customer
         for account, plans in by_account.items()
-        if (customer := _plan_customer(plans, json.loads(stored.get(account, "{}")))) is not None
+        if (customer := _plan_customer(plans, json.loads(stored.get(account, "{}")), region.country))
+        is not None
     }
     for result in results:
         if result.problems:
@@ -99,7 +104,7 @@ def plan_import(connection: Connection, rows: Sequence[ImportRow], today: date) 
     return ImportPlan(results, accepted, changed)
 
 
-def _plan_start(row: ImportRow, result: RowResult, today: date) -> RowPlan | None:
+def _plan_start(row: ImportRow, result: RowResult, today: date, language: str) -> RowPlan | None:
     if not (row.account and row.price and row.term and row.starts_on):
         result.problems += [
             finding("missing_column", name) for name in _NEEDED_TO_START if not getattr(row, name)
@@ -114,7 +119,7 @@ def _plan_start(row: ImportRow, result: RowResult, today: date) -> RowPlan | Non
         currency=row.currency or "CHF",
         term=row.term,
         starts_on=row.starts_on,
-        language=row.language or "en",
+        language=row.language or language or "en",
     )
     result.is_new = True
     if started.targets and started.starts_on <= today:
@@ -242,12 +247,13 @@ def _check_country(plan: RowPlan) -> None:
             plan.result.problems.append(finding("invalid", "country", reason=error))
 
 
-def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | None:
+def _plan_customer(plans: list[RowPlan], stored: dict[str, str], home: str) -> Customer | None:
     """The account's billing details after its rows, if they change. Each row may have a part of them."""
     given = {name: value for plan in plans for name, value in plan.row.customer.items() if value}
     with_address = [plan for plan in plans if any(plan.row.customer.values())]
-    left_out = _leave_out_invalid(plans, stored | given)
-    details = stored | {name: value for name, value in given.items() if name not in left_out}
+    assumed = {} if stored or "country" in given or home in ("", "CH") else {"country": home}
+    left_out = _leave_out_invalid(plans, assumed | stored | given)
+    details = assumed | stored | {name: value for name, value in given.items() if name not in left_out}
     if "name" not in details:
         for plan in with_address:
             columns = ", ".join(name for name, value in plan.row.customer.items() if value)
@@ -278,6 +284,8 @@ def _plan_customer(plans: list[RowPlan], stored: dict[str, str]) -> Customer | N
             _warn(plan, name, "printed_as", PRINTED_AS, printed=printed)
     if missing := list_missing_parts(details):
         _warn(plans[0], missing[0], "address_needed", "invoices wait for a complete address")
+    elif assumed:
+        _warn(plans[0], "country", "own_country_assumed", "it is taken to be {country}", country=home)
     elif list_missing_parts(stored) and "country" not in details:
         with_address[0].result.warnings.append(finding("country_assumed"))
     return None if customer.model_dump(exclude_defaults=True) == stored else customer

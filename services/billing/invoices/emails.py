@@ -110,7 +110,7 @@ def _store_result(engine: Engine, number: str, changes: dict[str, object], is_er
 
 def write_email(document: InvoiceDocument, recipient: str, resent_at: Instant | None = None) -> InvoiceEmail:
     """What support needs to write the email. Raises InvalidRequest where there can be no PDF."""
-    locale, currency = invoice_locale(document.language), document.currency
+    locale, currency = invoice_locale(document.language, document.has_swiss_vat), document.currency
     is_payable = document.kind == "invoice" and document.total > 0
     credited = -sum(line.amount for line in document.lines if line.is_credit)
     return InvoiceEmail(

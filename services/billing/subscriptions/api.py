@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import date
 from threading import Lock
 from typing import Annotated, Any
@@ -23,6 +23,7 @@ from services.billing.subscriptions.describe import (
     describe_subscription,
 )
 from services.billing.subscriptions.plans import PlanMissing, check_plan, list_plans
+from services.billing.subscriptions.region import check_terms_come_first, read_region
 from services.billing.subscriptions.state import apply_event
 from services.billing.subscriptions.store import (
     list_events,
@@ -50,6 +51,7 @@ from shared.contracts.billing.subscriptions import (
     MonthResponse,
     PlanResponse,
     PromiseResponse,
+    RegionResponse,
     SubscriptionEventResponse,
     SubscriptionResponse,
     TakenIdsResponse,
@@ -72,7 +74,9 @@ def _wrong_plan(error: PlanMissing, where: str = "body") -> RequestValidationErr
     return RequestValidationError([{"loc": (where, "plan"), "msg": str(error), "type": "value_error"}])
 
 
-def subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> APIRouter:
+def subscription_routes(
+    engine: Engine, rules: InvoicingRules, clock: Clock, copy_profile: Callable[[], None] = lambda: None
+) -> APIRouter:
     routes = APIRouter(tags=["subscriptions"])
 
     def today() -> date:
@@ -98,6 +102,13 @@ def subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> 
         with read_transaction(engine) as connection:
             return read_subscription(connection, subscription).started.account
 
+    @routes.get("/region")
+    def region() -> RegionResponse:
+        """Shows the defaults of new customers and subscriptions, after asking support for the latest."""
+        copy_profile()
+        with read_transaction(engine) as connection:
+            return read_region(connection)
+
     @routes.post("/subscriptions", status_code=201, response_model_exclude_unset=True)
     def start(
         body: StartSubscription,
@@ -105,9 +116,10 @@ def subscription_routes(engine: Engine, rules: InvoicingRules, clock: Clock) -> 
         key: IdempotencyKey = None,
     ) -> SubscriptionResponse:
         """Starts a subscription. The same request again changes nothing (200); other values for its id are a
-        409. Without `currency` it is in that of the seller's only bank account, or else in CHF."""
-        if "currency" not in body.model_fields_set:
-            with read_transaction(engine) as connection:
+        409. Without `currency` it is in that of your settings, of the seller's only account, or in CHF."""
+        with read_transaction(engine) as connection:
+            check_terms_come_first(read_region(connection))
+            if "currency" not in body.model_fields_set:
                 (body.currency,) = find_default_currencies(connection, rules, [body.subscription]).values()
         return record(body.to_event(), key, response, body.invoice_from)
 

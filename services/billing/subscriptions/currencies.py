@@ -9,6 +9,7 @@ from sqlalchemy import Connection
 from services.billing.customers.parties import InvoiceBlocked, InvoicingRules
 from services.billing.customers.seller.store import current_seller
 from services.billing.subscriptions.store import read_subscriptions
+from services.billing.tables import BRANDS
 
 
 def list_account_currencies(connection: Connection, rules: InvoicingRules) -> list[str]:
@@ -33,8 +34,8 @@ def find_default_currencies(
     """The currency of each subscription in a request that names none. One that exists keeps its own.
 
     Programs rely on CHF whatever other subscriptions are in, so a new one gets another currency only if the
-    seller can be paid in nothing else.
+    vendor has set one, or the seller can be paid in nothing else.
     """
     accounts, known = list_account_currencies(connection, rules), read_subscriptions(connection, ids)
-    default = choose_currency((), accounts) or "CHF"
+    default = BRANDS.read(connection).currency or choose_currency((), accounts) or "CHF"
     return {id: known[id].started.currency if id in known else default for id in ids}

@@ -37,7 +37,7 @@ from services.billing.invoices.draft import InvoiceLine
 from services.billing.invoices.settlements import settle_credit
 from services.billing.runtime.change_cache import ChangeCache
 from services.billing.subscriptions.store import find_subscription
-from services.billing.tables import MAX_IN_QUERY, credit_transfers, ledger_entries
+from services.billing.tables import BRANDS, MAX_IN_QUERY, credit_transfers, ledger_entries
 from services.billing.transfers.connectors.connector import (
     Call,
     Connector,
@@ -59,6 +59,7 @@ from services.billing.transfers.schedule import (
 )
 from services.billing.transfers.store import NO_CONNECTOR
 from shared.calendar import day_start, local_date
+from shared.contracts.billing.customers import SWISS
 from shared.database import Clock, allow_long_transaction, lock_name, read_transaction, write_transaction
 from shared.errors import InvalidRequest
 from shared.locales.locale import LANGUAGES
@@ -383,8 +384,9 @@ def _credit_line(
     with read_transaction(engine) as connection:
         subscription = find_subscription(connection, transfer.subscription)
         credit = read_last_revisions(connection, [transfer.credit])[transfer.credit]
+        is_swiss = BRANDS.read(connection).country in ("", *SWISS)
     language = "en" if subscription is None else subscription.started.language
-    locale = invoice_locale(next((one for one in LANGUAGES if one == language), "en"))
+    locale = invoice_locale(next((one for one in LANGUAGES if one == language), "en"), is_swiss)
     cause, period = credit["cause"], credit["period"]
     invoice_line = InvoiceLine("deduction", Amount(-transfer.amount), transfer.credit, cause, period)
     text, detail = describe_credit(invoice_line, credit, locale, transfer.currency, zone)

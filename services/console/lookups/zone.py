@@ -20,15 +20,15 @@ class ConsoleZone:
         self._of_terms: str | None = None
         self._ask_at = self._doubt_until = 0
 
-    def read(self) -> str:
-        """The zone's name. Now and then it waits for the services."""
+    def read(self, chosen: str = "") -> str:
+        """The zone; before the first terms, the `chosen` one. Now and then it waits for the services."""
         if "zone" in self._settings.model_fields_set:
             return self._settings.zone
         now = self._clock()
         if now >= self._ask_at or (self._of_terms is None and now < self._doubt_until):
             self._of_terms = ask_zone() or self._of_terms
             self._ask_at = self._clock() + (_CHECK_AFTER_MS if self._of_terms else _ASK_AFTER_MS)
-        return self._of_terms or self._settings.zone
+        return self._of_terms or chosen or self._settings.zone
 
     def doubt(self) -> None:
         """Makes `read` ask each time for a moment, unless terms are known: a form may have a time in it, or

@@ -10,6 +10,7 @@ from msgspec import Struct
 from shared.clock import Clock
 from shared.contracts.client import RequestRefused, ServiceClient
 from shared.contracts.support.portal import GET_VENDOR
+from shared.locales.locale import format_for_country
 from shared.profile.brand_files import BrandFile, brand_files
 from shared.security.tokens import TokenMissing
 from shared.terms.model import BUILT_IN
@@ -49,6 +50,7 @@ class KnownVendor:
             self._ask_at = self._clock() + _ASK_AFTER_MS
             with suppress(RequestRefused, TokenMissing):
                 found = self._support.call(GET_VENDOR)
+                format_for_country(found.brand.country if found.brand else "")
                 files = brand_files(found.brand.plain()) if found.brand else {}
                 self._vendor = Vendor(found.name, found.address, found.zone, files)
         return self._vendor or Vendor()

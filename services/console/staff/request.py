@@ -12,6 +12,7 @@ from typing import Annotated, Any
 
 import structlog
 from fastapi import Depends, Request
+from starlette.concurrency import run_in_threadpool
 from starlette.datastructures import FormData, UploadFile
 
 from services.console.access.errors import ForeignForm, SignInNeeded
@@ -24,8 +25,12 @@ from services.console.pages.context import PageContext, choose_language
 from services.console.pages.renderer import read_locale
 from services.console.settings import ConsoleSettings
 from services.console.staff.menu import MenuEntry, read_menu
+from services.console.staff.task import call_if_offered
 from shared.clock import Clock
+from shared.contracts.billing.subscriptions import GET_REGION, RegionResponse
 from shared.contracts.client import BILLING, SLA, STATUS, SUPPORT, ServiceClient
+from shared.contracts.support.profile import Profile
+from shared.profile.reader import KnownProfile
 from shared.time import parse_instant
 from shared.web.author import CONTACT_PREFIX
 
@@ -42,6 +47,7 @@ class Console:
     def __init__(self, settings: ConsoleSettings, sessions: Sessions, clock: Clock) -> None:
         self.settings, self.sessions, self.clock = settings, sessions, clock
         self.zone = ConsoleZone(settings, clock)
+        self.profile = KnownProfile(SUPPORT.call, clock)
         self.calls = ThreadPoolExecutor(32, "call")
         """For services that are asked at the same time."""
         self.imports = ThreadPoolExecutor(2, "import")
@@ -77,7 +83,17 @@ class RequestContext(PageContext):
     @cached_property
     def zone(self) -> str:
         """The time zone of every instant and date on the page, and in its form."""
-        return self.console.zone.read()
+        return self.console.zone.read(self.profile.zone)
+
+    @property
+    def profile(self) -> Profile:
+        """The vendor's profile, as support last gave it."""
+        return self.console.profile.read()
+
+    @cached_property
+    def region(self) -> RegionResponse:
+        """The defaults of new customers. Raises ServiceAway."""
+        return call_if_offered(self.billing, GET_REGION) or GET_REGION.read({})
 
     @cached_property
     def colleagues(self) -> dict[str, str]:
@@ -183,6 +199,7 @@ async def read_context(request: Request) -> RequestContext:
         if not console.sessions.accepts(token, session):
             raise ForeignForm
         console.zone.doubt()
+    await run_in_threadpool(console.profile.read)  # its country decides how numbers are written
     return RequestContext(request, console, session, form)
 
 

@@ -76,7 +76,7 @@ class PageRenderer:
 
         def component_line(component: Component, with_bars: bool) -> Markup:
             key = ("component", component.id, language, way, with_bars)
-            depends = (self.shown_values(component), site.zone)
+            depends = (self.shown_values(component), site.zone, locale.tag)
             return self._fragment(key, depends, lambda: parts.component_line(component, with_bars))
 
         def change_entry(change: ConditionChange) -> Markup:

@@ -8,10 +8,12 @@ from hashlib import sha256
 from fastapi import APIRouter
 from sqlalchemy import Engine
 
+from services.support.accepted_terms import fixed_zone
 from services.support.profile.store import read_brand, read_profile, update_profile
 from shared.contracts.support.profile import Brand, Profile
 from shared.contracts.support.requests.profile import ProfileChange
 from shared.database import read_transaction, write_transaction
+from shared.errors import Conflict
 
 
 def profile_routes(engine: Engine) -> APIRouter:
@@ -39,6 +41,8 @@ def profile_routes(engine: Engine) -> APIRouter:
             png = body.logo_file and encode_logo(body.logo_file)
             changes |= {"png": b64encode(png).decode(), "logo": sha256(png).hexdigest() if png else ""}
         with write_transaction(engine) as connection:
+            if body.zone and (fixed := fixed_zone(connection)) not in (None, body.zone):
+                raise Conflict(f"your terms or subscriptions have fixed the time zone as {fixed}; keep it")
             update_profile(connection, changes)
             return read_profile(connection)
 

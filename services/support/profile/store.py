@@ -9,6 +9,7 @@ from sqlalchemy import Column, Connection, String, Table, Text, select
 from services.support.tables import metadata
 from shared.contracts.support.profile import Brand, Profile
 from shared.database import upsert
+from shared.locales.locale import format_for_country
 
 profile = Table(
     "profile", metadata, Column("field", String(20), primary_key=True), Column("value", Text, nullable=False)
@@ -26,5 +27,8 @@ def update_profile(connection: Connection, changes: Mapping[str, str]) -> None:
 
 
 def read_brand(connection: Connection) -> Brand:
+    """The brand, whose country also sets the format of numbers in emails."""
     rows = connection.execute(select(profile).where(profile.c.field.in_(Brand.__match_args__)))
-    return Brand(**{row.field: row.value for row in rows})
+    brand = Brand(**{row.field: row.value for row in rows})
+    format_for_country(brand.country)
+    return brand

@@ -119,6 +119,17 @@ class TakenIdsResponse(Answer):
     subscriptions: list[DependentResponse]
 
 
+class RegionResponse(Answer):
+    """Billing's copy of these fields of the vendor's profile. Each is empty until it is set."""
+
+    country: str = ""
+    currency: str = ""
+    language: str = ""
+    zone: str = ""
+    is_new: bool = Field(default=False, description="Whether there are neither terms nor subscriptions yet")
+
+
+GET_REGION = Endpoint("GET", "/region", RegionResponse)
 LIST_SUBSCRIPTIONS = Endpoint("GET", "/subscriptions", list[SubscriptionResponse])
 GET_SUBSCRIPTION = Endpoint("GET", "/subscriptions/{subscription}", SubscriptionResponse)
 START_SUBSCRIPTION = Endpoint("POST", "/subscriptions", SubscriptionResponse)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import urlencode
@@ -52,6 +51,8 @@ class SupportClient:
     async def request(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
         """The status and the JSON of the answer: a good one, or one of REFUSED. Raises SupportAway for
         others."""
+        import asyncio  # commands import this module, and must start quickly
+
         return await asyncio.to_thread(self._send, method, path, body, _TIMEOUT_S)
 
     def get(self, endpoint: Endpoint[T], timeout_s: float) -> T:

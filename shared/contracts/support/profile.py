@@ -35,10 +35,13 @@ class Brand:
     colour: str = ""
     language: Literal["", Language] = ""
     png: str = ""
+    country: str = ""
+    currency: str = ""
+    zone: str = ""
 
     def plain(self) -> Brand:
         """A client's view of the brand as a value that can be compared and hashed."""
-        return Brand(self.company, self.product, self.colour, self.language, self.png)
+        return Brand(*(getattr(self, name) for name in Brand.__match_args__))
 
     def name_product(self, product: str, company: str) -> str:
         """The product's name, given the names in variables or files. A product that is named after the

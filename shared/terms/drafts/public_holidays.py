@@ -68,22 +68,24 @@ class Region(NamedTuple):
 @cache
 def list_subdivisions(country: str) -> dict[str, list[str]]:
     """The names of each canton or state by its code, which is the last of them."""
+    if country not in _countries():
+        return {}
     calendar = holidays.country_holidays(country)
     aliases, more = calendar.get_subdivision_aliases(), _CANTON_NAMES if country == "CH" else {}
     return {code: [*aliases.get(code, ()), *more.get(code, ()), code] for code in calendar.subdivisions}
 
 
-def suggest_regions(language: str) -> list[str]:
-    """The names of all cantons and countries, to choose from."""
-    cantons = sorted(Region("CH", code).name(language) for code in list_subdivisions("CH"))
+def suggest_regions(language: str, home: str = "CH") -> list[str]:
+    """The names of the cantons or states of the country `home`, and of all countries, to choose from."""
+    cantons = sorted(Region(home, code).name(language) for code in list_subdivisions(home))
     return [*cantons, *(name for code, name in country_names(language).items() if code in _countries())]
 
 
-def read_region(text: str) -> Region:
+def read_region(text: str, home: str = "CH") -> Region:
     """The region that "CH-ZH", "Zürich", "Bayern, Deutschland" or "France" names. Raises
-    UnreadableValue; AmbiguousValue for a code such as GE, which is a canton and a country."""
+    UnreadableValue; AmbiguousValue for a code such as GE, which is a part of `home` and a country."""
     typed = re.sub(r"(?i)^(?:kanton|canton[e]?)(?: of| de| du| di)? ", "", plain_text(text)[:100])
-    found = _find_subdivisions(typed, ["CH"])
+    found = _find_subdivisions(typed, [home])
     if country := _find_country(typed):
         if found:
             raise AmbiguousValue("region", text, (found[0].code, Region(country).name("en")))
@@ -98,7 +100,7 @@ def read_region(text: str) -> Region:
     if len(found) > 1:
         raise AmbiguousValue("region", text, (found[0].code, found[1].code))
     if not found:
-        cantons = (names[0] for names in list_subdivisions("CH").values())
+        cantons = (names[0] for names in list_subdivisions(home).values())
         close = nearest(typed, [*cantons, *(country_names("en").get(code, code) for code in _countries())])
         advice = f"did you mean {close}?" if close else "write it like CH-ZH, DE-BY or France"
         raise UnreadableValue("region", text, f"is no country, canton or state with known holidays; {advice}")

@@ -6,6 +6,7 @@ from decimal import Decimal
 
 from msgspec.structs import replace
 
+from shared.money import UNITS_PER_EURO
 from shared.terms.model import (
     BUILT_IN,
     BUILT_IN_SUPPORT,
@@ -65,9 +66,11 @@ SHAPES = {
 }
 
 
-def shape_terms(shape: str, zone: str = BUILT_IN.zone) -> Terms:
-    """The terms of one of the SHAPES, in a time zone."""
-    return replace(SHAPES[shape], zone=zone)
+def shape_terms(shape: str, zone: str = BUILT_IN.zone, currency: str = "") -> Terms:
+    """The terms of one of the SHAPES, in a time zone, with a support quota that suits the currency."""
+    quota, units = SHAPES[shape].quota, UNITS_PER_EURO.get(currency, 1)
+    quota = quota and replace(quota, chf_per_hour=Decimal(1_000 * units))
+    return replace(SHAPES[shape], zone=zone, quota=quota)
 
 
 def with_holidays(terms: Terms, holidays: tuple[Holiday, ...]) -> Terms:

@@ -41,7 +41,7 @@ def _without_ambiguity(value: Any, name: str = "") -> Any:
     return f"{value}0" if name in _AMOUNTS and re.fullmatch(r"\d{1,3}\.\d{3}", str(value)) else value
 
 
-def format_yaml(terms: TermsPublished, holiday_names: Mapping[date, str]) -> str:
+def format_yaml(terms: TermsPublished, holiday_names: Mapping[date, str], currency: str = "") -> str:
     """Any terms as a file that `read_terms_file` reads. The names of holidays become comments."""
     fields = file_fields(terms)
     writer = _Writer(holiday_names, shows_options=isinstance(terms, TermsPublishedV2))
@@ -57,6 +57,8 @@ def format_yaml(terms: TermsPublished, holiday_names: Mapping[date, str]) -> str
     for name, sections in plans.items():
         lines.append(f"    {_format_text(name)}:{'' if sections else ' {}'}")
         lines += writer.format_lines(sections, fields_of(Plan), "      ")
+    if currency not in ("", "CHF"):
+        lines = [re.sub(r"^( +)chf(_per_hour: \S+)(  (?= ))?", r"\1price\2", line) for line in lines]
     return "\n".join(lines)
 
 

@@ -146,9 +146,11 @@ class _Reader:
             if tag is UNSET:
                 return UNSET
             kind = tags[tag] if at else kind  # the terms decide the event's type, whichever the file names
-        self._check_keys(written, [*kind.__struct_encode_fields__, *filter(None, [tag_field])], at)
+        renamed = {"chf_per_hour": "price_per_hour"} if "price_per_hour" in written else {}
+        fields = {renamed.get(key, key): field for key, field in fields_of(kind).items()}
+        self._check_keys(written, [*fields, *filter(None, [tag_field])], at)
         found = {}
-        for key, field in fields_of(kind).items():
+        for key, field in fields.items():
             place = (*at, key)
             if key in written:
                 value = self._read_field(written[key], field, place)

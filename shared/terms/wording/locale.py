@@ -7,6 +7,7 @@ from decimal import Decimal
 from functools import cache
 from itertools import groupby
 
+from shared.locales.durations import nowrap
 from shared.locales.locale import Language, Locale, plural_form, read_translations
 from shared.terms.model import WEEKDAYS, Allowance, Interval, Week
 from shared.terms.wording.sections import Paragraph
@@ -25,7 +26,7 @@ class TermsLocale(Locale):
 
     def share(self, percent: Decimal | int) -> str:
         """ "99,5 %"."""
-        return self.percent(self.number(percent))
+        return nowrap(self.text("percent").format(self.number(percent)))
 
     def quantity(self, unit: str, n: Decimal | int) -> str:
         """ "1,5 heure", "1’000 Stunden": the translation of `unit_one` or `unit_many`."""

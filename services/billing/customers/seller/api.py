@@ -22,7 +22,7 @@ from services.billing.customers.seller.store import (
 from services.billing.invoices.seller_preview import SellerPreview, preview_seller
 from services.billing.subscriptions.currencies import choose_currency, list_account_currencies
 from services.billing.subscriptions.store import list_subscription_ids, read_subscription_pages
-from services.billing.tables import iban_changes
+from services.billing.tables import BRANDS, iban_changes
 from services.billing.transfers.switch_issuer import switch_issuer
 from shared.calendar import local_date
 from shared.contracts.billing.customers import SWISS
@@ -71,7 +71,8 @@ def seller_routes(
             accounts = list_account_currencies(connection, rules)
             pages = read_subscription_pages(connection, list_subscription_ids(connection))
             sold = {one.started.currency for page in pages for one in page.values()}
-        return CurrenciesResponse(currency=choose_currency(sold, accounts), in_use=sorted({*sold, *accounts}))
+            currency = BRANDS.read(connection).currency or choose_currency(sold, accounts)
+        return CurrenciesResponse(currency=currency, in_use=sorted({*sold, *accounts}))
 
     @routes.post("/preview", response_model=SellerPreviewResponse)
     def preview(body: Annotated[Seller, Body()]) -> SellerPreview:

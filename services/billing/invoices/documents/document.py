@@ -114,7 +114,7 @@ def decode_document(text: str) -> InvoiceDocument:
 def invoice_locale(language: Language, has_swiss_vat: bool = True) -> Locale:
     """The language of invoices, with their texts."""
     texts = read_translations("services.billing.invoices.documents", "locales", language)
-    return Locale(language, texts if has_swiss_vat else texts | texts["outside_switzerland"])
+    return Locale(language, texts if has_swiss_vat else texts | texts["outside_switzerland"], has_swiss_vat)
 
 
 def choose_language(customer: Customer, subscription_language: str) -> Language:
@@ -214,7 +214,7 @@ def take_off_refund(
 ) -> InvoiceDocument:
     """The credit note for a voided invoice, less what the customer got before because the price had fallen
     in a term. That has the VAT of the note's first line, unless it is `taxed_like` another one."""
-    locale = invoice_locale(note.language)
+    locale = invoice_locale(note.language, note.has_swiss_vat)
     detail = locale.text("line_price_detail", day=locale.day(term_start))
     refund = DocumentLine(
         locale.text("line_refunded"), detail, -amount, (taxed_like or note.lines[0]).vat_percent
@@ -306,7 +306,7 @@ def describe_credit(
     if line.cause == "outage" and "down_ms" in calculation:
         details.append(format_started_minutes(calculation["down_ms"]))
     elif calculation.get("uptime_percent"):
-        uptime, target = calculation["uptime_percent"], calculation["target_percent"]
+        uptime, target = map(locale.decimal, (calculation["uptime_percent"], calculation["target_percent"]))
         details.append(locale.text("uptime_missed", uptime=uptime, target=target))
     if rate := _describe_rate(calculation, period, locale):
         details.append(rate)
@@ -329,9 +329,13 @@ def _describe_rate(calculation: Mapping[str, Any], period: str, locale: Locale) 
         return locale.text(key, n=calculation["hours_of_fee"], days=days)
     if rule == "tiers":
         key = "percent_of_quarter" if is_quarter(period) else "percent_of_fee"
-        share = locale.text(key, n=calculation["percent_of_fee"])
+        share = locale.text(key, n=locale.decimal(calculation["percent_of_fee"]))
         return locale.text("by_twelfth", share=share) if calculation.get("fee_basis") == "twelfth" else share
-    return locale.text("times_downtime", n=calculation["times"]) if "times" in calculation else ""
+    return (
+        locale.text("times_downtime", n=locale.decimal(calculation["times"]))
+        if "times" in calculation
+        else ""
+    )
 
 
 def sample_invoice(seller: Seller, language: Language, currency: str, today: date) -> InvoiceDocument:

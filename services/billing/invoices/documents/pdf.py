@@ -154,7 +154,7 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
             {
                 "text": line.text,
                 "detail": line.detail,
-                "vat": "" if line.vat_percent is None else f"{line.vat_percent}\u00a0%",
+                "vat": "" if line.vat_percent is None else f"{locale.decimal(line.vat_percent)}\u00a0%",
                 "amount": _number(locale, line.amount),
             }
             for line in document.lines
@@ -173,7 +173,7 @@ def _sums(document: InvoiceDocument, locale: Locale) -> list[tuple[str, str]]:
     """What stands between the lines and the total."""
 
     def describe(one: VatAmount) -> str:
-        return locale.text("vat", percent=one.percent, net=_number(locale, one.net))
+        return locale.text("vat", percent=locale.decimal(one.percent), net=_number(locale, one.net))
 
     sums = [(describe(one), _number(locale, one.vat)) for one in document.vat]
     if sums:

@@ -51,7 +51,8 @@ def describe_vat(request: RequestContext, country: str) -> str:
 
 def _render_form(request: RequestContext, account: str, country: str | None, printed: str = "") -> Response:
     """`country` is the one that was sent, and `printed` what PDFs make of a script that they lack."""
-    details, text = read_address(request, account) or Customer.model_construct(name=""), request.locale.text
+    details, text = read_address(request, account), request.locale.text
+    details = details or Customer.model_construct(name="", country=request.region.country or "CH")
     if country:
         request.form.values = {**request.form.values, "country": country}
     return request.render(

@@ -23,7 +23,8 @@ _MENTIONED_MOST = 20
 @SCREEN.get("/{account}/contacts/{contact}")
 def show_contact(request: StaffRequest, account: str, contact: str) -> Response:
     """The form for a person; `new` is one that does not exist yet."""
-    details = Contact(contact, account, addresses=(), name="", language=request.locale.language)
+    language = request.profile.language or request.locale.language
+    details = Contact(contact, account, addresses=(), name="", language=language)
     if contact != _NEW:
         details = request.support.call(GET_CONTACT, contact)
     return request.render(

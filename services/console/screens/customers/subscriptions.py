@@ -56,7 +56,7 @@ def new(request: StaffRequest, account: str = "") -> Response:
 def _render_start(request: RequestContext, account: str, picker: TargetPicker, owner: str = "") -> Response:
     """`owner` is the customer who has the id that was typed for a new one."""
     found = request.billing.call(GET_CURRENCIES)
-    currencies = [(one, one) for one in dict.fromkeys((*found.in_use, *_CURRENCIES))]
+    currencies = [(one, one) for one in dict.fromkeys((found.currency, *found.in_use, *_CURRENCIES)) if one]
     return request.render(
         "start.html",
         account=account or request.form.values.get("account", ""),

@@ -45,7 +45,7 @@ from shared.events import TermsPublished
 from shared.money import format_amount
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
-from shared.terms.drafts.shapes import SHAPES
+from shared.terms.drafts.shapes import SHAPES, shape_terms
 from shared.terms.model import BUILT_IN_VERSION, WEEKDAYS
 from shared.terms.versions import no_terms
 from shared.user_input.errors import UnreadableValue
@@ -85,8 +85,8 @@ def submit(request: StaffRequest) -> Response:
         return _render(request)
     has_region = form.values.get("region", "").strip() and form.values.get("has-support", "own") == "own"
     if then == "holidays" or has_region:  # also for Enter in that field
-        today = local_date(request.now, request.zone)
-        return _render(request, added=add_public_holidays(form, today, request.locale.language))
+        today, home = local_date(request.now, request.zone), request.profile.country or "CH"
+        return _render(request, added=add_public_holidays(form, today, request.locale.language, home))
     with form.sending():
         if not wants_other_part(form):
             return _check_draft(request, then) or _render(request)
@@ -163,10 +163,13 @@ def _render(
     if in_force.version == no_terms(request.zone).version:
         in_force = versions[0]  # the first terms are still to come, and are the better start
     start = next((one for one in versions if one.version == like), in_force).terms
-    if shape in SHAPES:
-        start = msgspec.to_builtins(SHAPES[shape])
+    is_first = _is_first(versions)
+    can_choose_zone = is_first and ("zone" in request.form.values or not is_zone_fixed(request.status))
+    if shape in SHAPES or can_choose_zone:
+        usual = shape_terms(shape if shape in SHAPES else "built-in", currency=request.profile.currency)
+        start = msgspec.to_builtins(usual)
     fields = request.form.values or write_fields(start)
-    plan, plans, is_first = find_open_plan(fields), read_plans(fields), _is_first(versions)
+    plan, plans = find_open_plan(fields), read_plans(fields)
     day = suggested = _next_quarter(local_date(request.now, request.zone))
     with suppress(UnreadableValue):
         day = read_day(fields.get("effective_on", ""))
@@ -179,9 +182,9 @@ def _render(
         is_first=is_first,
         shapes=list(SHAPES) if is_first else [],
         shape=shape,
-        zone=versions[0].zone,
+        zone=(can_choose_zone and request.profile.zone) or versions[0].zone,
         zones=list_zones(),
-        can_choose_zone=is_first and ("zone" in fields or not is_zone_fixed(request.status)),
+        can_choose_zone=can_choose_zone,
         plan=plan,
         is_plan_in_use=plan is not None and is_plan_in_use(request.status, versions, plan, day),
         plans={name: describe_differences(one, request.locale) for name, one in plans.items()},
@@ -190,7 +193,7 @@ def _render(
         severities=SEVERITIES,
         tiers=range(1, tiers + 1),
         can_add_tier=tiers < TIERS_LIMIT,
-        regions=suggest_regions(request.locale.language),
+        regions=suggest_regions(request.locale.language, request.profile.country or "CH"),
         added=added,
         **(comparison or _comparison_values("", None)),
     )

@@ -15,12 +15,12 @@ from shared.user_input.holiday_lines import date_and_hours, find_order, format_h
 from shared.user_input.terms_values import read_day
 
 
-def add_public_holidays(form: Form, today: date, language: str) -> tuple[str, int] | None:
+def add_public_holidays(form: Form, today: date, language: str, home: str = "CH") -> tuple[str, int] | None:
     """Appends a line for each holiday whose date is not listed; what was typed stays as it is. Returns the
     region's name and the number of new lines, or None where the form has errors."""
     from shared.terms.drafts import public_holidays  # the library takes a while to load
 
-    region = form.read("region", public_holidays.read_region)
+    region = form.read("region", lambda typed: public_holidays.read_region(typed, home))
     years = form.read("years", public_holidays.read_years, required=False)
     week = read_week(form)
     if region is None or form.errors:
@@ -40,8 +40,8 @@ def add_public_holidays(form: Form, today: date, language: str) -> tuple[str, in
     return region.name(language), len(new)
 
 
-def suggest_regions(language: str) -> list[str]:
+def suggest_regions(language: str, home: str = "CH") -> list[str]:
     """The cantons and countries that the form offers."""
     from shared.terms.drafts import public_holidays
 
-    return public_holidays.suggest_regions(language)
+    return public_holidays.suggest_regions(language, home)

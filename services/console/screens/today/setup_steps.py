@@ -40,15 +40,21 @@ def list_steps(
     measuring: Mapping[str, str] | None,
     overview: Overview | None,
     setup: SetupResponse | None,
+    abroad: bool = False,
 ) -> list[Step]:
     """The steps in the order in which to take them, from the services' answers. An answer that is None
-    (the service is away) leaves its step out. Nobody is invited to move into the demonstration."""
+    (the service is away) leaves its step out. Nobody is invited to move into the demonstration. A vendor
+    `abroad` cannot keep the built-in terms."""
     if setup is None or has_demo_terms(terms):
         return []
 
     def find_open() -> Iterator[Step]:
         if terms is not None and all(one.effective_on is None for one in terms):
-            yield Step("terms", "terms", "/terms")
+            yield (
+                Step("own_terms", "terms", "/terms/new", False)
+                if abroad
+                else Step("terms", "terms", "/terms")
+            )
         if seller is not None and seller.invoiced_here and seller.source is None:
             yield Step("seller", "invoices", "/system/seller", is_optional=not seller.is_required)
         if measuring is not None and all(state == "removed" for state in measuring.values()):

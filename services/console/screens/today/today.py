@@ -11,7 +11,7 @@ from services.console.lookups.budgets import TIGHT, BudgetWording, address_of_ca
 from services.console.lookups.service_health import SERVICES, ServiceHealth, read_health
 from services.console.screens.status_page.screen import pick
 from services.console.screens.system.system import certificate_tasks
-from services.console.screens.today import restore
+from services.console.screens.today import first_start, restore
 from services.console.screens.today.rejections import ROLES, read_rejections
 from services.console.screens.today.setup_steps import SKIPPING_ROLES, has_demo_terms, list_steps
 from services.console.screens.today.subscription_tasks import (
@@ -37,10 +37,12 @@ from shared.contracts.status.terms import LIST_TERMS
 from shared.contracts.support.backups import GET_BACKUPS
 from shared.contracts.support.inbox import LIST_QUARANTINE, MessageWithText
 from shared.contracts.support.outbox import ListedEmail
+from shared.contracts.support.profile import GET_PROFILE
 from shared.contracts.support.rejections import RESOLVE_REJECTIONS
 from shared.contracts.support.setup import GET_SETUP, SKIP_SETUP_STEP, SetupResponse
 from shared.contracts.support.tickets import Ticket
 from shared.contracts.support.worklist import GET_OPEN_TICKETS, LIST_UNDELIVERED_EMAILS
+from shared.profile.region import needs_own_terms
 from shared.time import parse_instant
 
 SCREEN = Screen("today", position=0, shortcut="d")
@@ -79,13 +81,23 @@ def show(request: StaffRequest) -> Response:
     hold = start(lambda: call_if_offered(billing, GET_HOLD))
     terms = start(lambda: call_if_offered(status, LIST_TERMS))
     setup = start(lambda: call_if_offered(support, GET_SETUP))
+    profile = start(lambda: call_if_offered(support, GET_PROFILE))
 
     worklist, emails, undelivered = open_tickets(), quarantine() or [], undelivered_emails() or []
     held, transfers, finals = held_credits() or [], transfer_problems() or [], final_invoices() or []
     down, down_count = targets_down() or ([], 0)
     budgets, rejections, health = budget_causes(), open_rejections() or [], service_health() or []
     overview, measuring = billing_overview(), measured_targets()
-    steps = list_steps(terms=terms(), seller=seller(), measuring=measuring, overview=overview, setup=setup())
+    is_new = overview and not overview.subscriptions and [one.effective_on for one in terms() or ()] == [None]
+    region, abroad = None, False
+    if own := profile():
+        request.console.profile.keep(own)
+        abroad = bool(is_new) and needs_own_terms(own.country, own.zone)
+        if request.form.errors or (is_new and not (own.country and own.currency and own.zone)):
+            region = first_start.prepare_form(request, dict(own))
+    steps = list_steps(
+        terms=terms(), seller=seller(), measuring=measuring, overview=overview, setup=setup(), abroad=abroad
+    )
     tickets = worklist.waiting if worklist else []
     written = [ticket for ticket in worklist.answered if not ticket.waiting_for_customer] if worklist else []
     unmeasured = find_unmeasured(overview.targets, measuring) if overview and measuring is not None else []
@@ -153,6 +165,7 @@ def show(request: StaffRequest) -> Response:
         | {"late": len(late), "next": len(coming) + len(written)}
         | {"now": len(urgent) + down_count + len(troubles), "unmeasured": len(unmeasured)},
         steps=steps,
+        region=region,
         may_skip=request.person.has(*SKIPPING_ROLES),
         is_demo=has_demo_terms(terms()),
         is_all_known=not request.away and None not in (overview, measuring, budgets),
@@ -172,6 +185,11 @@ def resolve_rejection(request: StaffRequest, rejection: int) -> Response:
     request.support.call(RESOLVE_REJECTIONS, body={"rejections": [rejection]})
     request.announce("rejections")
     return request.redirect("/today", request.locale.text("resolved"))
+
+
+@SCREEN.post("/region", Role.ADMIN)
+def save_region(request: StaffRequest) -> Response:
+    return first_start.save_answers(request) or show(request)
 
 
 @SCREEN.post("/steps/{step}/skip", *SKIPPING_ROLES)

@@ -20,7 +20,7 @@ from tests.status.history.test_verdicts import new_projection
 
 
 @contextmanager
-def serve_terms(folder, subscriptions=None):
+def serve_terms(folder, subscriptions=None, empty_lists=()):
     """Yields the list of the published events."""
     projection, published = new_projection(), []
     if subscriptions is not None:
@@ -41,5 +41,7 @@ def serve_terms(folder, subscriptions=None):
         api = build_api(
             engine, TOKEN, wall_clock, lambda: projection.config, AddressRules(), list, list, [routes]
         )
+        for path in empty_lists:
+            api.get(path)(lambda: [])
         with serve_api(api, "status"):
             yield published

@@ -1,0 +1,25 @@
+"""The vendor's region. Billing reads its own copy of the profile, which holds while support is away."""
+
+from __future__ import annotations
+
+from sqlalchemy import Connection, select
+
+from services.billing.subscriptions.accepted_terms import accepted_terms
+from services.billing.tables import BRANDS, subscriptions
+from shared.contracts.billing.subscriptions import RegionResponse
+from shared.errors import InvalidRequest
+from shared.profile.region import needs_own_terms
+
+
+def read_region(connection: Connection) -> RegionResponse:
+    is_new = not connection.scalar(select(subscriptions).limit(1)) and not accepted_terms(connection).accepted
+    return RegionResponse.model_validate(vars(BRANDS.read(connection)) | {"is_new": is_new})
+
+
+def check_terms_come_first(region: RegionResponse) -> None:
+    """Raises InvalidRequest where a subscription would fix a time zone that the vendor has not chosen."""
+    if region.is_new and needs_own_terms(region.country, region.zone):
+        raise InvalidRequest(
+            "publish your terms first, in the console or with `garant terms publish`: a subscription under "
+            "the built-in terms would fix their time zone, Europe/Zurich, for good"
+        )

@@ -1,0 +1,43 @@
+"""The first question on a new installation: who and where the vendor is."""
+
+from __future__ import annotations
+
+from fastapi.responses import Response
+
+from services.console.screens.customers.screen import LANGUAGE_CHOICES
+from services.console.staff.request import RequestContext
+from shared.calendar import list_zones
+from shared.contracts.support.profile import UPDATE_PROFILE
+from shared.locales.locale import LANGUAGES
+from shared.profile.region import list_country_zones, suggest_settings
+from shared.user_input.countries import country_names
+from shared.user_input.numbers import read_currency
+
+
+def prepare_form(request: RequestContext, known: dict[str, str]) -> tuple[dict[str, str], ...]:
+    """The fields' values, `known` or suggested by the country, and the countries, zones and languages."""
+    country = (request.form.values or request.request.query_params).get("country", known["country"])
+    values = suggest_settings(country) | {name: value for name, value in known.items() if value}
+    zones = {one: one for one in (*list_country_zones(country), *list_zones())}
+    return values, country_names(request.locale.language), zones, dict(LANGUAGE_CHOICES)
+
+
+def save_answers(request: RequestContext) -> Response | None:
+    """None where the form has errors."""
+    form = request.form
+    body = {
+        "company": form.line("company", 100),
+        "country": form.country("country"),
+        "currency": form.read("currency", read_currency),
+        "zone": form.choice("zone", list_zones()),
+        "language": form.choice("language", LANGUAGES),
+    }
+    if form.errors.pop("currency", None):  # the usual message is about amounts
+        form.refuse("currency", "region_no_currency")
+    if not form.errors:
+        with form.sending():
+            request.support.call(UPDATE_PROFILE, body=body)
+            request.start(lambda: request.region)()  # billing copies the answers now
+            request.announce("system")
+            return request.redirect("/today", request.locale.text("region_saved"))
+    return None

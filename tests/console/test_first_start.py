@@ -1,0 +1,145 @@
+"""A vendor outside Switzerland answers the first question, and meets no Swiss default after that."""
+
+import re
+from functools import partial
+
+import pytest
+from PIL import Image
+from playwright.sync_api import expect
+
+from services.billing.api import build_api
+from services.billing.invoices.documents.document import invoice_locale
+from services.billing.tables import BRANDS
+from services.support.api import build_api as build_support_api
+from services.support.settings import SupportSettings
+from shared.contracts.client import SUPPORT
+from shared.contracts.support.client import SupportClient
+from shared.database import wall_clock
+from shared.locales.locale import LANGUAGES, Locale, format_for_country
+from shared.profile.region import suggest_settings
+from shared.terms.drafts.public_holidays import read_region
+from shared.terms.drafts.shapes import shape_terms
+from shared.terms.drafts.terms_file import read_terms_file
+from shared.user_input.numbers import read_amount
+from tests.billing.helper import RULES, billing_database
+from tests.commands.helper import TOKEN, garant, garant_json, refusal, run, serve_api
+from tests.console.conftest import find_accessibility_problems, signed_in
+from tests.console.console import new_console, sign_in
+from tests.shared.terms.drafts.status_api import serve_terms
+from tests.stored_terms import store_terms
+from tests.support.helper import support_database
+
+BERLIN = "settings set --country Deutschland --currency eur --zone Europe/Berlin --language Deutsch"
+START = "subscription start S-1 --account A-1 --price 1234,50 --starts-on 2026-01-01 --target shop"
+SWISS = r"(?i:chf|z[uü]ri?ch|zurigo|swiss|switz|schweiz|suisse|svizz|[ck]anton)|\bCHE?\b|\.ch\b|\d’\d|MWST"
+
+
+@pytest.fixture
+def databases(tmp_path, clean_environment):
+    """Those of billing and support, whose APIs run beside the one for terms."""
+    clean_environment.setenv("GARANT_SLA_URL", "http://127.0.0.1:1")
+    with (
+        billing_database("sqlite", tmp_path) as billing,
+        support_database("sqlite", tmp_path) as support,
+        serve_api(build_support_api(support, SupportSettings(), TOKEN, wall_clock, list, list), "support"),
+        serve_terms(tmp_path, empty_lists=["/targets"]),
+    ):
+        copy = partial(BRANDS.copy, billing, SupportClient(SUPPORT.url, lambda: TOKEN, ""))
+        with serve_api(
+            build_api(billing, RULES, TOKEN, wall_clock, list, list, copy_profile=copy), "billing"
+        ):
+            yield billing, support
+
+
+def test_the_country_fills_in_the_first_form(databases, browser, start_console):
+    with signed_in(browser, start_console(), "Ida") as page:
+        page.get_by_label("Company", exact=True).fill("Lone Star Inc.")
+        page.get_by_label("Country").select_option("US")
+        expect(page.get_by_label("Currency")).to_have_value("USD")
+        page.get_by_role("button", name="Save").click()
+        expect(page.locator("#field-zone-error")).to_be_visible()
+        assert find_accessibility_problems(page) == []
+        page.get_by_label("Time zone").select_option("America/Chicago")
+        page.get_by_role("button", name="Save").click()
+        expect(page.locator(".head")).to_contain_text("America/Chicago")
+        expect(page.locator("#region, #skip-terms")).to_have_count(0)
+
+
+@pytest.mark.slow
+def test_nothing_on_the_screens_of_a_german_installation_is_swiss(databases, tmp_path):
+    def find_swiss(*paths):
+        found = set()
+        for language in LANGUAGES:
+            for path in paths:
+                page = console.get(path, headers={"Accept-Language": language})
+                assert page.status_code == 200, path
+                shown = re.sub(r'<option(?![^>]*selected).*|<input type="hidden".*', "", page.text)
+                found |= {(path, line) for line in shown.splitlines() if re.search(SWISS, line)}
+        return found
+
+    garant(BERLIN)
+    sign_in(console := new_console(tmp_path, wall_clock), "bruno")
+    forms = [f"/customers/{one}" for one in ("subscriptions/new", "subscriptions/import", "A-1/address")]
+    assert not find_swiss("/today", "/terms", "/terms/new", "/settings", "/system/seller", *forms)
+    (file := tmp_path / "terms.json").write_text(garant("terms template --effective-on 2026-01-01"))
+    garant(f"terms publish {file}")
+    store_terms(databases[0], shape_terms("built-in", "Europe/Berlin"))
+    garant(START)
+    garant("customer put A-1 --name Spree")
+    assert "1.234,50\u00a0EUR" in console.get("/customers/A-1", headers={"Accept-Language": "de"}).text
+    assert not find_swiss(
+        "/today",
+        "/customers",
+        "/customers/A-1",
+        "/invoices/next/S-1",
+        "/credits",
+        "/tickets",
+    )
+
+
+def test_commands_and_imports_follow_the_settings_and_leave_known_customers_alone(databases, tmp_path):
+    garant("customer put OLD --name Muster")
+    garant(BERLIN)
+    sheet, file = tmp_path / "customers.csv", tmp_path / "terms.yaml"
+    rows = [f"S-{one},{one},10,year,2026-01-01,Name,Town" for one in ("OLD", "NEW")]
+    sheet.write_text("\n".join(["subscription,account,price,term,starts_on,name,town", *rows]))
+    for command in (START, f"subscription import {sheet}"):
+        assert "publish your terms first" in refusal(command)
+    for command in ("terms template --yaml", "terms show"):
+        file.write_text(garant(command, "--effective-on", "2026-01-01"))
+        assert not re.findall(SWISS, file.read_text())
+        terms = read_terms_file(file).terms
+        assert terms == shape_terms("built-in", "Europe/Berlin")
+    for engine in databases:
+        store_terms(engine, terms)
+    assert "fixed the time zone as Europe/Berlin" in refusal("settings set --zone UTC")
+    garant("contact put eva --account A-1")
+    assert garant_json("contact list")[0]["language"] == "de"
+    garant(START)
+    assert "taken to be in yours: 1" in run(f"subscription import {sheet}").output
+    garant("customer put A-1 --name Spree --vat-number DE136695976")
+    garant("customer put OLD --name Muster --town Bern")
+    assert {(one["currency"], one["language"]) for one in garant_json("subscription list")} == {("EUR", "de")}
+    assert [garant_json("customer show", one)["country"] for one in ("OLD", "NEW", "A-1")] == [
+        "CH",
+        "DE",
+        "DE",
+    ]
+    Image.new("RGB", (9, 9)).save(logo := tmp_path / "logo.png")
+    for option in (f"--logo={logo}", "--no-logo"):
+        garant("settings set", option)
+        assert bool(garant_json("settings show")["logo"]) == (option != "--no-logo")
+
+
+def test_a_country_suggests_only_what_is_certain():
+    found = [" ".join(suggest_settings(one).values()) for one in ("DE", "GB", "US", "IN", "??")]
+    assert found == ["EUR Europe/Berlin de", "GBP Europe/London en", "USD  en", "INR Asia/Kolkata en", "  en"]
+    assert (read_region("NW").code, read_region("NW", "DE").code) == ("CH-NW", "DE-NW")
+
+
+def test_shown_amounts_can_be_typed_back_and_issued_documents_keep_their_format():
+    format_for_country("DE")
+    for language in LANGUAGES:
+        assert read_amount(Locale(language, {}).money("-1234.00", "EUR"), "EUR") == -123_400
+    assert Locale("de", {}).percent("99.950") == "99,950\u00a0%"
+    assert invoice_locale("de").money("1234.50", "CHF") == "CHF\u00a01’234.50"
