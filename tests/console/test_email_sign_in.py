@@ -16,6 +16,7 @@ from cli.platform.check_settings import ServiceInputs
 from services.console.access.email_sign_in import while_unchanged
 from services.console.access.roles import roles_of
 from services.console.settings import ConsoleSettings, SignInMissing
+from services.support.backups.review import start_review
 from services.support.email.parse_email import parse_email
 from services.support.sign_in import links, staff_access
 from services.support.sign_in.secret_values import LINK_SECRET
@@ -26,6 +27,7 @@ from shared.contracts.support.staff import LIST_STAFF, PUT_STAFF_MEMBER
 from shared.database import wall_clock, write_transaction
 from shared.errors import Conflict, NotFound
 from shared.time import HOUR, MINUTE
+from tests.commands.helper import garant
 from tests.console.conftest import find_accessibility_problems
 from tests.console.console import OWN, form_token, new_console, sign_in
 from tests.console.portal import new_portal, read_link
@@ -245,3 +247,16 @@ def test_an_admin_signs_in_and_invites_in_a_browser(browser, start_console, engi
         expect(page.get_by_role("heading", name=MAX)).to_be_visible()
         page.get_by_text("Change roles").first.click()
         assert find_accessibility_problems(page) == []
+
+
+def test_after_a_restore_only_a_new_printed_link_works_until_somebody_confirms(visit, engine):
+    eve, unused = visit(staff(f"invite {EVE} --role admin")), staff(f"link {EVE}")
+    do(engine, start_review, wall_clock())
+    assert (eve.get("/people").status_code, use(eve, unused).status_code) == (303, 410)
+    assert "paused" in eve.post("/sign-in", data={"address": EVE}).text
+    ask(engine, wall_clock())
+    assert emails(engine) == []
+    assert "Restored from a backup" in visit(staff(f"link {EVE}")).get("/today/restore").text
+    garant("archive review --confirm")
+    ask(engine, wall_clock())
+    assert len(emails(engine)) == 1

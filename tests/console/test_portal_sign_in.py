@@ -9,7 +9,10 @@ import pytest
 from sqlalchemy import select
 
 from cli.local.ports import free_port
+from services.support.backups.review import read_review, start_review
 from services.support.contacts.contacts import remove_contact
+from services.support.restore_database import pause_sign_in
+from services.support.sign_in.links import find_due_contact
 from services.support.tables import outgoing_emails
 from shared.database import read_transaction, wall_clock, write_transaction
 from tests.commands.helper import serve_api as serve_app
@@ -24,6 +27,7 @@ from tests.support.helper import (
     support_database,
     support_settings,
 )
+from tests.support.test_sign_in import do
 
 PUBLIC = "https://my.acme.example"
 
@@ -186,3 +190,15 @@ def test_a_person_signs_in_on_a_phone_after_a_scanner_has_run_the_page(engine, b
         assert "already been used" in without_scripts.get_by_role("alert").inner_text()
     assert complaints == []
     assert not [one for one in requests if link.partition("#")[2] in one]
+
+
+def test_after_align_sign_ins_are_noted_and_after_a_full_restore_paused(engine, clean_environment, tmp_path):
+    sign_in(portal := new_portal(), engine, ANNA)
+    do(engine, start_review, wall_clock())
+    assert (portal.get("/tickets").status_code, do(engine, read_review).signed_in) == (303, [])
+    sign_in(portal, engine, ANNA)
+    assert do(engine, read_review).signed_in == ["C-1"]
+    clean_environment.setenv("GARANT_SUPPORT_DATABASE_URL", str(engine.url))
+    pause_sign_in(tmp_path, wall_clock())
+    assert do(engine, find_due_contact, ANNA, wall_clock()) is None
+    assert "paused" in new_portal().get("/sign-in").text

@@ -22,6 +22,7 @@ from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
 from shared.contracts.client import SUPPORT, RequestRefused
 from shared.contracts.support import staff
+from shared.contracts.support.backups import GET_BACKUPS
 from shared.time import DAY
 
 log = structlog.get_logger()
@@ -80,16 +81,22 @@ def _read_pending(request: RequestContext) -> dict[str, Any]:
     return sessions.unseal(request.request.cookies.get(f"{sessions.cookie_name}-link", ""), "link") or {}
 
 
+def _are_links_paused() -> bool:
+    with suppress(RequestRefused):  # the form also opens while support is away
+        return _SUPPORT.call(GET_BACKUPS).review is not None
+    return False
+
+
 @ROUTES.get("/sign-in")
 def show(request: _Visitor, after: str = "/") -> Response:
-    return request.render("people/sign_in.html", step="ask", after=after)
+    return request.render("people/sign_in.html", step="paused" if _are_links_paused() else "ask", after=after)
 
 
 @ROUTES.post("/sign-in")
 def request_link(request: _Visitor) -> Response:
     """Answers the same for every address."""
     sessions, after = request.console.sessions, request.form.values.get("after", "/")[:1_000]
-    if (found := request.form.address("address")) is None:
+    if (found := request.form.address("address")) is None or _are_links_paused():
         return show(request, after)
     # A browser keeps its secret, so that asking again does not spoil the link that is on its way.
     browser = _read_pending(request).get("asked", {}).get("browser") or secrets.token_urlsafe(32)

@@ -27,6 +27,7 @@ class Vendor(Struct, frozen=True):
     address: str = ""
     zone: str = BUILT_IN.zone
     files: dict[str, BrandFile] = {}
+    links_paused: bool = False
 
 
 class KnownVendor:
@@ -52,5 +53,5 @@ class KnownVendor:
                 found = self._support.call(GET_VENDOR)
                 format_for_country(found.brand.country if found.brand else "")
                 files = brand_files(found.brand.plain()) if found.brand else {}
-                self._vendor = Vendor(found.name, found.address, found.zone, files)
+                self._vendor = Vendor(found.name, found.address, found.zone, files, found.links_paused)
         return self._vendor or Vendor()

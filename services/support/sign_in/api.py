@@ -12,6 +12,7 @@ from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import SQLAlchemyError
 
 from services.support.accepted_terms import local_zone
+from services.support.backups.review import are_links_paused
 from services.support.profile.store import read_brand
 from services.support.settings import SupportSettings
 from services.support.sign_in import links, sessions
@@ -52,7 +53,8 @@ def sign_in_routes(engine: Engine, settings: SupportSettings, clock: Clock) -> A
         """What the portal's pages say of the vendor."""
         with read_transaction(engine) as connection:
             brand, zone = read_brand(connection), local_zone(connection, settings)
-        return Vendor(name=brand.company or settings.vendor, address=settings.address, zone=zone, brand=brand)
+            name, paused = brand.company or settings.vendor, are_links_paused(connection)
+        return Vendor(name=name, address=settings.address, zone=zone, brand=brand, links_paused=paused)
 
     @routes.post("/sign-in-links", status_code=202, response_class=Response)
     def request_link(body: LinkRequest, afterwards: BackgroundTasks) -> None:

@@ -19,6 +19,7 @@ class Vendor(Answer):
     address: str = Field(description="The address that customers write to")
     zone: str
     brand: Brand | None = None
+    links_paused: bool = Field(default=False, description="Whether sign-in waits for staff after a restore")
 
 
 class SignedInContact(Answer):
