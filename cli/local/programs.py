@@ -191,6 +191,7 @@ def _mail_environment(home: Path, demo: DemoSettings) -> dict[str, str]:
         "AUTHSERV_ID": AUTHSERV_ID,
         "AUTH_RESULTS_BELOW_RECEIVED": "true",
         "STAFF": STAFF,
+        "PORTAL_TICKETS": "true",
         "STAFF_LANGUAGE": "en",
     }
     return {f"GARANT_SUPPORT_{name}": str(value) for name, value in values.items()}

@@ -81,7 +81,7 @@ class SupportSettings(ServiceSettings):
     portal_url: str = ""
     """Where customers find their portal, for the links in emails to them; empty: there is none."""
     portal_tickets: bool | None = None
-    """Whether customers can open tickets in the portal. Empty: if emails arrive here and Zammad is off."""
+    """Whether customers can open tickets in the portal. Empty: see `can_open_tickets`."""
     default_severity: Severity = "moderate"
     default_language: Language = "fr"
     """The language for people who are not contacts."""

@@ -10,6 +10,7 @@ from services.support.settings import SupportSettings
 from services.support.tables import activity, messages, subscriptions, tickets
 from services.support.tickets.acknowledgements import acknowledge_ticket
 from shared.contracts.client import SUPPORT, send_request
+from shared.contracts.support.profile import GET_PROFILE
 from shared.database import write_transaction
 from shared.time import HOUR
 from tests.console.console import form_token
@@ -100,4 +101,6 @@ def test_only_a_session_opens_a_ticket_for_its_own_account_and_erasure_takes_the
 
 def test_the_form_is_offered_where_garant_is_the_help_desk():
     cases = ({"imap_host": "x"}, {}, {"imap_host": "x", "zammad_secret": "s" * 16})
-    assert [can_open_tickets(SupportSettings(**one), "A-1") for one in cases] == [True, False, False]
+    new, upgraded = GET_PROFILE.read({"zone": "Europe/Berlin"}), GET_PROFILE.read({})
+    assert [can_open_tickets(SupportSettings(**one), new, "A-1") for one in cases] == [True, False, False]
+    assert not can_open_tickets(SupportSettings(**cases[0]), upgraded, "A-1")

@@ -77,6 +77,7 @@ def caddy(root, port):
         eventually(lambda: accepts(port) and len(list(data.rglob("*.localhost.crt"))) == 3)
         trusted = ssl.create_default_context(cafile=next(data.rglob("root.crt")))
         with httpx2.Client(verify=trusted, follow_redirects=True, timeout=WITHIN_S, trust_env=False) as web:
+            web.headers["Accept"] = "text/html"
             yield web
     finally:
         stop_process(process, WITHIN_S)

@@ -17,6 +17,7 @@ from services.support.inbox.message_store import HandledEmail, lock_inbox, store
 from services.support.inbox.received_email import parse_received_email
 from services.support.inbox.threads import link_message
 from services.support.plans import plan_on, read_plans
+from services.support.profile.store import read_profile
 from services.support.settings import SupportSettings
 from services.support.sign_in.links import find_quoted_links, revoke_links
 from services.support.sign_in.sessions import check_session
@@ -24,6 +25,7 @@ from services.support.tables import messages, subscriptions
 from services.support.tickets.requester import UNKNOWN_ACCOUNT, find_requester
 from services.support.tickets.ticket_events import NewTicket, email_origin, event_with_key, open_ticket
 from shared.calendar import local_date
+from shared.contracts.support.profile import Profile
 from shared.contracts.support.requests.portal import OpenOwnTicket
 from shared.database import Clock, next_number
 from shared.errors import Conflict, InvalidRequest, NotFound
@@ -35,10 +37,13 @@ _MAILBOX = "portal"
 _MOST_PER_HOUR = 10
 
 
-def can_open_tickets(settings: SupportSettings, account: str) -> bool:
-    """Whether the portal offers its form. Without a mailbox or with Zammad, staff work in another tool."""
+def can_open_tickets(settings: SupportSettings, profile: Profile, account: str) -> bool:
+    """Whether the portal offers its form. Without a mailbox or with Zammad, staff work in another tool.
+    An installation that was never asked for its time zone is older than the form, and must opt in."""
     is_help_desk = settings.receives_email() and not settings.zammad_secret.get_secret_value()
-    is_on = is_help_desk if settings.portal_tickets is None else settings.portal_tickets
+    is_on = (
+        (is_help_desk and bool(profile.zone)) if settings.portal_tickets is None else settings.portal_tickets
+    )
     return is_on and account != UNKNOWN_ACCOUNT
 
 
@@ -62,7 +67,7 @@ def open_portal_ticket(
     contact = get_contact(connection, check_session(connection, form.secret, now).contact)
     if (contact.contact, contact.account) != (form.contact, account):
         raise NotFound("this session is not of that contact and account")
-    if not can_open_tickets(settings, account):
+    if not can_open_tickets(settings, read_profile(connection), account):
         raise NotFound("the portal opens no tickets; see GARANT_SUPPORT_PORTAL_TICKETS")
     # The content is part of the key: somebody who goes back and writes another request means a new ticket.
     key = sha256(form.model_dump_json().encode()).hexdigest()

@@ -17,6 +17,7 @@ from services.support.email.outbox import get_email, with_text
 from services.support.inbox.message_queries import get_message, read_raw_message, with_files
 from services.support.inbox.portal_tickets import can_open_tickets, open_portal_ticket, read_active_plans
 from services.support.inbox.threads import ticket_ids_in
+from services.support.profile.store import read_profile
 from services.support.settings import SupportSettings
 from services.support.tables import tickets
 from services.support.tickets.customer_thread import SharedEmail, list_shared_emails, read_own_subjects
@@ -59,7 +60,8 @@ def portal_ticket_routes(engine: Engine, settings: SupportSettings, clock: Clock
             rows = connection.execute(query).all()
             found = _describe_tickets(connection, account, list(rows[: page.limit]))
             plans = read_active_plans(connection, settings, account, clock())
-        form = {"can_open": can_open_tickets(settings, account), "subscriptions": plans}
+            can_open = can_open_tickets(settings, read_profile(connection), account)
+        form = {"can_open": can_open, "subscriptions": plans}
         following = rows[page.limit - 1].number if len(rows) > page.limit else None
         return OwnTickets.model_validate({"tickets": found, "next": following, "write_to": write_to, **form})
 
