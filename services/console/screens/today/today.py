@@ -119,6 +119,9 @@ def show(request: StaffRequest) -> Response:
     in_time = [ticket for ticket in tickets if ticket.sla_status != "overdue"]
     coming = [ticket for ticket in in_time if ticket.severity != "down"]
     urgent = [ticket for ticket in in_time if ticket.severity == "down"]
+    # Colleagues' tickets stay in view: their assignee may be away, or have left.
+    mine = [ticket for ticket in coming + written if ticket.assignee == request.person.id]
+    others = [ticket for ticket in coming + written if ticket.assignee != request.person.id]
     troubles = [
         *restore.restore_tasks(request, backups(), is_held=hold() is not None),
         *_open_incidents(request, open_incidents() or ()),
@@ -137,15 +140,10 @@ def show(request: StaffRequest) -> Response:
             *_targets_down(request, down, causes, wording),
             *troubles,
         ],
+        "mine": [_ticket(request, ticket) for ticket in mine],
         "budgets": [_budget(one, wording) for one in causes.values() if one.target not in down_names],
         "unmeasured": list(unmeasured_tasks(request, unmeasured[:_SHOWN_MOST])),
-        "next": [
-            *(
-                _ticket(request, ticket, "warn" if ticket.sla_status == "at-risk" else "")
-                for ticket in coming[:_SHOWN_MOST]
-            ),
-            *(_ticket(request, ticket, "blue") for ticket in written[:_SHOWN_MOST]),
-        ],
+        "next": [_ticket(request, ticket) for ticket in others[:_SHOWN_MOST]],
         "decide": [
             *imported_tasks(request, overview.imported if overview else None),
             *blocked_tasks(request, blocked),
@@ -162,7 +160,7 @@ def show(request: StaffRequest) -> Response:
         "today.html",
         groups=groups,
         counts={name: len(tasks) for name, tasks in groups.items()}
-        | {"late": len(late), "next": len(coming) + len(written)}
+        | {"late": len(late), "next": len(others)}
         | {"now": len(urgent) + down_count + len(troubles), "unmeasured": len(unmeasured)},
         steps=steps,
         region=region,
@@ -200,15 +198,16 @@ def skip_step(request: StaffRequest, step: str) -> Response:
     return request.redirect("/today", request.locale.text("step_skipped"))
 
 
-def _ticket(request: StaffRequest, ticket: Ticket, tone: str) -> Task:
+def _ticket(request: StaffRequest, ticket: Ticket, tone: str = "") -> Task:
+    assignee = f" · {request.colleagues.get(ticket.assignee, ticket.assignee)}" if ticket.assignee else ""
     severity = request.locale.text(f"severity_{ticket.severity}")
     return Task(
         "tickets",
         ticket.subject or request.locale.text("no_subject", ticket=ticket.ticket),
         f"/tickets/{quote_path(ticket.ticket)}",
-        f"{request.customers.name(ticket.account)} · {severity}",
+        f"{request.customers.name(ticket.account)} · {severity}{assignee}",
         ticket.due_at,
-        tone,
+        tone or {"at-risk": "warn", "answered": "blue"}.get(ticket.sla_status, ""),
     )
 
 

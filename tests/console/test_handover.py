@@ -1,0 +1,80 @@
+"""Handing a ticket over and keeping it open, in the console and against the real support service."""
+
+import re
+
+import pytest
+
+from services.support.api import build_api
+from services.support.email.parse_email import parse_email
+from services.support.tables import outgoing_emails
+from shared.contracts.client import SUPPORT
+from tests.commands.helper import TOKEN, garant, serve_api
+from tests.console.console import form_token, new_console, sign_in
+from tests.console.test_invoices import others_away
+from tests.databases import SetClock
+from tests.support.helper import ANNA, FRIDAY, STAFF, Inbox, add_customers, email, support_database
+
+TICKET, MAX = "/tickets/T-000001", SUPPORT._replace(author="max")
+PEOPLE = {"anna": ["support"], "max": ["support"], "bea": ["billing"], "gone": []}
+
+
+@pytest.fixture
+def inbox(tmp_path, monkeypatch):
+    with support_database("sqlite", tmp_path) as engine, others_away() as away:
+        for name, value in away.items():
+            monkeypatch.setenv(name.replace("SUPPORT", "BILLING"), value)
+        inbox = Inbox(engine, SetClock(FRIDAY), staff_language="en")
+        add_customers(engine, inbox.clock)
+        inbox.receive(email("No sound"))
+        with serve_api(build_api(engine, inbox.settings, TOKEN, inbox.clock, list, list), "support"):
+            SUPPORT.put("/staff/old", {"name": "Old"})
+            for one, roles in PEOPLE.items():
+                SUPPORT.put(
+                    f"/staff/{one}", {"name": one.title(), "email": f"{one}@v.example", "roles": roles}
+                )
+            yield inbox
+
+
+def test_only_a_colleague_is_told_and_their_reply_to_that_stays_internal(inbox):
+    for assignee in ("max", None, "anna", "anna", "old", "gone"):
+        MAX.post(f"{TICKET}/assignee", {"assignee": assignee})
+    told = {parse_email(one.data).subject.split()[-1]: one for one in inbox.rows(outgoing_emails)}
+    assert {name: one.recipient for name, one in told.items()} == {
+        "Anna": "anna@v.example",
+        "Old": STAFF,
+        "Gone": STAFF,
+    }
+    notice = parse_email(told["Old"].data)
+    assert "No sound" in notice.text
+    answers = [f"In-Reply-To: {notice.message_id}"]
+    inbox.receive(email(f"Re: {notice.subject}", sender=STAFF, message_id="<2@x>", more=answers))
+    assert len(inbox.rows(outgoing_emails)) == 3
+
+
+def test_a_ticket_is_on_today_while_it_needs_its_assignee(inbox, tmp_path):
+    anna = new_console(tmp_path, inbox.clock)
+    sign_in(anna)
+    page = anna.get(TICKET).text
+    assert re.findall(r'name="assignee" value="(\w*)"', page) == ["anna", "", "max", "old"]
+
+    def group():
+        inbox.clock.now += 1_000
+        before, found, _ = anna.get("/today").text.partition(f'href="{TICKET}"')
+        return re.findall(r'<h2 id="(\w+)"', before)[-1] if found else None
+
+    def reply(**fields):
+        assert anna.post(f"{TICKET}/reply", data={"form": form_token(page), **fields}).status_code == 303
+        return group()
+
+    MAX.post(f"{TICKET}/response", {"text": "One moment."})
+    assert group() is None
+    MAX.post(f"{TICKET}/assignee", {"assignee": "anna"})
+    MAX.post(f"{TICKET}/response", {"text": "Anna will look into it."})
+    inbox.receive(email("Re: [T-000001]", sender=STAFF, to=ANNA, message_id="<2@x>"))
+    assert (group(), reply(text="Looking.", then="keep"), reply(text="Fixed?")) == ("mine", "mine", None)
+    garant("ticket", "respond", "T-000001", "--text", "There is more.", "--keep-open")
+    assert group() == "mine"
+    MAX.post(f"{TICKET}/response", {"text": "Done."})
+    assert group() is None
+    MAX.post(f"{TICKET}/assignee", {"assignee": "gone"})
+    assert group() == "next"
