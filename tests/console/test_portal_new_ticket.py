@@ -65,6 +65,11 @@ def test_a_form_sent_twice_opens_one_ticket_that_is_acknowledged_like_an_email(s
     assert [one["recipient"] for one in SUPPORT.get(address)["emails"]] == [ANNA]
 
 
+def test_a_subject_with_an_encoded_line_break_can_be_answered(portal):
+    address = send(portal, subject="Garbled: =?utf-8?q?=0A?=").headers["location"]
+    assert SUPPORT.post(f"{address}/response", {"text": "Hello"})["responded_at"]
+
+
 def test_the_eleventh_ticket_of_an_hour_is_refused_and_keeps_its_text(services, portal):
     assert {send(portal, key=str(number)).status_code for number in range(10)} == {303}
     refused = send(portal).text

@@ -78,19 +78,16 @@ def open_portal_ticket(
         raise Conflict(f"a contact can open {_MOST_PER_HOUR} tickets an hour; wait, or write an email")
     if form.subscription not in (None, *read_active_plans(connection, settings, account, now)):
         raise InvalidRequest("choose one of the account's active subscriptions")
-    who, number = (
-        find_requester(connection, settings, account, contact, now),
-        next_number(connection, "messages"),
-    )
+    number = next_number(connection, "messages")
+    who = find_requester(connection, settings, account, contact, now)
     who = replace(who, subscription=form.subscription or who.subscription)
-    new = NewTicket(who, form.severity, now, email_origin(number), subject=form.subject, acknowledge=True)
+    subject = sanitize_header(form.subject)  # every reply repeats it in a header
+    new = NewTicket(who, form.severity, now, email_origin(number), subject=subject, acknowledge=True)
     ticket, _ = open_ticket(connection, new, clock, key)
 
     message_id = make_message_id(_MAILBOX, key, settings.id_domain())
     sender = sanitize_header(contact.name), contact.addresses[0]
-    raw = compose_email(
-        Email(message_id, *sender, "", settings.address, sanitize_header(form.subject), form.text, now)
-    )
+    raw = compose_email(Email(message_id, *sender, "", settings.address, subject, form.text, now))
     email = parse_received_email(FetchedEmail(0, NO_UID, now, len(raw), raw), settings, clock)
     handled = HandledEmail("opened", "written in the portal", ticket, contact.contact)
     store_message(connection, _MAILBOX, number, email, handled, clock)
