@@ -55,6 +55,7 @@ from services.status.subscribers.forms import build_forms
 from services.status.subscribers.notification_delivery import deliver_notifications
 from services.status.subscribers.webhook_addresses import AddressRules
 from services.status.subscribers.webhook_delivery import deliver_calls
+from services.status.tables import BRANDS
 from services.status.targets.declared_targets import keep_declared_targets
 from services.status.targets.latest_results import LatestResults
 from services.status.targets.measuring import measuring_routes
@@ -184,7 +185,7 @@ async def _run(
         engine,
         token,
         clock,
-        lambda: projection.config,
+        lambda: projection.config.model_copy(update={"language": writer.language}),
         rules,
         heartbeat.stuck,
         problems,
@@ -232,6 +233,7 @@ async def _run(
         ),
         "alert emails": partial(despite_faults, "alert emails", deliver_alerts, engine, support, clock),
         "activity": partial(despite_faults, "activity", record_published, engine, kafka, clock),
+        "brand": partial(despite_faults, "brand", BRANDS.follow, engine, support),
         "webhooks": partial(deliver_calls, engine, rules, clock),
     }
     parts: dict[str, Task] = {

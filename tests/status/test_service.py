@@ -6,6 +6,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -28,10 +29,11 @@ from shared.events import State, TargetStateChanged
 from shared.settings import KafkaSettings
 from shared.web.webhook_signature import signed_headers
 from tests.faults.garant_processes import GarantProcess, process_starter
+from tests.logos import BRAND
 from tests.postgres_server import PostgresServer
 from tests.status.helper import ANNA, rows
 from tests.support.helper import TOKEN as SUPPORT_TOKEN
-from tests.support.helper import serve_api, support_database
+from tests.support.helper import api_client, serve_api, support_database
 from tests.waiting import eventually
 from tests.webhook_receiver import WebhookReceiver
 
@@ -268,3 +270,17 @@ def test_pages_stay_while_kafka_database_or_the_service_itself_is_away(
         other = eventually(lambda: "database" not in page.problems() and page.open_incident("Again."))
         eventually(lambda: page.get(other).status_code == 200)
         assert page.shows("major_outage")  # as of when events were last read
+
+
+def test_a_new_pod_shows_the_brand_while_support_is_away(topics, start, tmp_path):
+    with support_database("sqlite", tmp_path) as support, serve_api(support, wall_clock) as url:
+        with api_client(url) as http:
+            http.patch("/profile", json={"company": "Zeta", "logo_file": BRAND.png})
+        page = start(garant_status_support_url=url, garant_status_support_token=SUPPORT_TOKEN)
+        eventually(lambda: "Zeta" in page.get("/en/").text)
+    page.stop()
+    shutil.rmtree(page.home / "status")
+    (page.home / "status.texts").unlink()
+    page.start()
+    [logo] = re.findall(r"/brand\.\w+\.png", page.get("/en/").text)
+    assert page.get(logo).headers["content-type"] == "image/png"

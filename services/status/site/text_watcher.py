@@ -20,7 +20,8 @@ from services.status.evidence.signer import list_public_keys
 from services.status.incidents.store import incidents_since
 from services.status.maintenance.texts import read_maintenance_texts
 from services.status.site.model import Incident, MaintenanceText, PublicKey
-from services.status.tables import FEED_REVISIONS, announced
+from services.status.tables import BRANDS, FEED_REVISIONS, announced
+from shared.contracts.support.profile import Brand
 from shared.database import Clock, read_transaction
 from shared.security.private_files import write_atomically
 from shared.time import DAY
@@ -43,6 +44,7 @@ class WrittenTexts(Struct, frozen=True):
     feed_revisions_since: int | None = None
     """See `Site`."""
     keys: tuple[PublicKey, ...] = ()
+    brand: Brand = Brand()
 
 
 class TextWatcher:
@@ -106,4 +108,5 @@ def _read(engine: Engine, since_ms: int) -> WrittenTexts:
             read_maintenance_texts(connection, since_ms),
             connection.scalar(select(announced.c.at).where(announced.c.key == FEED_REVISIONS)) or 0,
             list_public_keys(connection),
+            BRANDS.read(connection),
         )

@@ -26,6 +26,7 @@ from services.status.site.config import public_id
 from services.status.site.model import Site
 from services.status.site.text_watcher import TextWatcher
 from shared.clock import Clock
+from shared.locales.locale import Language
 
 log = structlog.get_logger()
 
@@ -70,6 +71,11 @@ class PageWriter:
         if self._changed_at is None:
             self._changed_at = time.monotonic()
         self._wake.set()
+
+    @property
+    def language(self) -> Language:
+        """The page's default language."""
+        return self._written.texts.brand.language or self._projection.config.language
 
     @property
     def knows_everything(self) -> bool:
@@ -146,7 +152,9 @@ class PageWriter:
             await asyncio.sleep(0)  # requests are answered in between
         has_everything, sources = self.knows_everything, self._known_sources()
         texts = self._written.texts
-        site = self._projection.site(self._clock(), texts.incidents, texts.maintenance)
+        site = self._projection.site(self._clock(), texts.incidents, texts.maintenance).with_brand(
+            texts.brand
+        )
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)
         if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
             self._note_sources(sources)

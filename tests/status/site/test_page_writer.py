@@ -19,6 +19,7 @@ from services.status.site.writer import PageWriter
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from shared.time import HOUR
+from tests.logos import BRAND
 from tests.status import sites
 from tests.status.helper import incident, update
 from tests.waiting import until
@@ -132,3 +133,14 @@ async def test_a_folder_that_cannot_be_written_is_reported_and_tried_again(
         (pages.folder / "en").unlink()
         await until(lambda: pages.writer.failure is None and pages.writer.complete_site)
     assert (pages.folder / "en" / "index.html").exists()
+
+
+async def test_the_page_follows_the_brand_and_says_equal_names_once(pages: Pages) -> None:
+    async with pages.writing():
+        pages.catch_up()
+        await until(lambda: pages.writer.complete_site)
+        pages.written.replace(WrittenTexts(brand=BRAND))
+        pages.writer.request_write()
+        await until(lambda: "<bdi>Acme</bdi></strong></a>" in pages.front())
+    assert '<html lang="it' in pages.front()
+    assert [one.name in pages.front() for one in pages.folder.glob("brand.*")] == [True, True]
