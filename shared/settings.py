@@ -179,6 +179,9 @@ class KafkaSettings(Settings):
     session_s: float = Field(default=10.0, ge=1)
     """An instance that has not been heard of for so long loses its partitions to the others. At least the
     broker's `group.min.session.timeout.ms`, usually 6 s."""
+    sla_heartbeat_s: float = Field(default=0.5, ge=0.1)
+    """How soon an instance of the SLA service learns that others join or leave. Those that learn it first
+    stand still until the last does."""
     security_protocol: Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] = "PLAINTEXT"
     sasl_mechanism: Literal["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"] = "SCRAM-SHA-512"
     default_username: str = ""

@@ -296,7 +296,7 @@ RULES = {
     ),
     "records are fetched by TopicReader": Rule(
         uses(r"\.(getmany|getone|get_one)", r"(aio)?kafka\.protocol\.fetch"),
-        ("shared/kafka/topic_reader.py",),
+        ("shared/kafka/topic_reader.py", "shared/kafka/idle_fetches.py"),
         ("await consumer.getmany()", "await subscriber.get_one()"),
     ),
     "consumers are opened by shared.kafka.topic_reader, or only to look up offsets": Rule(

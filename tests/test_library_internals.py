@@ -120,6 +120,12 @@ USES = {
         "7c65f953a030",
         "tests/sla/test_record_runs.py",
     ),
+    "shared/kafka/idle_fetches.py": Use(
+        "FetchRequest _client _conns _fetcher _max_wait_ms",
+        ("aiokafka.consumer.fetcher", "aiokafka.client", "aiokafka.protocol.fetch:FetchRequest"),
+        "94a1ee99f3ba",
+        "tests/shared/kafka/test_topic_reader.py",
+    ),
     "shared/kafka/topic_reader.py": Use(
         "_client _create_fetch_waiter _fetch_max_wait_ms _records _subscription",
         (
@@ -132,8 +138,11 @@ USES = {
         "tests/shared/kafka/test_topic_reader.py",
     ),
 }
-STANDARD_LIBRARY = {"services/probe/web/tls.py": {"_sslobj"}}
-"""Python cannot be pinned; tests/probe/web reads real certificate chains."""
+STANDARD_LIBRARY = {
+    "services/probe/web/tls.py": {"_sslobj"},
+    "services/sla/audit/worker_processes.py": {"_forkserver", "_resource_tracker", "_stop"},
+}
+"""Python cannot be pinned; tests/probe/web reads real certificate chains, and tests/audit stops helpers."""
 
 DOCUMENTED = {"_replace", "_asdict", "_fields", "_make", "_mapping", "_exit"}
 """Public in spite of their underscore: of named tuples, SQLAlchemy's rows, and `os`."""

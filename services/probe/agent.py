@@ -99,6 +99,7 @@ class Agent:
         self._waiting: deque[Run] = deque()
         self._tasks: set[asyncio.Task[None]] = set()
         self._stalls: deque[tuple[float, float]] = deque(maxlen=32)
+        self._is_watching = False
         self._connect_s = 20e-6
         self._warned: dict[tuple[str, str], int] = {}
         self._network_gone = False
@@ -140,7 +141,7 @@ class Agent:
         # What is in memory now stays: the garbage collector need not walk it in the middle of a burst.
         gc.collect()
         gc.freeze()
-        work = (self._watch_stalls(), self._check_references(), self._publish_each_second())
+        work = (self._check_references(), self._publish_each_second())
         helpers = [asyncio.create_task(one) for one in work]
         try:
             while not self._stopping.is_set():
@@ -293,6 +294,7 @@ class Agent:
     def _watch_connects(self, burst: list[tuple[Run, Connect]]) -> None:
         """Waits for connects that were just started, and measures when they were."""
         self._running += len(burst)
+        self._watch_stalls()
         now_ms, now_ns = self._clock.now_ms(), time.monotonic_ns()
         if len(burst) >= _MEASURED_BURST:
             took_s = (burst[-1][1].started_ns - burst[0][1].started_ns) / 1e9
@@ -306,6 +308,7 @@ class Agent:
 
     def _start_check(self, run: Run) -> None:
         self._running += 1
+        self._watch_stalls()
         self._observe_delay(self._clock.now_ms() - run.slot_ms)
         task = asyncio.create_task(self._check(run))
         self._tasks.add(task)
@@ -372,16 +375,18 @@ class Agent:
         )
         return lost > timeout_s / 2
 
-    async def _watch_stalls(self) -> None:
-        loop = asyncio.get_running_loop()
-        while True:
-            before = loop.time()
-            await asyncio.sleep(_STALL_S)
-            late = loop.time() - before - _STALL_S
-            self._metrics.stall.observe(max(0.0, late))
-            if late > _STALL_S:
-                now = time.monotonic()
-                self._stalls.append((now - late, now))
+    def _watch_stalls(self) -> None:
+        """Times the event loop for as long as checks are in flight. At other times a stall does no harm."""
+        if self._running and not self._is_watching:
+            self._is_watching = True
+            asyncio.get_running_loop().call_later(_STALL_S, self._note_stall, time.monotonic() + _STALL_S)
+
+    def _note_stall(self, due: float) -> None:
+        now, self._is_watching = time.monotonic(), False
+        self._metrics.stall.observe(max(0.0, now - due))
+        if now - due > _STALL_S:
+            self._stalls.append((due, now))
+        self._watch_stalls()
 
     async def _check_references(self) -> None:
         while True:

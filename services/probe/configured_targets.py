@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from services.probe.config import Configuration, Http, Target
 from shared.events import Check, CheckOptions, TargetConfigured
 from shared.events.codec import Undecodable, decode_target, encode
+from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import follow_partitions, list_partitions
 from shared.security.private_files import write_atomically
@@ -139,7 +140,7 @@ class TargetReader:
             self._reconnector.recovered()
             known: dict[str, TargetConfigured] = {}
             while True:
-                for record in await reader.fetch():
+                for record in await reader.fetch(LONG_WAIT_MS if self._is_read else 1_000):
                     self._apply(
                         known, record.key or b"", record.value or b"", is_trial_due=record.offset >= end
                     )

@@ -73,7 +73,7 @@ def build_app(settings: SlaSettings, kafka: KafkaSettings) -> AsgiFastStream:
     async def work_periodically(worker: SlaWorker | UptimeWorker) -> None:
         while True:
             await worker.ownership.run_between_batches()
-            await asyncio.sleep(_IDLE_EVERY_S)
+            await asyncio.sleep(_IDLE_EVERY_S - time.monotonic() % _IDLE_EVERY_S)  # both wake together
 
     @contextlib.asynccontextmanager
     async def lifespan() -> AsyncIterator[None]:

@@ -33,9 +33,6 @@ from shared.settings import KafkaSettings
 log = structlog.get_logger()
 
 RETRY_S = 1.0
-_HEARTBEAT_MS = 500
-"""How soon a member learns that others join or leave. Those that learn it first stand still until the last
-does."""
 _ASK_AGAIN_S = 0.1
 _UUID_LENGTH = 36
 
@@ -108,7 +105,7 @@ def share_partitions(
     return shares
 
 
-def member_arguments(instance: str) -> dict[str, Any]:
+def member_arguments(instance: str, heartbeat_s: float = 0.5) -> dict[str, Any]:
     """The arguments of a subscriber that make it a member; `instance` is its name, or "" for none."""
     assignor = type(
         "KeepPartitionsByRules", (KeepPartitions,), {"name": f"keep-rules-{rules_version.RULES_VERSION}"}
@@ -116,7 +113,7 @@ def member_arguments(instance: str) -> dict[str, Any]:
     return {
         "partition_assignment_strategy": (assignor,),
         "group_instance_id": instance or None,
-        "heartbeat_interval_ms": _HEARTBEAT_MS,
+        "heartbeat_interval_ms": int(heartbeat_s * 1_000),
     }
 
 

@@ -170,7 +170,7 @@ class PartitionOwnership(ConsumerRebalanceListener, Generic[P]):  # type: ignore
             lambda error: stop_process(name, explain_error(settings, error)),
             group_id=settings.group(name),
             listener=self,
-            **member_arguments(instance),
+            **member_arguments(instance, min(settings.sla_heartbeat_s, settings.session_s / 2)),
             **options,
         )
 

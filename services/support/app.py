@@ -35,7 +35,15 @@ from services.support.restore_database import restore_at_start
 from services.support.settings import TOKEN, SupportSettings
 from services.support.tables import EVENT_OUTBOX, SUPPORT_DATABASE, terms_records
 from services.support.tickets.without_support import watch_new_tickets
-from shared.database import Clock, lock_database_file, migrate, open_engine, wall_clock, write_transaction
+from shared.database import (
+    Clock,
+    WriteWatch,
+    lock_database_file,
+    migrate,
+    open_engine,
+    wall_clock,
+    write_transaction,
+)
 from shared.database.event_outbox import publish_outbox
 from shared.errors import OperatorError
 from shared.runtime.health import Heartbeat, check_port
@@ -184,9 +192,11 @@ async def _gauges_loop(
     progress: Callable[[], None],
     settings: SupportSettings,
 ) -> None:
+    writes = WriteWatch(engine)
     while True:
         await asyncio.to_thread(update_gauges, engine, clock(), settings.sending_limits())
         metrics.MAILBOX.set(mailbox.connected)
         await update_lag(metrics.LAG, subscriber, kafka, TOPICS)
         progress()
         await asyncio.sleep(_GAUGES_EVERY_S)
+        await writes.wait(0)  # longer only at rest

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from itertools import count
 
@@ -33,6 +34,7 @@ from shared.runtime.unconverted import describe_unconverted_database
 
 log = structlog.get_logger()
 
+_alembic_in_use = threading.Lock()
 _RETRY_S = 0.5
 _LOCK_CONFLICTS = ("55P03", "40P01")
 """PostgreSQL's lock_not_available and deadlock_detected."""
@@ -69,7 +71,8 @@ def apply_migrations(connection: Connection, config: DatabaseConfig, revision: s
     """Migrates up to `revision` in the caller's transaction, without the lock and the checks of `migrate`."""
     alembic = Config(attributes={"connection": connection})
     alembic.set_main_option("script_location", str(config.migrations).replace("%", "%%"))
-    command.upgrade(alembic, revision)
+    with _alembic_in_use:  # it keeps the connection in a global, and services may share a process
+        command.upgrade(alembic, revision)
 
 
 def _wait(engine: Engine, config: DatabaseConfig, wait_s: float) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, ref
 
 from sqlalchemy import (
     Connection,
@@ -14,15 +14,21 @@ from sqlalchemy import (
 
 READ_ONLY_OPTION = "garant_read"
 _GATHER_S = 0.1
+_LONGEST_REST_S = 30.0
 
 
 @contextmanager
 def write_transaction(engine: Engine) -> Iterator[Connection]:
     """A transaction that is committed at the end of the block, and rolled back by an exception."""
     with engine.begin() as connection:
+        driver = connection.connection.driver_connection
+        changes = getattr(driver, "total_changes", None)  # only SQLite counts them
         yield connection
-    for watch in _watches.get(engine, ()):
-        watch.notify()
+        if changes is not None and changes == getattr(driver, "total_changes", None):
+            return
+    for reference in _watches.get(engine, ()):
+        if watch := reference():
+            watch.notify()
 
 
 class WriteWatch:
@@ -31,7 +37,8 @@ class WriteWatch:
 
     def __init__(self, engine: Engine) -> None:
         self._loop, self._written = asyncio.get_running_loop(), asyncio.Event()
-        _watches.setdefault(engine, []).append(self)
+        self._is_only_writer, self._written_at = engine.dialect.name == "sqlite", self._loop.time()
+        _watches[engine] = [*(one for one in _watches.get(engine, ()) if one()), ref(self)]
 
     def notify(self) -> None:
         """Ends `wait`. It may be called in any thread."""
@@ -40,15 +47,22 @@ class WriteWatch:
 
     async def wait(self, longest_s: float) -> None:
         """Returns once a `write_transaction` was committed since the last call, or after `longest_s`. Writes
-        that follow each other closely end it together."""
+        that follow each other closely end it together.
+
+        SQLite has no other instance, so without a write only a retry can become due. There the wait grows to
+        a quarter of the time since the last write, and to 30 s at most."""
+        if self._is_only_writer:
+            longest_s = max(longest_s, min((self._loop.time() - self._written_at) / 4, _LONGEST_REST_S))
         await asyncio.sleep(min(_GATHER_S, longest_s))
         with suppress(TimeoutError):
             async with asyncio.timeout(longest_s):
                 await self._written.wait()
+        if self._written.is_set():
+            self._written_at = self._loop.time()
         self._written.clear()
 
 
-_watches: WeakKeyDictionary[Engine, list[WriteWatch]] = WeakKeyDictionary()
+_watches: WeakKeyDictionary[Engine, list[ref[WriteWatch]]] = WeakKeyDictionary()
 
 
 @contextmanager

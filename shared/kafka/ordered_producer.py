@@ -11,14 +11,16 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from aiokafka.partitioner import murmur2
-from faststream.kafka import KafkaBroker
 from msgspec import Struct, structs
 
 from shared.events import MAX_RESULTS, ProbeResults, TargetsObserved
 from shared.runtime.failpoints import failpoint
+
+if TYPE_CHECKING:
+    from faststream.kafka import KafkaBroker
 
 ManyTargets: TypeAlias = ProbeResults | TargetsObserved
 """The events that are about many targets."""

@@ -12,6 +12,7 @@ from aiokafka.errors import ConsumerStoppedError
 from aiokafka.errors import KafkaError as ClientError
 
 from shared.errors import OperatorError
+from shared.kafka.idle_fetches import LONG_WAIT_MS, lengthen_idle_fetches
 from shared.kafka.permissions import PERMISSION_ERRORS
 from shared.kafka.topic_reader import (
     READER_OPTIONS,
@@ -31,7 +32,7 @@ _FETCH_WAIT_MS, _IDLE_FETCH_WAIT_MS = 100, 500
 """How long the broker waits for a record before it answers a fetch with none: at first or in a backlog,
 and once none comes. Until then, other requests of the same consumer wait, too, such as those with which a
 service starts."""
-_FETCHER_TIMEOUT_MS = 1_000
+_FETCHER_TIMEOUT_MS = LONG_WAIT_MS
 """How often the client's fetching task wakes without a cause. An answer, a seek or a rebalance wakes it at
 once. With the default, these wake-ups are the most frequent ones of an idle service."""
 
@@ -97,12 +98,14 @@ def subscribe_batches(
 
     reader: TopicReader | None = None
     fetched: list[Batch] = []
+    is_idle = False
 
     async def fetch_or_report(consumer: AIOKafkaConsumer) -> list[Batch]:
         """The batch is in a list until it is handled. If the framework fails before that, which it does in
         silence, the same batch is given to it again."""
-        nonlocal reader
+        nonlocal reader, is_idle
         if reader is None or reader.consumer is not consumer:
+            lengthen_idle_fetches(consumer)
             reader = reader_type(consumer)
             fetched.clear()
         if fetched:
@@ -111,18 +114,19 @@ def subscribe_batches(
             return fetched
         had_partitions = bool(consumer.assignment())
         try:  # the framework sleeps where it gets nothing, and would be late for the next record
-            batch = await reader.fetch(1_000, subscriber.max_records)
+            batch = await reader.fetch(LONG_WAIT_MS if is_idle else 1_000, subscriber.max_records)
         except (OperatorError, *PERMISSION_ERRORS) as error:
             on_refusal(error)
             raise ConsumerStoppedError from error
         except ClientError as error:  # the framework tries again, and says nothing
             log.warning("kafka.group.error", error=repr(error), next="tries again")
             raise
+        is_idle = had_partitions and not batch.next_offsets
         if batch.next_offsets:
             fetched.append(batch)
             if len(batch) == subscriber.max_records:  # a backlog: its handler may ask the broker each time
                 reader.set_fetch_wait(_FETCH_WAIT_MS)
-        elif had_partitions:
+        elif is_idle:
             reader.set_fetch_wait(idle_wait_ms)
         return fetched
 

@@ -21,6 +21,7 @@ from aiokafka.structs import ConsumerRecord
 
 from shared.errors import OperatorError
 from shared.kafka.header_names import tolerate_header_names
+from shared.kafka.idle_fetches import LONG_WAIT_MS, lengthen_idle_fetches
 from shared.kafka.permissions import PERMISSION_ERRORS
 from shared.kafka.security import aiokafka_arguments
 from shared.settings import KafkaSettings
@@ -226,9 +227,10 @@ async def follow_partitions(
     without them, those that it is assigned later. Raises what the client raises."""
     options = {**READER_OPTIONS, "client_id": client_id, "fetch_max_wait_ms": fetch_max_wait_ms}
     options["max_partition_fetch_bytes"] = fetch_bytes
-    if fetch_max_wait_ms > FOLLOWER_WAIT_MS:  # else the client wakes five times a second while it waits
-        options["consumer_timeout_ms"] = fetch_max_wait_ms
+    if fetch_max_wait_ms >= FOLLOWER_WAIT_MS:  # else the client wakes five times a second while it waits
+        options["consumer_timeout_ms"] = LONG_WAIT_MS
     async with open_consumer(settings, **options) as consumer:
+        lengthen_idle_fetches(consumer)
         reader = TopicReader(consumer)
         if starts:
             reader.assign(starts)

@@ -8,9 +8,13 @@ import errno
 import socket
 import time
 from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import Future
+from email.utils import formatdate
+from functools import lru_cache
 
 import uvicorn
 from starlette.types import ASGIApp
+from uvicorn.server import ServerState
 
 from shared.errors import OperatorError
 from shared.runtime.stop_signal import on_stop_signal
@@ -22,30 +26,44 @@ class PortTaken(OperatorError):
     """Another process listens on the port."""
 
 
+class _DatedState(ServerState):
+    """Makes the header Date for each response; uvicorn would need a timer for it."""
+
+    def __init__(self, config: uvicorn.Config) -> None:
+        self.total_requests, self.connections, self.tasks, self._config = 0, set(), set(), config
+
+    @property
+    def default_headers(self) -> list[tuple[bytes, bytes]]:  # type: ignore[override]
+        return [(b"date", _format_date(int(time.time()))), *self._config.encoded_headers]
+
+
+@lru_cache(maxsize=1)
+def _format_date(second: int) -> bytes:
+    return formatdate(second, usegmt=True).encode()
+
+
 class Server(uvicorn.Server):
     """uvicorn with limits for connections, and without its handling of signals: the service stops it in
-    order. It wakes once a second, not ten times, and stops as soon as `should_exit` is set."""
+    order. It does not wake ten times a second, and stops as soon as `should_exit` is set."""
 
     def __init__(self, config: uvicorn.Config) -> None:
         ProxySettings()  # a wrong value stops the service here, instead of failing requests later
         config.http = HttpConnection
-        self._exit = asyncio.Event()
+        self._exit = Future[None]()
         super().__init__(config)
+        self.server_state = _DatedState(config)
 
     @property
     def should_exit(self) -> bool:
-        return self._exit.is_set()
+        return self._exit.done()
 
     @should_exit.setter
     def should_exit(self, value: bool) -> None:
-        if value:
-            self._exit.set()
+        if value and not self._exit.done():
+            self._exit.set_result(None)
 
     async def main_loop(self) -> None:
-        while not await self.on_tick(0):  # which updates the header Date
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(1):
-                    await self._exit.wait()
+        await asyncio.wrap_future(self._exit)  # any thread may set it
 
     @contextlib.contextmanager
     def capture_signals(self) -> Iterator[None]:

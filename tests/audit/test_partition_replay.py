@@ -5,6 +5,8 @@ from __future__ import annotations
 import io
 import os
 import signal
+import subprocess
+import sys
 from collections.abc import Iterator
 from functools import partial
 
@@ -91,3 +93,16 @@ def test_a_killed_process_is_an_error_and_no_end() -> None:
 def _kill_process(number: int) -> Iterator[int]:
     yield number
     os.kill(os.getpid(), signal.SIGKILL)
+
+
+def test_idle_helper_processes_end_and_come_back_for_the_next_task() -> None:
+    script = """
+import functools, psutil, time
+from services.sla.audit import worker_processes
+worker_processes._IDLE_S = 0.01
+for _ in range(2):
+    assert list(worker_processes.run_tasks([functools.partial(iter, [7])], 2, ())) == [(0, 7), (0, None)]
+    while psutil.Process().children():
+        time.sleep(0.01)
+"""
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=120)

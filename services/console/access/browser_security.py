@@ -96,3 +96,10 @@ def is_same_origin(headers: Headers) -> bool:
     if site := headers.get("sec-fetch-site"):
         return site == "same-origin"
     return bool(headers.get("host")) and urlsplit(headers.get("origin", "")).netloc == headers["host"]
+
+
+def local_path(address: str) -> str:
+    """`address` if it is a path of the console, else its first page: a link must not lead elsewhere after the
+    sign-in."""
+    leads_elsewhere = address[:1] != "/" or address[1:2] in ("/", "\\") or not address.isprintable()
+    return "/" if leads_elsewhere else address

@@ -15,9 +15,9 @@ from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 from msgspec import structs
 
+from services.console.access.browser_security import local_path
 from services.console.access.people import Person, Role
 from services.console.access.sessions import Session
-from services.console.access.sign_in import local_path
 from services.console.pages.renderer import read_locale
 from services.console.staff.request import RequestContext
 from shared.contracts.client import SUPPORT, RequestRefused

@@ -9,6 +9,7 @@ import structlog
 from fastapi import APIRouter, Request
 from fastapi.responses import RedirectResponse, Response
 
+from services.console.access.browser_security import local_path
 from services.console.access.openid_connect import GroupsMissing, IdentityProvider, NoRole, SignInFailed
 from services.console.access.people import Person
 from services.console.staff.request import LANGUAGE_COOKIE, Console, RequestContext, StaffRequest
@@ -126,10 +127,3 @@ def sign_in_routes(console: Console) -> APIRouter:
         return response
 
     return routes
-
-
-def local_path(address: str) -> str:
-    """`address` if it is a path of the console, else its first page: a link must not lead elsewhere after the
-    sign-in."""
-    leads_elsewhere = address[:1] != "/" or address[1:2] in ("/", "\\") or not address.isprintable()
-    return "/" if leads_elsewhere else address

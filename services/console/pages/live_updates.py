@@ -16,6 +16,7 @@ import structlog
 from msgspec import Struct
 
 from shared.errors import OperatorError
+from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, follow_partitions, list_partitions
 from shared.settings import KafkaSettings
@@ -140,7 +141,7 @@ class LiveUpdates:
             reader.consumer.assign(partitions)
             reader.assign(await reader.end_offsets())
             while True:
-                for record in await reader.fetch():
+                for record in await reader.fetch(LONG_WAIT_MS):
                     self._announce_record(subjects[record.topic], record)
 
     def _announce_record(self, subject: str, record: KafkaRecord) -> None:

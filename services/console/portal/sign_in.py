@@ -15,8 +15,8 @@ import structlog
 from fastapi import APIRouter, Depends, Request
 from fastapi.responses import RedirectResponse, Response
 
+from services.console.access.browser_security import local_path
 from services.console.access.sessions import cookie_arguments
-from services.console.access.sign_in import local_path
 from services.console.portal.customer_request import (
     LANGUAGE_COOKIE,
     CustomerContext,

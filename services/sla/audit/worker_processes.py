@@ -5,9 +5,10 @@ from __future__ import annotations
 import multiprocessing
 import os
 import signal
+import threading
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from multiprocessing import forkserver
+from multiprocessing import forkserver, resource_tracker
 from multiprocessing.connection import Connection, wait
 from typing import Any, TypeVar, cast
 
@@ -20,6 +21,11 @@ Task = Callable[[], Iterator[T]]
 
 CORES = os.cpu_count() or 1
 _MODULES = ("services.sla.audit.journal", "services.sla.audit.partition_replay")
+_IDLE_S = 120.0
+_starting = threading.Lock()
+_idle_timer: threading.Timer | None = None
+_runs: set[int] = set()
+"""Identifies the calls of `run_tasks` that are under way."""
 
 
 class ProcessKilled(OperatorError):
@@ -28,12 +34,29 @@ class ProcessKilled(OperatorError):
 
 def prepare_processes(modules: Sequence[str]) -> Any:
     """Starts the process that all others are forked from, unless it runs. It imports `modules`, which takes a
-    second, in the background. Returns the context for new processes."""
+    second, in the background. It holds 45 MB, so it ends after two idle minutes. Returns the context for new
+    processes."""
+    global _idle_timer
     # Unlike fork, this is safe with threads; unlike spawn, modules are imported once for all processes.
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(list(modules))
-    forkserver.ensure_running()
+    with _starting:
+        forkserver.ensure_running()
+        if _idle_timer is not None:
+            _idle_timer.cancel()
+        _idle_timer = threading.Timer(_IDLE_S, _stop_if_idle, [modules])
+        _idle_timer.daemon = True
+        _idle_timer.start()
     return context
+
+
+def _stop_if_idle(modules: Sequence[str]) -> None:
+    with _starting:
+        if not (_runs or multiprocessing.active_children() or multiprocessing.parent_process()):
+            cast("Any", forkserver)._forkserver._stop()
+            cast("Any", resource_tracker)._resource_tracker._stop()
+            return
+    prepare_processes(modules)
 
 
 def run_tasks(
@@ -51,10 +74,11 @@ def run_tasks(
             yield from ((number, result) for result in task())
             yield number, None
         return
-    context = prepare_processes(modules)
     waiting = list(enumerate(tasks))
     running: dict[Connection, tuple[int, Any]] = {}
+    _runs.add(id(running))
     try:
+        context = prepare_processes(modules)
         while waiting or running:
             while waiting and len(running) < processes:
                 number, task = waiting.pop(0)
@@ -84,6 +108,7 @@ def run_tasks(
         for _, process in running.values():
             process.terminate()
             process.join()
+        _runs.remove(id(running))
 
 
 def _run_task(task: Task[Any], results: Connection) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import threading
+from contextvars import copy_context
 
 import structlog
 from aiokafka import TopicPartition
@@ -53,7 +54,8 @@ async def follow_journal(replica: JournalReplica, kafka: KafkaSettings, clock: C
         following.cancel()
         await asyncio.wait({following})
 
-    thread = threading.Thread(target=lambda: asyncio.run(follow_until_stopped()), name="replica", daemon=True)
+    arguments = asyncio.run, follow_until_stopped()
+    thread = threading.Thread(target=copy_context().run, args=arguments, name="replica", daemon=True)
     thread.start()
     try:
         await asyncio.Future()

@@ -35,7 +35,7 @@ async def record_published(
     stored = await asyncio.to_thread(_read_positions, engine)
     reached, follower = dict(stored), TopicFollower(kafka, "garant-status-activity", (UPTIME_CHANGES,), clock)
     following = asyncio.create_task(
-        heed_cancellation(follower.run(reached, note, lambda: None, _RETRY_S, _RETRY_S))
+        heed_cancellation(follower.run(reached, note, lambda: None, _RETRY_S, check_every_s=30))
     )
     try:
         while not following.done():

@@ -122,7 +122,8 @@ class TopicFollower:
                     self.caught_up, is_recovering = True, False
                     self._report_reached()
                 on_progress()
-                batch = await reader.fetch(timeout_ms=500, max_records=_RECORDS_AT_ONCE)
+                wait_s = max(0.0, next_check - time.monotonic()) if self.caught_up else 0.5
+                batch = await reader.fetch(timeout_ms=int(wait_s * 1_000) + 1, max_records=_RECORDS_AT_ONCE)
                 handle([(self._topics[record.topic], record) for record in batch])
                 # Not the last record's offset: the marker of a transaction may come after it.
                 self._positions.update({self._name(one): at for one, at in reader.positions.items() if at})

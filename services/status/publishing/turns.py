@@ -11,7 +11,6 @@ from collections import defaultdict
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 
-from psycopg.errors import LockNotAvailable
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DBAPIError
 
@@ -58,7 +57,7 @@ class PublishingTurns:
         except DBAPIError as error:
             if connection is not None:
                 _close(connection)
-            if isinstance(error.orig, LockNotAvailable):
+            if getattr(error.orig, "sqlstate", None) == "55P03":  # lock_not_available
                 raise Unavailable(_BUSY) from None
             return None
 

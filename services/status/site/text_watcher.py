@@ -5,7 +5,6 @@ from the page."""
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import math
 import time
 from collections.abc import Callable
@@ -22,7 +21,7 @@ from services.status.maintenance.texts import read_maintenance_texts
 from services.status.site.model import Incident, MaintenanceText, PublicKey
 from services.status.tables import BRANDS, FEED_REVISIONS, announced
 from shared.contracts.support.profile import Brand
-from shared.database import Clock, read_transaction
+from shared.database import Clock, WriteWatch, read_transaction
 from shared.security.private_files import write_atomically
 from shared.time import DAY
 
@@ -54,9 +53,9 @@ class TextWatcher:
         self._path = path
         self.texts = WrittenTexts()
         self.known = False
-        self._read_at = -math.inf
+        self._read_at, self._is_resting = -math.inf, False
         metrics.DATABASE_AWAY.set_function(lambda: self.database_away)
-        self._wake = asyncio.Event()
+        self._writes: WriteWatch | None = None
         try:
             self.texts = json.decode(path.read_bytes(), type=WrittenTexts)
             self.known = True
@@ -68,11 +67,12 @@ class TextWatcher:
     @property
     def database_away(self) -> bool:
         """Whether the texts could not be read lately."""
-        return time.monotonic() - self._read_at > AWAY_AFTER_S
+        return not self._is_resting and time.monotonic() - self._read_at > AWAY_AFTER_S
 
     def check_soon(self) -> None:
         """Has the texts read at once: there are new ones."""
-        self._wake.set()
+        if self._writes is not None:
+            self._writes.notify()
 
     def replace(self, found: WrittenTexts) -> bool:
         """Takes over what the database has; returns whether anything is different."""
@@ -88,17 +88,16 @@ class TextWatcher:
     async def run(
         self, engine: Engine, clock: Clock, on_change: Callable[[], None], beat: Callable[[], None]
     ) -> None:
-        """Reads the texts every second until it is cancelled or the database fails, and calls `on_change`
+        """Reads the texts again and again until it is cancelled or the database fails, and calls `on_change`
         when there is anything new."""
+        self._writes = WriteWatch(engine)
         while True:
             if self.replace(await asyncio.to_thread(_read, engine, clock() - SHOWN_MS)):
                 on_change()
-            self._read_at = time.monotonic()
             beat()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(CHECK_EVERY_S):
-                    await self._wake.wait()
-            self._wake.clear()
+            self._is_resting = True
+            await self._writes.wait(CHECK_EVERY_S)
+            self._read_at, self._is_resting = time.monotonic(), False
 
 
 def _read(engine: Engine, since_ms: int) -> WrittenTexts:

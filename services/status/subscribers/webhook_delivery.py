@@ -28,7 +28,7 @@ from services.status.subscribers.webhook_addresses import (
 )
 from services.status.subscribers.webhooks import delete_old_calls, is_waiting_for, stop_webhook
 from services.status.tables import webhook_calls, webhooks
-from shared.database import CALLING_WEBHOOKS, Clock, read_transaction, write_transaction
+from shared.database import CALLING_WEBHOOKS, Clock, WriteWatch, read_transaction, write_transaction
 from shared.database.leader_election import leadership
 from shared.runtime.failpoints import failpoint
 from shared.time import DAY, HOUR, MINUTE, SECOND, Instant
@@ -129,6 +129,7 @@ async def deliver_calls(engine: Engine, rules: AddressRules, clock: Clock, beat:
     """Delivers until it is cancelled or the database fails, to each webhook one call at a time. On PostgreSQL
     one instance at a time delivers."""
     running: dict[str, asyncio.Task[None]] = {}
+    writes = WriteWatch(engine)
     async with leadership(engine, CALLING_WEBHOOKS, _CHECK_EVERY_S, beat):
         try:
             while True:
@@ -136,7 +137,7 @@ async def deliver_calls(engine: Engine, rules: AddressRules, clock: Clock, beat:
                 for call in await asyncio.to_thread(_due_calls, engine, clock(), set(running)):
                     running[call.hook] = asyncio.create_task(_deliver(engine, call, rules, clock))
                 if not running:
-                    await asyncio.sleep(_CHECK_EVERY_S)
+                    await writes.wait(_CHECK_EVERY_S)
                     continue
                 await asyncio.wait(
                     running.values(), timeout=_CHECK_EVERY_S, return_when=asyncio.FIRST_COMPLETED

@@ -17,6 +17,7 @@ from shared.clock import Clock
 from shared.errors import OperatorError
 from shared.events import ProbeOutcome, ProbeResults, TargetDeclared
 from shared.events.codec import Undecodable, decode_probe_event
+from shared.kafka.idle_fetches import LONG_WAIT_MS
 from shared.kafka.permissions import explain_error
 from shared.kafka.reconnect import Reconnector
 from shared.kafka.topic_reader import KafkaRecord, RecordsUnreadable, follow_partitions, list_partitions
@@ -85,7 +86,7 @@ class LatestResults:
         async with follow_partitions(self._kafka, "garant-status-results") as reader:
             reader.assign(await self._find_starts(reader.consumer))
             while True:
-                for record in await reader.fetch(max_records=_RECORDS_AT_ONCE):
+                for record in await reader.fetch(LONG_WAIT_MS, max_records=_RECORDS_AT_ONCE):
                     self._apply(record)
                     await asyncio.sleep(0)
 

@@ -10,6 +10,7 @@ import ssl
 import threading
 import time
 from collections.abc import Callable, Iterable
+from contextvars import copy_context
 
 import structlog
 from imapclient.exceptions import IMAPClientError, LoginError
@@ -101,7 +102,7 @@ async def receive_emails(
             loop.call_soon_threadsafe(report_end, error)
 
     # Not a thread of the loop's pool: the interpreter would wait for it at its end.
-    threading.Thread(target=run, name="mailbox", daemon=True).start()
+    threading.Thread(target=copy_context().run, args=[run], name="mailbox", daemon=True).start()
     try:
         await asyncio.shield(ended)
     finally:

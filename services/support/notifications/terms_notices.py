@@ -18,7 +18,7 @@ from services.support.accepted_terms import accepted_terms
 from services.support.notifications.pending_notifications import PENDING, ObsoleteNotification
 from services.support.plans import plan_on, read_plans
 from services.support.tables import notifications, subscriptions, terms
-from shared.database import read_transaction
+from shared.database import WriteWatch, read_transaction
 from shared.events import TermsNoticeDue
 from shared.terms.model import BUILT_IN, Terms
 
@@ -107,12 +107,13 @@ class NoticeGate:
 
     async def run(self) -> None:
         """Releases notices until it is cancelled. Raises what the database raises."""
+        writes = WriteWatch(self._engine)
         while True:
             pending = await asyncio.to_thread(self._read_pending)
             if not pending <= self._released:
                 await self._catch_up()
             self._released = pending
-            await asyncio.sleep(_LOOK_EVERY_S)
+            await writes.wait(_LOOK_EVERY_S)
 
     def _read_pending(self) -> frozenset[str]:
         c = notifications.c

@@ -72,7 +72,7 @@ async def _follow(kafka: KafkaSettings, engine: Engine, note_progress: Callable[
         reader.assign({one: await _find_start(reader, one, last) for one, last in partitions.items()})
         ends = await reader.end_offsets()
         while True:
-            if records := await reader.fetch(max_records=1_000):
+            if records := await reader.fetch(5_000, max_records=1_000):
                 found = [_read_dead_letter(one) for one in records if topics[one.topic] == DEAD_LETTERS.name]
                 if rejected := [one for one in records if topics[one.topic] == REJECTED.name]:
                     found += await _read_rejected(kafka, rejected)

@@ -15,6 +15,7 @@ from confluent_kafka.admin import AdminClient
 from kafka import TopicPartition as BlockingPartition
 
 from services.sla.fetching.record_runs import RunReader
+from shared.kafka import idle_fetches
 from shared.kafka.blocking_reader import open_reader, partition_offsets, read_partition, read_topic
 from shared.kafka.ordered_producer import _producer
 from shared.kafka.publish import service_broker
@@ -23,6 +24,7 @@ from shared.kafka.topic_reader import (
     READER_OPTIONS,
     RecordsMissing,
     RecordsUnreadable,
+    TopicReader,
     follow_partitions,
     open_consumer,
 )
@@ -167,3 +169,25 @@ async def test_a_header_name_that_is_not_utf_8_stops_nobody(topics, monkeypatch)
     before, odd, after = read_topic(topics, TICKET_EVENTS)
     assert (odd.value, odd.headers) == (b"odd", {"gr\ufffdn": "1"})
     assert values([before, after]) == values(records("before", 1) + records("after", 1))
+
+
+async def test_the_long_fetch_of_an_idle_reader_delays_no_record_request_or_move(topics, monkeypatch):
+    monkeypatch.setattr(idle_fetches, "LONG_WAIT_MS", 3_600_000)
+    monkeypatch.setattr(idle_fetches, "_SHORTEST_MS", 0)
+    options = {**READER_OPTIONS, "fetch_max_wait_ms": 10, "request_timeout_ms": 3_600_000}
+    async with open_consumer(topics, **options) as consumer, asyncio.timeout(WITHIN_S):
+        idle_fetches.lengthen_idle_fetches(consumer)
+        reader = TopicReader(consumer)
+        reader.assign({place(topics): 0})
+        for act in (
+            lambda: produce(topics, TICKET_EVENTS, records("a", 1)),
+            lambda: consumer.seek(place(topics), 0),
+            lambda: reader.assign({place(topics): 0}),
+        ):
+            while not any(
+                group == 2 and one._requests for (_, group), one in consumer._client._conns.items()
+            ):
+                assert not await reader.fetch(50)
+            await reader.end_offsets()
+            act()
+            assert values(await reader.fetch(3_600_000)) == values(records("a", 1))

@@ -13,6 +13,8 @@ from services.console.portal.pages.lists import After, read_list, read_with_acco
 from services.console.screens.credits.credit import name_entry
 from services.console.screens.credits.explanation import add_explanation
 from services.console.screens.credits.screen import address_of
+from services.sla.audit.quick_explanation import MODULES
+from services.sla.audit.worker_processes import prepare_processes
 from shared.calendar import local_date
 from shared.contracts.billing.portal import (
     CLAIM_OWN_CREDIT,
@@ -28,6 +30,7 @@ ROUTES = APIRouter(prefix="/credits")
 
 @ROUTES.get("")
 def show_list(request: CustomerRequest, after: After = 0) -> Response:
+    prepare_processes(MODULES)  # for the credit that is opened next
     return request.render("credits.html", **read_list(request, LIST_OWN_CREDITS, after))
 
 

@@ -12,6 +12,8 @@ from services.console.screens.credits.claim import read_claim, send_claim
 from services.console.screens.credits.screen import SCREEN, address_of, read_reason
 from services.console.staff.request import RequestContext, StaffRequest
 from services.console.staff.screen import Match
+from services.sla.audit.quick_explanation import MODULES
+from services.sla.audit.worker_processes import prepare_processes
 from shared.calendar import local_date
 from shared.contracts.billing.credits import (
     LIST_CREDIT_STATUSES,
@@ -35,6 +37,7 @@ def show(
     request: StaffRequest, status: str = "", q: str = "", account: str = "", before: int = 0
 ) -> Response:
     """The credits, the newest first: all, or those with one status."""
+    prepare_processes(MODULES)  # for the credit that is opened next
     statuses = _read_statuses(request)
     search, status = q.strip()[:200], status if status in statuses else ""
     # One outage may hold a credit of every customer, and all that are shown can be released together.

@@ -1,0 +1,52 @@
+"""Lets a consumer that has read everything wait at the broker for ten seconds, instead of asking each second.
+
+The broker answers as soon as a record comes. But until then it handles nothing else on that connection, and
+the client sends it no other fetch. So a long fetch has a connection of its own, must cover all partitions of
+the consumer, and is cancelled when the consumer is moved.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any, cast
+
+from aiokafka import AIOKafkaConsumer
+from aiokafka.protocol.fetch import FetchRequest
+
+_SHORTEST_MS, LONG_WAIT_MS = 500, 10_000
+"""A consumer with a wait below the shortest reads ranges or a backlog, and is left alone."""
+_OWN_CONNECTION = 2
+"""The client's connection groups are 0 and 1."""
+
+
+def lengthen_idle_fetches(consumer: AIOKafkaConsumer) -> None:
+    """From now on, a fetch of the started `consumer` waits long if it only repeats the previous fetch."""
+    client, fetcher = consumer._client, cast("Any", consumer._fetcher)
+    send, seek_to = client.send, fetcher.seek_to
+    previous: set[object] = set()
+    waiting: asyncio.Task[Any] | None = None
+
+    async def send_or_wait(node: int, request: Any, **options: Any) -> Any:
+        nonlocal previous, waiting
+        if not isinstance(request, FetchRequest) or request._max_wait_ms < _SHORTEST_MS:
+            return await send(node, request, **options)
+        before, previous = previous, {(topic, start) for topic, starts in request.topics for start in starts}
+        if before != previous or len(previous) < len(consumer.assignment()):
+            return await send(node, request, **options)
+        request._max_wait_ms, waiting = LONG_WAIT_MS, asyncio.current_task()
+        try:
+            return await send(node, request, group=_OWN_CONNECTION)
+        except asyncio.CancelledError:
+            if connection := client._conns.get((node, _OWN_CONNECTION)):
+                connection.close()
+            raise
+        finally:
+            waiting = None
+
+    def cancel_and_seek(partition: Any, offset: int) -> None:
+        previous.clear()
+        if waiting is not None:
+            waiting.cancel()
+        seek_to(partition, offset)
+
+    client.send, fetcher.seek_to = send_or_wait, cancel_and_seek
