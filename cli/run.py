@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import socket
 from contextlib import AbstractContextManager
+from functools import partial
 from importlib import import_module
 from importlib.metadata import version
 from pathlib import Path
@@ -17,6 +18,7 @@ import click
 
 from shared.runtime import logs
 from shared.runtime.optional_imports import hide_package
+from shared.runtime.shared_process import SHARING_SERVICES, serve_together
 from shared.runtime.stop_signal import stop_deadline
 from shared.settings import HomeSettings, KafkaSettings
 from shared.tracing import spans
@@ -73,27 +75,44 @@ def _add_service(service: str, what: str, package: str = "") -> None:
     @app.command(service, help=what)
     @_port_option
     def run(port: int | None) -> None:
-        with hide_package("pygments"):  # Alembic's templates would load it, to colour their errors
-            serve = import_module(f"{package}.app").serve
-        settings_class = getattr(import_module(f"{package}.settings"), f"{service.title()}Settings")
-        settings = settings_class() if port is None else settings_class(port=port)
+        settings, serve = _load_service(service, package, port)
         _identify(service, getattr(settings, "instance", ""), traced=service not in ("console", "portal"))
-        home = [] if service == "sla" else [HomeSettings().home]  # the SLA service keeps everything in Kafka
-        kafka = KafkaSettings()
-        with _watch_certificates(service, settings, kafka):
-            asyncio.run(serve(settings, kafka, *home))
+        with _watch_certificates({service: settings}):
+            asyncio.run(serve())
 
 
-def _watch_certificates(service: str, settings: Any, kafka: KafkaSettings) -> AbstractContextManager[None]:
+@app.command("services", hidden=True)
+def shared_services() -> None:
+    """Run the private services in one process, for `garant up`."""
+    loaded = {name: _load_service(name, f"services.{name}") for name in SHARING_SERVICES}
+    _identify("services", traced=False)
+    with _watch_certificates({name: settings for name, (settings, _) in loaded.items()}):
+        services = {name: serve() for name, (_, serve) in loaded.items()}
+        asyncio.run(serve_together(services, HomeSettings().home / "logs"))
+
+
+def _load_service(service: str, package: str, port: int | None = None) -> tuple[Any, partial[Any]]:
+    """Returns the service's settings, and the coroutine function that runs it."""
+    with hide_package("pygments"):  # Alembic's templates would load it, to colour their errors
+        serve = import_module(f"{package}.app").serve
+    settings_class = getattr(import_module(f"{package}.settings"), f"{service.title()}Settings")
+    settings = settings_class() if port is None else settings_class(port=port)
+    home = [] if service == "sla" else [HomeSettings().home]  # the SLA service keeps everything in Kafka
+    return settings, partial(serve, settings, KafkaSettings(), *home)
+
+
+def _watch_certificates(services: dict[str, Any]) -> AbstractContextManager[None]:
     from shared.security.certificate_sources import list_common_sources
     from shared.security.certificate_watch import watch_certificates
 
-    database = settings.database_url.get_secret_value() if hasattr(settings, "database_url") else ""
-    sources = list_common_sources(service, kafka, database)
-    if service == "support":
+    sources = []
+    for service, settings in services.items():
+        database = settings.database_url.get_secret_value() if hasattr(settings, "database_url") else ""
+        sources += list_common_sources(service, KafkaSettings(), database)
+    if "support" in services:
         from services.support.email.server_certificates import list_mail_servers
 
-        sources += list_mail_servers(settings)
+        sources += list_mail_servers(services["support"])
     return watch_certificates(lambda: sources)
 
 

@@ -28,6 +28,21 @@ from shared.settings import KafkaSettings
 DEPLOY = DEPLOY_FILES / "kafka"
 STOP_S = 30.0
 _START_S = 60.0
+SMALL_AT_REST = (
+    *("-Xms40m", "-XX:NewSize=8m", "-XX:NewRatio=5", "-XX:MinHeapFreeRatio=15", "-XX:MaxHeapFreeRatio=30"),
+    *("-XX:-ShrinkHeapInSteps", "-XX:MarkSweepDeadRatio=0", "-XX:TrimNativeHeapInterval=60000"),
+    *("-XX:+UnlockDiagnosticVMOptions", "-XX:ArchiveRelocationMode=0"),
+)
+"""Java's options for a broker that runs for months: the heap grows and shrinks with its content, and recorded
+classes are used where they are, instead of being copied."""
+FEW_CLIENTS = {
+    **dict.fromkeys(("num.network.threads", "group.coordinator.threads"), "1"),
+    **dict.fromkeys(("offsets.topic.num.partitions", "transaction.state.log.num.partitions"), "1"),
+    **dict.fromkeys(("num.io.threads", "background.threads"), "2"),
+    **{"broker.heartbeat.interval.ms": "2000", "broker.session.timeout.ms": "6000"},
+    **{"metric.reporters": "", "metrics.jmx.exclude": ".*"},
+}
+"""Properties of a broker that serves one installation. Topics that exist keep their partitions."""
 
 
 class BrokerFailed(OperatorError):

@@ -42,6 +42,7 @@ DEMO_PROBES = Path(__file__).parent / "demo" / "probes.yaml"
 DEMO_SELLER = Path(__file__).parent / "demo" / "seller.yaml"
 """Who sends the invoices of the made-up customers."""
 _SELLER = {"GARANT_BILLING_SELLER_FILE": str(DEMO_SELLER)}
+_ALONE = {"GARANT_KAFKA_SLA_HEARTBEAT_S": "2.5"}
 _LOW_LIMIT = {"GARANT_BILLING_CREDIT_LIMIT_PER_ACCOUNT_DAY": "100.00"}
 """So low that the demonstration has a credit that somebody must release."""
 
@@ -108,7 +109,7 @@ def garant_programs(
         pages = {settings.origin_port: "GARANT_STATUS_ORIGIN_PORT"}
     return [
         *([] if empty else [Program("demo", ("garant", "demo", "serve"), demo_ports)]),
-        _service("sla", settings.sla_port, {"GARANT_SLA_INSTANCE": _instance(home)}),
+        _service("sla", settings.sla_port, {"GARANT_SLA_INSTANCE": _instance(home)} | _ALONE),
         _service("billing", settings.billing_port, billing),
         _service("support", settings.support_port, support),
         Program(

@@ -32,6 +32,8 @@ class LocalSettings(Settings):
     """The API with which staff write on the status page."""
     public_apart: bool = False
     """Leaves out the portal and the status page's public process, so that another user can run them."""
+    services_apart: bool = False
+    """Gives each service of an empty installation a process of its own, as the demonstration does."""
     status_origin_port: int | None = Field(default=None, ge=1, le=65_535)
     probe_port: int = Field(default=28091, ge=1, le=65_000)
     """The port of the first agent; the others have the ports after it."""

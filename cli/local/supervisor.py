@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from msgspec import Struct
@@ -24,6 +26,7 @@ _LONGEST_PAUSE_S = 30.0
 _STABLE_S = 60.0
 """When a program that has run for this long ends, it is restarted after the shortest pause."""
 _LOG_BYTES = 20 * 1024 * 1024
+_SHARED_LOG = "services.log"
 
 
 class Program(Struct, frozen=True):
@@ -47,6 +50,8 @@ class SupervisedProgram:
         self.env = {**env, **program.env}
         self.log = log
         self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
+        self.sharing: list[SupervisedProgram] = []
+        """All programs that run in one process with this one; they have the same list."""
         self.crashes = 0
         self.started_at = 0.0
         self.start_at = 0.0
@@ -57,10 +62,12 @@ class SupervisedProgram:
         self.since_ms = time.time_ns() // 1_000_000
 
     def start(self) -> None:
-        if self.log.exists() and self.log.stat().st_size > _LOG_BYTES:
-            self.log.replace(self.log.with_suffix(".log.1"))
         command = self.program.command
-        if command[0] == "garant":
+        if self.sharing:
+            env = {name: value for one in self.sharing for name, value in one.env.items()}
+            running = next((one.process for one in self.sharing if one.process), None)
+            self.process = running or ForkedProcess(("run", "services"), env, self.log.with_name(_SHARED_LOG))
+        elif command[0] == "garant":
             self.process = ForkedProcess(command[1:], self.env, self.log)
         else:
             with self.log.open("ab") as log:
@@ -105,14 +112,16 @@ class Supervisor:
         self._all: list[SupervisedProgram] = []
         make_private_folder(self._logs)
 
-    def start(self, programs: list[Program], env: Mapping[str, str]) -> None:
-        """Starts programs, and adds `env` to the environment of each. Raises PortTaken before any is
-        started."""
+    def start(self, programs: list[Program], env: Mapping[str, str], together: Collection[str] = ()) -> None:
+        """Starts programs, and adds `env` to the environment of each. Those named in `together` share a
+        process. Raises PortTaken before any is started."""
         for program in programs:
             for port, variable in program.ports.items():
                 check_port(HOST, port, variable)
-        for program in programs:
-            supervised = SupervisedProgram(program, env, self._logs / f"{program.name}.log")
+        new = [SupervisedProgram(program, env, self._logs / f"{program.name}.log") for program in programs]
+        sharing = [one for one in new if one.program.name in together]
+        for supervised in new:
+            supervised.sharing = sharing if supervised in sharing else []
             self._all.append(supervised)
             supervised.start()
 
@@ -120,6 +129,8 @@ class Supervisor:
         """Restarts programs that have ended, after a pause that doubles with each crash, and updates their
         states. Returns whether anything changed."""
         before = self.components()
+        for log in (self._logs / _SHARED_LOG, *(one.log for one in self._all)):
+            _rotate(log)
         for one in list(self._all):
             if one.process is None:
                 if time.monotonic() >= one.start_at:
@@ -158,6 +169,9 @@ class Supervisor:
     def _plan_restart(self, one: SupervisedProgram, status: int) -> None:
         one.process = None
         one.crashes = 1 if time.monotonic() - one.started_at > _STABLE_S else one.crashes + 1
+        if one.sharing and status > 0 and time.monotonic() - one.started_at <= _STABLE_S:
+            one.sharing.clear()  # a service that cannot start must not keep the others down
+            self._console.print(f"A service failed (see {_SHARED_LOG}), so each now gets its own process.")
         pause_s = min(_LONGEST_PAUSE_S, _FIRST_PAUSE_S * 2 ** (one.crashes - 1))
         one.start_at = time.monotonic() + pause_s
         one.set_state("restarting")
@@ -169,6 +183,14 @@ class Supervisor:
         )
         if line := last_line(one.log):
             self._console.print(f"          {line}", markup=False, soft_wrap=True)
+
+
+def _rotate(log: Path) -> None:
+    """Moves the content of a large log to NAME.log.1. The file stays, because its program has it open."""
+    with suppress(OSError):  # somebody has deleted it, for example
+        if log.stat().st_size > _LOG_BYTES:
+            shutil.copy(log, log.with_suffix(".log.1"))
+            os.truncate(log, 0)
 
 
 def last_line(log: Path) -> str:

@@ -32,7 +32,7 @@ from cli.local.empty.installation import (
     mark_empty,
     refuse_home,
 )
-from cli.local.local_kafka import BrokerFailed, fetch_kafka, kafka_command
+from cli.local.local_kafka import FEW_CLIENTS, SMALL_AT_REST, BrokerFailed, fetch_kafka, kafka_command
 from cli.local.mail_server import CUSTOMER
 from cli.local.ports import HOST
 from cli.local.programs import demo_history, garant_programs, mail_server, portal_url
@@ -45,8 +45,10 @@ from shared.contracts.support.contacts import LIST_CONTACTS
 from shared.errors import OperatorError
 from shared.kafka.topic_admin import ensure_topics
 from shared.kafka.wait import wait_for_broker
+from shared.runtime.shared_process import SHARING_SERVICES
 from shared.security.private_files import home_folder
 from shared.settings import LOCAL_KAFKA_PASSWORD, KafkaSettings, local_kafka_login
+from shared.tracing import spans
 
 _STARTING_S, _RUNNING_S = 0.05, 1.0
 """How often programs are checked."""
@@ -58,7 +60,6 @@ _USED_BY_SERVICES = (
     "alembic.runtime.migration",
     "fastapi",
     "jinja2",
-    "psycopg",
     "shared.database",
     "shared.runtime.service_runner",
     "shared.database.event_outbox",
@@ -89,7 +90,9 @@ def up(empty: bool = False) -> None:
         kafka = start_kafka(supervisor, home, settings, console)
         mail = None if wants_empty else mail_server(home, demo, console)
         supervisor.start([mail] if mail else [], {})
-        for name in _USED_BY_SERVICES:
+        # A process exports its traces under one service's name.
+        is_apart = settings.services_apart or not wants_empty or os.environ.get(spans.ENDPOINT)
+        for name in _USED_BY_SERVICES if is_apart else ():
             import_module(name)
         gc.collect()
         gc.freeze()  # otherwise the next collection would write to the shared memory
@@ -101,7 +104,8 @@ def up(empty: bool = False) -> None:
             admit_portal(home, kafka)
         is_empty, has_demo_terms = _choose_content(home, kafka, settings, console, wants_empty=wants_empty)
         own_mail = mail is not None and not is_empty
-        supervisor.start(garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty), env)
+        programs = garant_programs(home, settings, demo, own_mail=own_mail, empty=is_empty)
+        supervisor.start(programs, env, () if is_apart else SHARING_SERVICES)
         _wait_until_ready(supervisor, kafka, home, console)
         # A Kafka, mailbox or probes of somebody's own get no made-up customers.
         is_ours = own_mail and "bootstrap" not in KafkaSettings().model_fields_set
@@ -165,7 +169,9 @@ def start_kafka(
         )
     jars = fetch_kafka(console)
     logins = require_logins(home, named) if settings.public_apart else {}
-    command = tuple(kafka_command(home / "kafka", settings.broker_port, jars, logins))
+    command = tuple(
+        kafka_command(home / "kafka", settings.broker_port, jars, FEW_CLIENTS | logins, SMALL_AT_REST)
+    )
     supervisor.start([Program("kafka", command, {settings.broker_port: "GARANT_BROKER_PORT"})], {})
     return KafkaSettings(bootstrap=f"{HOST}:{settings.broker_port}")
 

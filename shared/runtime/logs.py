@@ -6,7 +6,9 @@ from __future__ import annotations
 import logging
 import os
 import sys
-from typing import Any
+from contextvars import ContextVar
+from pathlib import Path
+from typing import Any, TextIO
 
 from shared.errors import OperatorError
 from shared.runtime.optional_imports import hide_package
@@ -24,6 +26,8 @@ _LEVELS = {
 }
 
 _service: dict[str, str] = {}
+_own_name: ContextVar[dict[str, str]] = ContextVar("own_name")
+_own_file: ContextVar[TextIO] = ContextVar("own_file")
 
 
 class UnknownLogLevel(OperatorError):
@@ -39,7 +43,7 @@ def configure(level: int | None = None) -> None:
     """
     wanted = _LEVELS.get(os.environ.get(LEVEL, "").strip().lower() or DEFAULT)
     level = level or wanted or logging.INFO
-    terminal = sys.stderr.isatty()
+    errors, terminal = sys.stderr, sys.stderr.isatty()
     processors: list[Any] = [
         structlog.contextvars.merge_contextvars,
         structlog.processors.add_log_level,
@@ -53,7 +57,7 @@ def configure(level: int | None = None) -> None:
     structlog.configure(
         processors=[*processors, renderer],
         wrapper_class=structlog.make_filtering_bound_logger(level),
-        logger_factory=structlog.PrintLoggerFactory(sys.stderr),
+        logger_factory=lambda *_: structlog.PrintLogger(_own_file.get(errors)),
     )
     libraries = logging.StreamHandler(sys.stderr)
     libraries.setFormatter(
@@ -74,6 +78,12 @@ def identify(service: str, instance: str, version: str) -> None:
     _service.update(service=service, instance=instance, version=version)
 
 
+def write_apart(service: str, file: Path) -> None:
+    """In a process with several services: this thread and its tasks log as `service`, to `file`."""
+    _own_name.set({"service": service})
+    _own_file.set(os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "a"))
+
+
 def _add_service(logger: Any, method: str, event: Any) -> Any:
     del logger, method
-    return {**event, **_service} if _service else event
+    return {**event, **_service, **_own_name.get({})} if _service else event

@@ -8,6 +8,7 @@ import signal
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 
 import structlog
 
@@ -17,10 +18,16 @@ STOP_WITHIN_S = 25.0
 """Less than the 30 s after which Kubernetes and `garant up` kill a process."""
 
 _deadlines: list[threading.Timer] = []
+stop_handlers: ContextVar[list[Callable[[], object]]] = ContextVar("stop_handlers")
+"""Set for a service outside the main thread, which gets no signals. Calling these stands for SIGTERM."""
 
 
 def on_stop_signal(stop: Callable[[int], object]) -> None:
     """Has the running event loop call `stop` with the number of each SIGTERM and SIGINT."""
+    loop = asyncio.get_running_loop()
+    if (handlers := stop_handlers.get(None)) is not None:
+        handlers.append(lambda: loop.call_soon_threadsafe(stop, signal.SIGTERM))
+        return
 
     def handle(number: int) -> None:
         for deadline in _deadlines:
@@ -29,7 +36,7 @@ def on_stop_signal(stop: Callable[[int], object]) -> None:
         stop(number)
 
     for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, handle, number)
+        loop.add_signal_handler(number, handle, number)
 
 
 @contextmanager

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import re
+import signal
 import socket
 import time
 from collections.abc import Iterator
@@ -12,7 +14,8 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 from rich.console import Console
 
-from cli.local.ports import HOST
+from cli.local.ports import HOST, accepts
+from cli.local.run_state import read_run
 from cli.local.settings import LocalSettings
 from cli.local.up import _choose_content
 from shared.calendar import local_date
@@ -82,6 +85,22 @@ def enter_seller(page: Page) -> None:
     page.wait_for_url("**/today")
 
 
+def check_restarts(home: Path, console_port: int) -> None:
+    """Killed services come back; if one of them cannot start, the others run without it."""
+
+    def pids() -> set[int]:
+        run = read_run(home)
+        found = [one for one in run.components if one.name in ("sla", "status")] if run else []
+        return {one.pid or 0 for one in found} if all(one.state == "ready" for one in found) else set()
+
+    assert '"service": "garant-billing"' in (home / "logs" / "billing.log").read_text()
+    (shared,) = pids()
+    os.kill(shared, signal.SIGKILL)
+    eventually(lambda: not accepts(console_port))
+    with socket.create_server((HOST, console_port)):
+        eventually(lambda: len(pids()) == 2)
+
+
 def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
     browser: Browser, environment: dict[str, str], port: int, tmp_path: Path
 ) -> None:
@@ -128,6 +147,7 @@ def test_a_vendor_follows_today_and_nothing_of_the_demonstration_appears(
         assert [one["effective_on"] for one in eventually(lambda: STATUS.get("/terms"))] == [None]
         assert not re.search("mail|demo", garant("ps"))
         assert SUPPORT.get("/outbox") == []  # the invoice's email waits for a mailbox
+        check_restarts(tmp_path / "home", int(environment["GARANT_CONSOLE_PORT"]))
     assert "with --empty" not in (tmp_path / "home.output").read_text()
 
     # A home that is restored without its marker does not get the demonstration's terms either.

@@ -188,3 +188,14 @@ def test_the_last_line_of_a_log_is_the_last_that_is_not_empty(tmp_path: Path) ->
     assert last_line(log) == ""
     log.write_text("Traceback\n  in here\nValueError: no such terms\n\n")
     assert last_line(log) == "ValueError: no such terms"
+
+
+def test_a_large_log_is_rotated_while_its_program_runs(supervisor: Supervisor, tmp_path: Path) -> None:
+    supervisor.start([service("service", tmp_path)], {})
+    log = tmp_path / "logs" / "service.log"
+    eventually(log.read_text)
+    os.truncate(log, 21 * 2**20)
+    (tmp_path / "service.ready").touch()
+    wait_until_ready(supervisor)
+    assert log.with_suffix(".log.1").read_bytes().startswith(b"service listens")
+    assert log.read_text().startswith(HOST)  # the request for /ready
