@@ -12,10 +12,9 @@ from functools import lru_cache
 from markupsafe import Markup, escape
 from msgspec.structs import replace
 
-from services.status.pages.locale import LOCALES, Locale
+from services.status.pages.locale import Locale
 from services.status.site.model import DAYS, Component, Day, Figure
 from shared.contracts.status.targets import Condition
-from shared.locales.locale import Language
 
 _STEP, _HEIGHT = 5, 32
 """Of a bar, in units of the drawing: its width with the gap, and its height."""
@@ -26,7 +25,9 @@ def day_bars(component: Component, locale: Locale) -> Markup:
     """The bars as SVG, the oldest first, each with its figure as title."""
     first = DAYS - len(component.days[-DAYS:])
     bars = [
-        _usual_bar(locale.language, day.day, index, day.over) if _is_usual(day) else _bar(day, index, locale)
+        _usual_bar(locale, locale.tag, day.day, index, day.over)
+        if _is_usual(day)
+        else _bar(day, index, locale)
         for index, day in enumerate(component.days[-DAYS:], first)
     ]
     return Markup("".join(bars))  # noqa: S704 - texts are escaped in each
@@ -77,8 +78,9 @@ def _is_usual(day: Day) -> bool:
 
 
 @lru_cache(maxsize=4_096)
-def _usual_bar(language: Language, day: date, index: int, over: bool) -> str:
-    return _bar(Day(day, Figure(window_ms=1), over), index, LOCALES[language])
+def _usual_bar(locale: Locale, _tag: str, day: date, index: int, over: bool) -> str:
+    """The tag is in the cache's key because it changes with the format of numbers."""
+    return _bar(Day(day, Figure(window_ms=1), over), index, locale)
 
 
 def _bar(day: Day, index: int, locale: Locale) -> str:

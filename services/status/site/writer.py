@@ -155,6 +155,8 @@ class PageWriter:
         site = self._projection.site(self._clock(), texts.incidents, texts.maintenance).with_brand(
             texts.brand
         )
+        if texts.brand.zone and not self._projection.state.terms.accepted:
+            site = replace(site, zone=texts.brand.zone)  # figures follow with the first terms
         self.site = replace(site, feed_revisions_since=texts.feed_revisions_since, keys=texts.keys)
         if not sources >= self._sources:  # noted first, so that a crash leaves no empty page that counts
             self._note_sources(sources)

@@ -16,6 +16,7 @@ from services.status.site import writer as page_writer
 from services.status.site.config import load
 from services.status.site.text_watcher import TextWatcher, WrittenTexts
 from services.status.site.writer import PageWriter
+from shared.contracts.support.profile import Brand
 from shared.database import wall_clock
 from shared.settings import KafkaSettings
 from shared.time import HOUR
@@ -133,6 +134,14 @@ async def test_a_folder_that_cannot_be_written_is_reported_and_tried_again(
         (pages.folder / "en").unlink()
         await until(lambda: pages.writer.failure is None and pages.writer.complete_site)
     assert (pages.folder / "en" / "index.html").exists()
+
+
+async def test_the_page_shows_the_chosen_zone_before_the_first_terms(pages: Pages) -> None:
+    async with pages.writing():
+        pages.written.replace(WrittenTexts(brand=Brand(zone="America/Chicago")))
+        pages.catch_up()
+        await until(lambda: pages.writer.complete_site)
+    assert "America/Chicago" in pages.front()
 
 
 async def test_the_page_follows_the_brand_and_says_equal_names_once(pages: Pages) -> None:
