@@ -243,6 +243,7 @@ async def _run(
         "figures": follow_journal(replica, kafka, clock),
         "gauges": despite_faults("gauges", keep_gauges, consumer, projection, views, budgets, clock),
         "budgets": keep_budgets(budgets, replica, clock),
+        "quarantine": despite_faults("quarantine", alerts.quarantine.run, support),
         "report": keep_report_ready(report, clock),
         "writer": writer.run(partial(heartbeat.beat, "writer"), feed.note_change),
         **{name: with_database(name, part) for name, part in needing_database.items()},
