@@ -20,6 +20,7 @@ from bench import (
     latency,
     mass_credits,
     memory,
+    one_server,
     probe,
     restart,
     shared_server,
@@ -145,7 +146,13 @@ def _invoice_day(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
     yield invoice_day.measure(settings, chosen.invoices)
 
 
+def _one_server(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
+    for public_apart in (True, False):
+        yield one_server.measure(public_apart=public_apart)
+
+
 PARTS = {
+    "one-server": Part(_one_server, (one_server.rows,)),
     "throughput": Part(_throughput, (throughput.rows,), ("results", "rounds")),
     "kafka-streams": Part(_kafka_streams, (streams_comparison.rows,)),
     "latency": Part(_latency, (latency.rows,), ("outages",)),

@@ -1,0 +1,193 @@
+"""Memory and processor time of a small vendor's whole installation at rest, Kafka included. Linux only."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from datetime import UTC, datetime
+from pathlib import Path
+from unittest.mock import patch
+
+import httpx2 as httpx
+import psutil
+
+from bench.row import Row
+from bench.throughput import Line
+from cli.local.child_process import stop_process
+from cli.local.ports import HOST, accepts, free_port
+from cli.local.run_state import read_run
+from services.support.email.parse_email import parse_email
+from tests.console.console import OWN
+from tests.console.crawler import signed_in_client
+from tests.garant_up import GARANT, STAFF, Garant, empty_environment, running
+from tests.local.test_move_in import mailbox_settings, vendors_server
+from tests.mail.relay import Relay
+from tests.mail.servers import mail_server
+from tests.waiting import eventually
+
+TARGETS, CUSTOMERS = 20, 20
+GOAL_MB, GOAL_PERCENT = 600, 4
+_SETTLE_S, _REST_S, _SAMPLES = 150, 120, 12
+
+
+def measure(*, public_apart: bool) -> Line:
+    """`public_apart` runs the portal and the public status page as on a server, outside `garant up`."""
+    with installation(public_apart=public_apart) as roots:
+        time.sleep(_SETTLE_S)
+        return {"part": "one-server", "public_apart": public_apart, **watch(roots, _REST_S)}
+
+
+@contextmanager
+def installation(*, public_apart: bool) -> Iterator[list[psutil.Process]]:
+    """An installation that has been set up and used. Yields the processes from which all others descend."""
+    ours = {name: value for name, value in os.environ.items() if not name.startswith("GARANT_KAFKA_")}
+    with ExitStack() as stack:
+        stack.enter_context(patch.dict(os.environ, ours, clear=True))
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        (folder / "mail").mkdir()
+        mail, relay = mail_server(folder / "mail"), Relay()
+        stack.callback(mail.remove)
+        stack.callback(relay.stop)
+        mail.start()
+        relay.start()
+        env = empty_environment(folder / "home") | mailbox_settings(mail, relay)
+        env = {name: value for name, value in env.items() if not name.endswith("_PARTITIONS")}
+        env["GARANT_PORTAL_PUBLIC_URL"] = _address(env, "PORTAL")
+        if public_apart:
+            env["GARANT_PUBLIC_APART"] = "true"
+            env |= {f"GARANT_STATUS_{name}_PORT": str(free_port()) for name in ("ORIGIN", "HEALTH")}
+        server = stack.enter_context(vendors_server())
+        garant = stack.enter_context(running(env))
+        run = read_run(folder / "home")
+        assert run is not None
+        roots = [psutil.Process(run.pid)]
+        if public_apart:
+            log = stack.enter_context((folder / "public.log").open("wb"))
+            for arguments, own in (
+                (["portal"], {"GARANT_KAFKA_BOOTSTRAP": run.bootstrap}),
+                (["status-public", "--origin", _address(env, "STATUS_ORIGIN")], {"GARANT_HOME": str(folder)}),
+            ):
+                process = subprocess.Popen([GARANT, "run", *arguments], env=ours | env | own, stderr=log)
+                stack.callback(stop_process, process, 30)
+                roots.append(psutil.Process(process.pid))
+        _move_in(garant, folder, server)
+        _open_screens(env, relay)
+        yield roots
+        assert len(re.findall(r"\bup\b", garant("target", "list"))) >= TARGETS, "targets were not probed"
+        assert read_run(folder / "home") == run, "a program was restarted"
+
+
+def _address(env: Mapping[str, str], name: str) -> str:
+    return f"http://{HOST}:{env[f'GARANT_{name}_PORT']}"
+
+
+def _move_in(garant: Garant, folder: Path, server: str) -> None:
+    terms, sheet = folder / "terms.yaml", folder / "customers.csv"
+    first_day = datetime.now(UTC).date().replace(day=1)
+    template = [GARANT, "terms", "template", "--yaml", "--effective-on", str(first_day)]
+    terms.write_bytes(subprocess.check_output(template))
+    garant("terms", "publish", str(terms), "--built-in-applied", "no")
+    seller = "--name Vendor --postal-code 3000 --town Bern --country CH --iban CH9300762011623852957"
+    garant("seller", "set", *seller.split(), "--vat-number", "")
+    for number in range(TARGETS):
+        garant("target", "add", f"Shop{number}", f"{server}/health")
+    lines = [
+        f"S-{n},c{n},Customer {n},Seeweg 3,8000,Zurich,CH,eva@c{n}.example,eva@c{n}.example,100,CHF,monthly,"
+        f"{first_day},{first_day},Shop{n % TARGETS}"
+        for n in range(CUSTOMERS)
+    ]
+    header = (
+        "Subscription,Account,Company,Street,Postcode,City,Country,Email,Contacts,Price,Currency,"
+        "Billing period,Start date,Invoice from,Targets"
+    )
+    sheet.write_text("\n".join([header, *lines]))
+    garant("subscription", "import", str(sheet))
+
+
+def _open_screens(env: Mapping[str, str], relay: Relay) -> None:
+    """Opens everything in the menus of the console and the portal, a customer, and the status page."""
+
+    def open_menu(client: httpx.Client, start: str) -> None:
+        menu = client.get(start).raise_for_status().text.partition("<nav")[2].partition("</nav>")[0]
+        for link in re.findall(r'href="(/[^"]*)"', menu):
+            client.get(link, follow_redirects=True).raise_for_status()
+
+    def find_links() -> list[str]:
+        return re.findall(
+            r"http\S+/sign-in\S+", " ".join(parse_email(one.raw).text for one in relay.accepted)
+        )
+
+    with signed_in_client(_address(env, "CONSOLE"), STAFF, "en") as console:
+        open_menu(console, "/customers/c0")
+    eventually(lambda: accepts(int(env["GARANT_PORTAL_PORT"])) and accepts(int(env["GARANT_STATUS_PORT"])))
+    with httpx.Client(base_url=_address(env, "PORTAL"), headers=OWN, timeout=60) as portal:
+        portal.post("/sign-in", data={"address": "eva@c0.example", "after": "/"}).raise_for_status()
+        portal.post("/sign-in/link", data={"link": eventually(find_links)[-1]})
+        open_menu(portal, "/")
+    httpx.get(_address(env, "STATUS"), follow_redirects=True).raise_for_status()
+
+
+def watch(roots: Sequence[psutil.Process], seconds: float) -> Line:
+    """The highest memory and the mean processor time of `roots` and their descendants."""
+
+    def processes() -> list[psutil.Process]:
+        return [one for root in roots for one in (root, *root.children(recursive=True))]
+
+    def processor_s() -> dict[str, float]:
+        return {_name(one): sum(one.cpu_times()[:4]) for one in processes()}  # with children that have ended
+
+    before, began, samples = processor_s(), time.monotonic(), []
+    for _ in range(_SAMPLES):
+        time.sleep(seconds / _SAMPLES)
+        samples.append(_memory_mb(processes()))
+    after, percent = processor_s(), 100 / (time.monotonic() - began)
+    highest = max(samples, key=lambda sample: sum(sample.values()))
+    return {
+        "memory_mb": round(sum(highest.values())),
+        "percent": round((sum(after.values()) - sum(before.values())) * percent, 1),
+        "memory_mb_of": {name: round(size, 1) for name, size in highest.items()},
+        "percent_of": {name: round((after[name] - before.get(name, 0)) * percent, 2) for name in after},
+    }
+
+
+def _name(process: psutil.Process) -> str:
+    return f"{process.name()} {process.pid}"
+
+
+def _memory_mb(processes: Sequence[psutil.Process]) -> dict[str, float]:
+    """The proportional set size of each process, with mapped files as an entry of their own.
+
+    The kernel would charge a part of those files to this benchmark and its broker, which map them too. So
+    each file counts at least with all that one of `processes` has of it in memory.
+    """
+    sizes, files, files_share = {}, Counter[str](), 0
+    for process in processes:
+        rollup = Path(f"/proc/{process.pid}/smaps_rollup").read_text()
+        size = {name: int(kb) * 1024 for name, kb in re.findall(r"(\w+): +(\d+) kB", rollup)}
+        sizes[_name(process)] = size["Pss_Anon"] / 1e6
+        files_share += size["Pss"] - size["Pss_Anon"]
+        files |= Counter({one.path: one.rss - one.anonymous for one in process.memory_maps()})
+    return sizes | {"mapped files": max(files.total(), files_share) / 1e6}
+
+
+def rows(line: Line) -> list[Row]:
+    """Returns the rows of the benchmarks' table for a line of this module."""
+    if line["part"] != "one-server":
+        return []
+    what = f"{'a server' if line['public_apart'] else '`garant up --empty`'} with {TARGETS} targets, at rest"
+    size, percent = line["memory_mb"], line["percent"]
+    return [
+        Row(f"Memory of {what}", f"<= {GOAL_MB} MB", f"{size} MB", size <= GOAL_MB),
+        Row(
+            f"Processor time of {what}",
+            f"<= {GOAL_PERCENT} % of a core",
+            f"{percent} %",
+            percent <= GOAL_PERCENT,
+        ),
+    ]
