@@ -104,14 +104,18 @@ def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author:
 @app.command("issuer")
 @click.argument("who", type=click.Choice(["garant", "other"]), required=False)
 @author_option
-def choose_issuer(who: str | None, author: str) -> None:
-    """Show or choose who issues the invoices: Garant, or another system.
+@json_option
+def choose_issuer(who: str | None, author: str, as_json: bool) -> None:
+    """Show or choose who issues the invoices.
 
     After a switch back, Garant invoices the billing periods that begin after today.
     """
     if who:
         BILLING._replace(author=author).call(PUT_ISSUER, body={"invoiced_here": who == "garant"})
     found = BILLING.call(GET_SELLER)
+    if as_json:
+        print_json({"invoiced_here": found.invoiced_here, "can_switch": found.can_switch})
+        return
     fixed = "" if found.can_switch else " (GARANT_BILLING_INVOICED_BY)"
     click.echo(f"{'Garant' if found.invoiced_here else 'Another system'} issues the invoices{fixed}.")
 

@@ -35,6 +35,8 @@ SMALL_AT_REST = (
 )
 """Java's options for a broker that runs for months: the heap grows and shrinks with its content, and recorded
 classes are used where they are, instead of being copied."""
+WRITE_THROUGH = {"log.flush.interval.messages": "1"}
+"""For production: without replicas, a power cut would take events that the databases have already booked."""
 FEW_CLIENTS = {
     **dict.fromkeys(("num.network.threads", "group.coordinator.threads"), "1"),
     **dict.fromkeys(("offsets.topic.num.partitions", "transaction.state.log.num.partitions"), "1"),

@@ -32,7 +32,14 @@ from cli.local.empty.installation import (
     mark_empty,
     refuse_home,
 )
-from cli.local.local_kafka import FEW_CLIENTS, SMALL_AT_REST, BrokerFailed, fetch_kafka, kafka_command
+from cli.local.local_kafka import (
+    FEW_CLIENTS,
+    SMALL_AT_REST,
+    WRITE_THROUGH,
+    BrokerFailed,
+    fetch_kafka,
+    kafka_command,
+)
 from cli.local.mail_server import CUSTOMER
 from cli.local.ports import HOST
 from cli.local.programs import demo_history, garant_programs, mail_server, portal_url
@@ -168,9 +175,9 @@ def start_kafka(
             "itself has no encryption and no users. Set GARANT_KAFKA_BOOTSTRAP to yours."
         )
     jars = fetch_kafka(console)
-    logins = require_logins(home, named) if settings.public_apart else {}
+    on_server = require_logins(home, named) | WRITE_THROUGH if settings.public_apart else {}
     command = tuple(
-        kafka_command(home / "kafka", settings.broker_port, jars, FEW_CLIENTS | logins, SMALL_AT_REST)
+        kafka_command(home / "kafka", settings.broker_port, jars, FEW_CLIENTS | on_server, SMALL_AT_REST)
     )
     supervisor.start([Program("kafka", command, {settings.broker_port: "GARANT_BROKER_PORT"})], {})
     return KafkaSettings(bootstrap=f"{HOST}:{settings.broker_port}")

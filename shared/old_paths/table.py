@@ -543,7 +543,10 @@ NAMES: dict[str, dict[str, str]] = {
     "services.support.setup.api": {"shared.contracts.support.setup": "SetupResponse"},
     "services.support.sign_in.api": {"shared.contracts.support.portal": "Vendor"},
     "services.support.sign_in.sessions": {"shared.contracts.support.portal": "NewSession SignedInContact"},
-    "services.support.staff": {"shared.contracts.support.staff": "StaffMember"},
+    "services.support.staff": {
+        "shared.contracts.support.requests.staff": "StaffName",
+        "shared.contracts.support.staff": "StaffMember",
+    },
     "services.support.tickets.api": {
         "services.support.tickets.api.attachments": "attachment_routes",
         "services.support.tickets.api.tickets": "StatusChange TicketId ticket_routes",

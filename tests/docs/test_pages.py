@@ -59,7 +59,7 @@ def test_tests_named_in_the_text_exist(page: Path) -> None:
 
 
 def test_no_page_names_a_setting_that_does_not_exist() -> None:
-    known = {*settings_variables(), "GARANT_HOME"}
+    known = {*settings_variables(), "GARANT_HOME", "GARANT_SECRET"}  # the last begins operators' own names
     known |= {"GARANT_COMPLETE", "GARANT_ORACLE_ALL"}  # of click, and of the tests
     known |= {"GARANT_NOTIFY_DATABASE_URL", *(one.envvar for one in upgrade.params if one.envvar)}
     for file in (ROOT / "tests").rglob("*.py"):  # what tests read themselves

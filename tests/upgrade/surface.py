@@ -163,7 +163,7 @@ def api_routes(service: str, openapi: dict[str, Any]) -> Things:
                     yield from _fields(f"{name} answer", content.get("schema", {}), openapi, is_input=False)
 
 
-_IBAN_ALERT = {"$ref": "#/components/schemas/IbanChanged"}
+_LATER_ALERTS = [{"$ref": f"#/components/schemas/{one}"} for one in ("IbanChanged", "EmailsQuarantined")]
 """The alternatives of a union are merged. This one is kept apart: no older program has to send its fields."""
 
 
@@ -180,7 +180,7 @@ def _fields(
         yield from _fields(name, target, document, is_input=is_input, inside=inside)
     parts = [one for key in ("anyOf", "oneOf", "allOf") for one in schema.get(key, ())]
     for part in (*parts, schema.get("items"), schema.get("additionalProperties")):
-        label = f"{name}(iban)" if part == _IBAN_ALERT else name
+        label = f"{name}({part['$ref'].rpartition('/')[2]})" if part in _LATER_ALERTS else name
         yield from _fields(label, part, document, is_input=is_input, inside=inside)
     if values := schema.get("enum", [schema["const"]] if "const" in schema else []):
         yield name, [f"={value}" for value in values]

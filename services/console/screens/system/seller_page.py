@@ -25,7 +25,6 @@ from shared.contracts.billing.seller import (
 )
 from shared.contracts.client import RequestRefused
 from shared.contracts.reading import read
-from shared.profile.reader import KnownProfile
 from shared.user_input.countries import country_names
 from shared.user_input.dates import read_date
 
@@ -77,14 +76,14 @@ def save_seller(request: StaffRequest) -> Response:
 
 
 def _new_seller(request: RequestContext) -> Seller:
-    profile = KnownProfile(request.support.call).read()
+    profile = request.profile
     known = {"name": profile.company, "country": profile.country or "CH", "payment_days": 30, "accounts": {}}
     return read(Seller, dict.fromkeys((*_REQUIRED, *_OPTIONAL), "") | known)
 
 
 def _list_currencies(request: RequestContext, seller: Seller) -> list[str]:
     """The currencies that have a field for an IBAN."""
-    own = KnownProfile(request.support.call).read().currency
+    own = request.profile.currency
     usual = ("CHF", "EUR") if seller.country in SWISS else ()
     sent = (name[5:] for name in request.form.values if re.fullmatch("iban_[A-Z]{3}", name))
     return list(dict.fromkeys(filter(None, [own, *usual, *seller.accounts, *sent])))

@@ -88,13 +88,14 @@ def show(request: StaffRequest) -> Response:
     down, down_count = targets_down() or ([], 0)
     budgets, rejections, health = budget_causes(), open_rejections() or [], service_health() or []
     overview, measuring = billing_overview(), measured_targets()
-    is_new = overview and not overview.subscriptions and [one.effective_on for one in terms() or ()] == [None]
+    is_new = overview is not None and not overview.subscriptions and bool(terms())
+    fixed_zone = next((one.zone for one in terms() or () if one.effective_on is not None), "")
     region, abroad = None, False
     if own := profile():
         request.console.profile.keep(own)
-        abroad = bool(is_new) and needs_own_terms(own.country, own.zone)
+        abroad = is_new and not fixed_zone and needs_own_terms(own.country, own.zone)
         if request.form.errors or (is_new and not (own.country and own.currency and own.zone)):
-            region = first_start.prepare_form(request, dict(own))
+            region = first_start.prepare_form(request, dict(own) | {"zone": fixed_zone or own.zone})
     steps = list_steps(
         terms=terms(), seller=seller(), measuring=measuring, overview=overview, setup=setup(), abroad=abroad
     )
