@@ -33,6 +33,11 @@ _ITALIAN_ARTICLE = re.compile(
 )
 """Before a day or a percentage that is spoken with a vowel first: uno, undici, otto, ottanta, ottocento."""
 
+_SHARP_S = re.compile(
+    r"(?<![{_])(grü|mä|lie|gro|grö|versto|stra|ma(?=ssg)|au(?=sser)|hei|wei(?=ss\b))ss", re.IGNORECASE
+)
+"""Our German is spelled as in Switzerland. Elsewhere these stems have ß."""
+
 _vendor_is_swiss = True
 
 
@@ -121,14 +126,18 @@ class Locale:
     def tag(self) -> str:
         return self.text("tag") if self.is_swiss else self.language
 
+    def spell(self, translation: str) -> str:
+        """One of our own texts, as it is spelled in the vendor's country."""
+        return translation if self.language != "de" or self.is_swiss else _SHARP_S.sub(r"\1ß", translation)
+
     def text(self, key: str, **values: object) -> str:
         """The translation of `key`, with `values` in it."""
-        text: str = self.translations[key]
+        text = self.spell(self.translations[key])
         return elide_articles(text.format(**values), self.language) if values else text
 
     def markup(self, key: str, **values: object) -> Markup:
         """The same as markup, where `values` may be markup themselves."""
-        markup = Markup("{}").format(self.translations[key]).format(**values)
+        markup = Markup("{}").format(self.text(key)).format(**values)
         return Markup(elide_articles(markup, self.language))  # noqa: S704 - it is escaped already
 
     def count(self, key: str, n: int) -> str:

@@ -24,14 +24,21 @@ from services.status.subscribers.webhooks import add_webhook, queue_calls, queue
 from services.status.tables import webhook_calls, webhooks
 from services.support.contacts.erase_contact import erase_contact
 from services.support.notifications.staff_alerts import queue_alert
+from services.support.profile.store import update_profile
 from services.support.settings import SupportSettings
-from services.support.tables import outgoing_emails, tickets
+from services.support.tables import outgoing_emails, staff, tickets
 from shared import events
 from shared.alerts.kinds import ALERT_KINDS
 from shared.alerts.wording import describe_alert
 from shared.contracts.status.targets import Condition
 from shared.contracts.support.client import SupportClient
-from shared.contracts.support.staff_alerts import AlertedTicket, StaffAlert, TrialAlert, UrgentTickets
+from shared.contracts.support.staff_alerts import (
+    AlertedTicket,
+    IbanChanged,
+    StaffAlert,
+    TrialAlert,
+    UrgentTickets,
+)
 from shared.database import read_transaction, write_transaction
 from shared.locales.locale import LANGUAGES, read_translations
 from shared.settings import SettingsInvalid
@@ -225,6 +232,20 @@ def test_settings_choose_recipients_and_kinds(support, settings, state, recipien
 def test_an_unknown_kind_is_refused():
     with pytest.raises(SettingsInvalid, match="target, ticket, budget, outage"):
         SupportSettings(alert_kinds="targets")
+
+
+def test_the_alert_about_an_iban_names_its_author_and_the_company(support):
+    inbox = desk.Inbox(support, SetClock(), staff_language="en")
+    about = IbanChanged(at=NOW, author="staff-1", source="database", currency="EUR", old=None, new="DE89")
+    with write_transaction(support) as connection:
+        connection.execute(staff.insert().values(person="staff-1", name="Anna"))
+        update_profile(connection, {"company": "Spree"})
+        queue_alert(
+            connection, inbox.settings, StaffAlert(alert="a", at=NOW, zone="UTC", about=about), inbox.clock
+        )
+    (alert,) = emails(support)
+    assert "Anna (staff-1)" in alert.get_body(("plain",)).get_content()
+    assert alert["From"].addresses[0].display_name == "Spree Support"
 
 
 def urgent(ticket):

@@ -143,3 +143,12 @@ def test_shown_amounts_can_be_typed_back_and_issued_documents_keep_their_format(
         assert read_amount(Locale(language, {}).money("-1234.00", "EUR"), "EUR") == -123_400
     assert Locale("de", {}).percent("99.950") == "99,950\u00a0%"
     assert invoice_locale("de").money("1234.50", "CHF") == "CHF\u00a01’234.50"
+
+
+def test_german_has_its_sharp_s_outside_switzerland_but_names_stay():
+    locale = Locale("de", {"bye": "Grüsse an {name}: gemäss Schlüssel geschlossen, ausser Massenmails"})
+    assert "ß" not in locale.text("bye", name="Gross")
+    format_for_country("DE")
+    assert (
+        locale.text("bye", name="Gross") == "Grüße an Gross: gemäß Schlüssel geschlossen, außer Massenmails"
+    )

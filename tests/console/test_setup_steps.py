@@ -81,4 +81,4 @@ def test_today_is_not_quiet_while_older_services_cannot_say_what_is_measured(
 
 def test_named_staff_take_the_place_of_the_made_up_people(clean_environment: pytest.MonkeyPatch) -> None:
     people = ConsoleSettings(local_staff="vera, urs").local_people
-    assert [(one.id, len(one.roles)) for one in people] == [("vera", 3), ("urs", 3)]
+    assert [(one.id, len(one.roles)) for one in people] == [("vera", 4), ("urs", 4)]

@@ -164,7 +164,7 @@ def api_routes(service: str, openapi: dict[str, Any]) -> Things:
 
 
 _LATER_ALERTS = [{"$ref": f"#/components/schemas/{one}"} for one in ("IbanChanged", "EmailsQuarantined")]
-"""The alternatives of a union are merged. This one is kept apart: no older program has to send its fields."""
+"""The alternatives of a union are merged. These are kept apart: no older program has to send their fields."""
 
 
 def _fields(

@@ -42,7 +42,8 @@ def change(request: StaffRequest) -> Response:
                 if to and not form.errors:
                     body = {"address": to.address, "name": name or to.name, "roles": roles}
                     support.call(
-                        staff.INVITE_STAFF_MEMBER, body={**body, "language": request.locale.language}
+                        staff.INVITE_STAFF_MEMBER,
+                        body={**body, "language": request.profile.language or request.locale.language},
                     )
                     return _done(request, "person_invited")
         except RequestRefused as refusal:

@@ -90,7 +90,7 @@ def _fill_template(template: str, language: Language, values: Mapping[str, Any])
 
     def translate(key: str, /, **more: object) -> str:
         table, name = key.split(".")
-        text: str = catalogue[table][name]
+        text = email_locale(language).spell(catalogue[table][name])
         try:
             return text.format_map({**values, **more})
         except KeyError as missing:

@@ -14,12 +14,12 @@ from services.support.email.write_email import write_email
 from services.support.notifications.pending_notifications import make_id
 from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
-from services.support.tables import tickets
+from services.support.tables import staff, tickets
 from shared.alerts.kinds import parse_kinds
 from shared.alerts.wording import AlertText, alert_locale, describe_alert
 from shared.contracts.support.contacts import Recipient
 from shared.contracts.support.notifications import AlertReceipt
-from shared.contracts.support.staff_alerts import StaffAlert, UrgentTickets
+from shared.contracts.support.staff_alerts import IbanChanged, StaffAlert, UrgentTickets
 from shared.database import Clock, lock_name
 
 log = structlog.get_logger()
@@ -34,6 +34,11 @@ def queue_alert(
     if not alert.is_among(parse_kinds(settings.alert_kinds)):
         return AlertReceipt(state="off")
     settings = apply_profile(connection, settings)
+    if isinstance(about := alert.about, IbanChanged):
+        name = connection.scalar(select(staff.c.name).where(staff.c.person == about.author))
+        if name not in (None, about.author):  # staff IDs say nothing to the reader
+            named = about.model_copy(update={"author": f"{name} ({about.author})"})
+            alert = alert.model_copy(update={"about": named})
     text, locale = describe_alert(alert, settings.staff_language), alert_locale(settings.staff_language)
     subject, contact = _find_subject(connection, alert)
     if subject:

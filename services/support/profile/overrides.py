@@ -9,8 +9,10 @@ from services.support.settings import SupportSettings
 def apply_profile(connection: Connection, settings: SupportSettings) -> SupportSettings:
     """The settings with the profile's names and language in place of the variables'."""
     brand = read_brand(connection)
+    is_unnamed = "sender_name" not in settings.model_fields_set
     values = {
         "vendor": brand.company,
+        "sender_name": is_unnamed and brand.company and f"{brand.company} {settings.sender_name}",
         "product": brand.name_product(settings.product, settings.vendor),
         "default_language": brand.language,
         "staff_language": brand.language,

@@ -13,6 +13,7 @@ from sqlalchemy import Connection, Row, func, select, update
 from services.support.accepted_terms import local_zone
 from services.support.email.render_email import RenderedEmail, render_email
 from services.support.inbox.threads import reply_subject
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails, tickets
 from services.support.tickets.participant_choices import address_digest
@@ -70,7 +71,7 @@ def _queue_acknowledgement(
     if _count_recent(connection, to.address, clock) >= settings.acknowledgements_per_hour:
         return "too-many"
     purpose = "uncovered" if due_at is None and not ticket.without_support else "acknowledgement"
-    zone = local_zone(connection, settings)
+    zone, settings = local_zone(connection, settings), apply_profile(connection, settings)
     rendered = render_acknowledgement(settings, ticket, to, due_at, clock(), zone, ticket.without_support)
     queued = queue_ticket_email(connection, settings, ticket, to, purpose, rendered, clock, key, _HEADERS)
     return "written" if queued else "nobody"

@@ -9,6 +9,7 @@ from sqlalchemy import Connection, select
 
 from services.support.email.compose_email import AttachedFile
 from services.support.email.render_email import render_reply
+from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import outgoing_emails
 from services.support.tickets.full_text import index_ticket
@@ -83,6 +84,7 @@ def queue_reply(
             f"ticket {ticket} has no known recipient (no contact, or an erased one): respond another way, "
             "and record the response without a text"
         )
+    settings = apply_profile(connection, settings)
     rendered = render_reply(text, to.language, ticket, settings.sender_name)
     wanted = people.copies if copies_to is None else copies_to
     others = [one for one in wanted if one.lower() != to.address.lower()]

@@ -18,7 +18,10 @@ class TermsLocale(Locale):
 
     def __init__(self, language: Language) -> None:
         super().__init__(language, read_translations("shared.terms.wording", "translations", language))
-        self.severity_names: dict[str, str] = self.translations["severity_names"]
+
+    @property
+    def severity_names(self) -> dict[str, str]:
+        return {severity: self.spell(name) for severity, name in self.translations["severity_names"].items()}
 
     def paragraph(self, key: str, variant: str = "", **values: object) -> Paragraph:
         """The translation of `key`, or of `key_variant`, as the statement about `key`."""

@@ -53,8 +53,8 @@ def _read_sum(request: PageContext, credit: Credit) -> Sum:
     lines = []
     for number, step in enumerate(calculation_steps(credit)):
         what, how = _describe_day(request, credit, number) if days else _describe_rule(request, credit)
-        lines.append(SumLine(what, how, format_fraction(Fraction(step.exact))))
-    return Sum(lines, format_fraction(Fraction(calculation.get("exact", "0"))))
+        lines.append(SumLine(what, how, request.locale.decimal(format_fraction(Fraction(step.exact)))))
+    return Sum(lines, request.locale.decimal(format_fraction(Fraction(calculation.get("exact", "0")))))
 
 
 def _describe_day(request: PageContext, credit: Credit, index: int) -> tuple[str, str]:

@@ -130,7 +130,7 @@ def _credited_days(scale: _Scale, found: Explanation) -> Iterator[Bar]:
         return
     for number, step in enumerate(found.steps[: len(days)]):
         start = found.starts_at + number * DAY
-        label = format_amount(round_half_up(Fraction(step.exact) * 100))
+        label = scale.request.locale.decimal(format_amount(round_half_up(Fraction(step.exact) * 100)))
         yield scale.bar(start, min(start + DAY, found.ends_at), "credited", label)
 
 
