@@ -171,7 +171,8 @@ async def _write_records(
             if archived.kept_from > 0:
                 await skip_offsets(settings, producer, partition, archived.kept_from, report)
             restored[archived.name] = await _write_partition(producer, holes, partition, storage, archived)
-            report(f"{partition.topic}/{partition.partition}: {archived.kept_from:,} to {archived.end:,}")
+            if archived.end:
+                report(f"{partition.topic}/{partition.partition}: {archived.kept_from:,} to {archived.end:,}")
         return restored
     except KafkaError as error:
         raise NotRestored(

@@ -56,6 +56,7 @@ app = click.Group(help="Set and see who sends the invoices.")
 @click.option("--email")
 @click.option("--phone")
 @click.option("--website")
+@click.option("--legal-notice", help="Printed below each invoice, such as your register entry.")
 @click.option("--dry-run", is_flag=True, help="Only check it, and count the invoices and emails that follow.")
 @author_option
 def set_seller(file: Path | None, ibans: tuple[str, ...], dry_run: bool, author: str, **options: Any) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, func, select
 
 from services.support.profile.store import read_profile
 from services.support.settings import SupportSettings
@@ -20,7 +20,11 @@ def accepted_terms(connection: Connection) -> TermsVersions:
 def fixed_zone(connection: Connection) -> str | None:
     """The time zone, once terms or a subscription under the built-in ones have fixed it."""
     terms = accepted_terms(connection)
-    return terms.zone if terms.accepted or connection.scalar(select(subscriptions).limit(1)) else None
+    return (
+        terms.zone
+        if terms.accepted or connection.scalar(select(func.min(subscriptions.c.subscription)))
+        else None
+    )
 
 
 def local_zone(connection: Connection, settings: SupportSettings) -> str:

@@ -21,6 +21,7 @@ from services.support.tickets.requester import Requester
 from services.support.tickets.ticket_events import NewTicket, insert_ticket, record_event
 from shared.clock import wall_clock
 from shared.database import Clock, insert_missing, read_transaction, write_transaction
+from shared.database.counters import next_numbers
 from shared.database.outbox_check import DatabaseBehind, PublishedEvent, compare_with_log, read_published
 from shared.database.outbox_restore import (
     advance_counter,
@@ -38,6 +39,9 @@ from shared.settings import KafkaSettings
 log = structlog.get_logger()
 
 _TICKET = re.compile(r"T-(\d+)")
+_SKIPPED_TICKETS = 10_000
+"""If Kafka was restored too, nobody knows the numbers of the last tickets. Were one used again, a reply on
+its old thread would go to another customer."""
 
 
 def restore_at_start(kafka: KafkaSettings, engine: Engine, clock: Clock) -> None:
@@ -59,7 +63,10 @@ def align_stopped(kafka: KafkaSettings, home: Path) -> list[str]:
     """`restore_database` for `garant archive align`, on the database that the settings name."""
     settings = SupportSettings()
     with open_stopped_database(settings.engine_url(home), SUPPORT_DATABASE) as engine:
-        return restore_database(kafka, engine, wall_clock)
+        report = restore_database(kafka, engine, wall_clock)
+        with write_transaction(engine) as connection:
+            next_numbers(connection, "tickets", _SKIPPED_TICKETS)
+        return report
 
 
 def pause_sign_in(home: Path, dumped_at: int) -> None:

@@ -84,7 +84,7 @@ def read(served, tmp_path):
 def ticket(name, severity, status):
     due = "2026-11-20T11:30:00.000Z" if status != "overdue" else "2026-11-20T10:30:00.000Z"
     fields = {"ticket": name, "subject": name, "account": "A-1", "severity": severity}
-    return {**fields, "sla_status": status, "due_at": due}
+    return {**fields, "sla_status": status, "due_at": due, "assignee": None}
 
 
 def test_today_has_one_line_for_each_cause_and_the_worst_ticket_first(read, answers):

@@ -92,8 +92,8 @@ class RequestContext(PageContext):
 
     @cached_property
     def region(self) -> RegionResponse:
-        """The defaults of new customers. Raises ServiceAway."""
-        return call_if_offered(self.billing, GET_REGION) or GET_REGION.read({})
+        """The defaults of new customers; none while billing is away, which then takes no customer either."""
+        return self.start(lambda: call_if_offered(self.billing, GET_REGION))() or GET_REGION.read({})
 
     @cached_property
     def colleagues(self) -> dict[str, str]:

@@ -51,6 +51,7 @@ def _tidy(text: object) -> object:
 _Tidy = BeforeValidator(_tidy)
 _Name = Annotated[str, StringConstraints(min_length=1, max_length=70), _Tidy]
 TextLine = Annotated[str, StringConstraints(max_length=70), _Tidy]
+LongLine = Annotated[str, StringConstraints(max_length=300), _Tidy]
 _Number = Annotated[str, StringConstraints(max_length=16), _Tidy]
 _PostalCode = Annotated[str, StringConstraints(min_length=1, max_length=16), _Tidy]
 _Town = Annotated[str, StringConstraints(min_length=1, max_length=35), _Tidy]

@@ -13,7 +13,7 @@ from shared.contracts.answer import (
     Field,
     StringConstraints,
 )
-from shared.contracts.billing.customers import SWISS, Email, Party, TextLine, VatNumber
+from shared.contracts.billing.customers import SWISS, Email, LongLine, Party, TextLine, VatNumber
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.fields import Time
 
@@ -72,6 +72,8 @@ class Seller(Party):
     email: Email = ""
     phone: TextLine = ""
     website: TextLine = ""
+    legal_notice: LongLine = Field(default="", exclude_if=lambda text: not text)
+    """Printed below each invoice, such as the company's register entry and directors."""
 
     @property
     def has_swiss_vat(self) -> bool:

@@ -39,11 +39,11 @@ BERLIN = BARE | {"accounts": {"EUR": GERMAN_IBAN}, "vat_rates": [{"since": "2021
     ],
 )
 def test_invoices_and_credit_notes_have_the_sellers_vat(country, number, total, category, words):
-    invoice = invoice_to(country, number, "de", Seller(**BERLIN))
+    invoice = invoice_to(country, number, "de", Seller(**BERLIN, legal_notice="HRB 4711"))
     for document in (invoice, cancel_invoice(invoice, "2026-000002", DAY)):
         text = text_of(render_pdf(document))
         assert (document.total, set(in_xml(document, "CategoryCode"))) == (total, {category})
-        assert all(one in text for one in (words, number, "DE136695976"))
+        assert all(one in text for one in (words, number, "DE136695976", "HRB 4711"))
         assert not any(one in text for one in ("MWST", "Zahlteil"))
         assert (GERMAN_IBAN in text) == (document is invoice)
 

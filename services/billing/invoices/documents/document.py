@@ -85,6 +85,7 @@ class InvoiceDocument(Struct, frozen=True):
     is_reverse_charge: bool = False
     """Whether the customer owes the VAT on the lines that have none."""
     has_swiss_vat: bool = True
+    legal_notice: str = ""
     brand_version: int = 0
     brand: Brand | None = None
     """The logo and colour of that version. They are stored once, and `read_document` fills them in."""
@@ -182,6 +183,7 @@ def write_invoice(
         has_minor_unit=has_minor_unit(draft.currency),
         is_reverse_charge=is_reverse_charge,
         has_swiss_vat=seller.has_swiss_vat,
+        legal_notice=seller.legal_notice,
     )
 
 

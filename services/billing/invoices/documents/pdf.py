@@ -164,7 +164,7 @@ def _page(document: InvoiceDocument, locale: Locale) -> dict[str, Any]:
             locale.text("total" if is_invoice else "total_credited"),
             total if document.has_minor_unit else total.removesuffix(".00"),
         ),
-        "notes": notes,
+        "notes": [*notes, transliterate(document.legal_notice)] if document.legal_notice else notes,
         "payment": _payment_part(document, locale) if has_qr_bill else None,
     }
 

@@ -31,7 +31,7 @@ from shared.user_input.dates import read_date
 _REQUIRED = ("name", "postal_code", "town")
 _OPTIONAL = (
     *("street", "building_number", "vat_number", "email", "phone", "website"),
-    *("invoice_prefix", "reference_prefix"),
+    *("invoice_prefix", "reference_prefix", "legal_notice"),
 )
 _EXPLAINED = ("vat_number", "email", "invoice_prefix", "reference_prefix")
 """What has a text of its own for a value that billing refuses."""

@@ -122,7 +122,11 @@ def show(request: StaffRequest) -> Response:
     ]
     wrong = [one for one in services if one.problems or one.health.state != "ready"]
     certificates = list(certificate_tasks(request, health.values()))
-    backup = describe_backup(request, request.start(lambda: call_if_offered(request.support, GET_BACKUPS))())
+    backup = None
+    if health["support"].state != "away":
+        backup = describe_backup(
+            request, request.start(lambda: call_if_offered(request.support, GET_BACKUPS))()
+        )
     is_well = not wrong and not certificates and not any(one.silent_targets for one in agents)
     return request.render(
         "system.html",
