@@ -43,6 +43,7 @@ DEMO_SELLER = Path(__file__).parent / "demo" / "seller.yaml"
 """Who sends the invoices of the made-up customers."""
 _SELLER = {"GARANT_BILLING_SELLER_FILE": str(DEMO_SELLER)}
 _ALONE = {"GARANT_KAFKA_SLA_HEARTBEAT_S": "2.5"}
+"""No other instance waits to take over the SLA service's partitions."""
 _LOW_LIMIT = {"GARANT_BILLING_CREDIT_LIMIT_PER_ACCOUNT_DAY": "100.00"}
 """So low that the demonstration has a credit that somebody must release."""
 
@@ -93,7 +94,9 @@ def garant_programs(
         "GARANT_BILLING_SUPPORT_URL": f"http://{HOST}:{settings.support_port}",
         "GARANT_BILLING_STATUS_URL": f"http://{HOST}:{settings.status_api_port}",
     }
+    sla = {"GARANT_SLA_INSTANCE": _instance(home)} | _ALONE
     if empty:
+        sla["GARANT_SLA_UPTIME_SNAPSHOT_EVERY_S"] = "30"
         billing["GARANT_BILLING_REQUIRE_SELLER"] = "true"
         relay = os.environ.get("GARANT_SUPPORT_SMTP_HOST", os.environ.get("GARANT_SUPPORT_MAIL_PROVIDER"))
         if not (os.environ.get("GARANT_SUPPORT_ADDRESS") and relay):
@@ -109,7 +112,7 @@ def garant_programs(
         pages = {settings.origin_port: "GARANT_STATUS_ORIGIN_PORT"}
     return [
         *([] if empty else [Program("demo", ("garant", "demo", "serve"), demo_ports)]),
-        _service("sla", settings.sla_port, {"GARANT_SLA_INSTANCE": _instance(home)} | _ALONE),
+        _service("sla", settings.sla_port, sla),
         _service("billing", settings.billing_port, billing),
         _service("support", settings.support_port, support),
         Program(

@@ -17,8 +17,8 @@ from services.status.site.model import Component, Site
 from shared.locales.locale import Language
 
 OLD_AFTER_MS = 20_000
-"""A page whose "as of" is older than this is written again. With a `write` at least every 30 s no page is
-ever older than a minute."""
+"""A page whose "as of" is older than this is written again. The writer comes back before any page is
+older than a minute."""
 FILES_AT_LEAST = 25
 """So many of the less urgent files are written each time, so that all get their turn however fast things
 change."""

@@ -34,6 +34,8 @@ GATHER_S = 0.02
 """How long a change waits for those that come with it."""
 WRITE_EVERY_S = 30.0
 """Half of what the page promises, so that writing may take its time."""
+_QUICK_S, _RESTING = 1.0, 1.8
+"""Once all pages have been renewed this quickly, the next renewal can wait this much longer."""
 RETRY_S = 5.0
 _PAUSE_S = 0.5
 PATIENCE_S = 10.0
@@ -101,6 +103,7 @@ class PageWriter:
                 pause_s = _PAUSE_S
                 continue
             changed_at, self._changed_at = self._changed_at, None
+            began = time.monotonic()
             try:
                 await self._write()
             except OSError as error:
@@ -108,7 +111,8 @@ class PageWriter:
                 pause_s = RETRY_S
                 continue
             changed()
-            self.failure, pause_s = None, WRITE_EVERY_S
+            is_at_rest = changed_at is None and time.monotonic() - began < _QUICK_S
+            self.failure, pause_s = None, WRITE_EVERY_S * (_RESTING if is_at_rest else 1)
             if changed_at is not None:
                 metrics.WRITING_SECONDS.observe(time.monotonic() - changed_at)
 
