@@ -21,6 +21,7 @@ from aiokafka.errors import (
     SaslAuthenticationFailed,
     UnsupportedSaslMechanismError,
 )
+from aiokafka.protocol.metadata import MetadataRequest
 
 from shared.kafka.consumer_stop import mend_consumer_stop
 from shared.kafka.login_errors import BrokerRefused as BrokerRefused
@@ -205,7 +206,12 @@ def _read(path: Path, setting: str) -> str:
 
 async def check_connection(settings: KafkaSettings) -> None:
     """Returns once we could log in to a broker. Raises BrokerRefused, or one of `UNREACHABLE`."""
-    (await connect(settings)).close()
+    connection = await connect(settings)
+    try:
+        if not settings.secured:  # a broker that wants a login hangs up only at the first real request
+            await connection.send(MetadataRequest([]))
+    finally:
+        connection.close()
 
 
 async def watch_connection(settings: KafkaSettings) -> None:

@@ -92,6 +92,8 @@ def test_a_service_takes_every_setting_but_what_the_chart_decides(service: str) 
         "GARANT_CONSOLE_SUPPORT_GROUP",
     }
     decided = {
+        # It is said where console.emailSignIn is on.
+        "GARANT_CONSOLE_EMAIL_SIGN_IN",
         # It is a secret: extraEnv takes it from one.
         "GARANT_SUPPORT_ZAMMAD_SECRET",
         # They are said where support.mail has a provider or an OAuth grant.

@@ -115,7 +115,7 @@ def check_that_the_portal_only_reads_kafka(root):
     reader.close()
     writer.close()
     without_login = {"GARANT_KAFKA_BOOTSTRAP": kafka.bootstrap, "GARANT_KAFKA_WAIT_S": "0"}
-    assert "error" in garant_in(without_login)("platform", "check", "sla", status=1)
+    assert "SECURITY_PROTOCOL" in garant_in(without_login)("platform", "check", "sla", status=1)
 
 
 @pytest.mark.needs("caddy", "root")
