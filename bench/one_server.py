@@ -36,15 +36,15 @@ GOAL_MB, GOAL_PERCENT = 600, 4
 _SETTLE_S, _REST_S, _SAMPLES = 150, 120, 12
 
 
-def measure(*, public_apart: bool) -> Line:
-    """`public_apart` runs the portal and the public status page as on a server, outside `garant up`."""
-    with installation(public_apart=public_apart) as roots:
+def measure() -> Line:
+    """Runs the portal and the public status page as on a server, outside `garant up`."""
+    with installation() as roots:
         time.sleep(_SETTLE_S)
-        return {"part": "one-server", "public_apart": public_apart, **watch(roots, _REST_S)}
+        return {"part": "one-server", **watch(roots, _REST_S)}
 
 
 @contextmanager
-def installation(*, public_apart: bool) -> Iterator[list[psutil.Process]]:
+def installation() -> Iterator[list[psutil.Process]]:
     """An installation that has been set up and used. Yields the processes from which all others descend."""
     ours = {name: value for name, value in os.environ.items() if not name.startswith("GARANT_KAFKA_")}
     with ExitStack() as stack:
@@ -59,23 +59,21 @@ def installation(*, public_apart: bool) -> Iterator[list[psutil.Process]]:
         env = empty_environment(folder / "home") | mailbox_settings(mail, relay)
         env = {name: value for name, value in env.items() if not name.endswith("_PARTITIONS")}
         env["GARANT_PORTAL_PUBLIC_URL"] = _address(env, "PORTAL")
-        if public_apart:
-            env["GARANT_PUBLIC_APART"] = "true"
-            env |= {f"GARANT_STATUS_{name}_PORT": str(free_port()) for name in ("ORIGIN", "HEALTH")}
+        env["GARANT_PUBLIC_APART"] = "true"
+        env |= {f"GARANT_STATUS_{name}_PORT": str(free_port()) for name in ("ORIGIN", "HEALTH")}
         server = stack.enter_context(vendors_server())
         garant = stack.enter_context(running(env))
         run = read_run(folder / "home")
         assert run is not None
         roots = [psutil.Process(run.pid)]
-        if public_apart:
-            log = stack.enter_context((folder / "public.log").open("wb"))
-            for arguments, own in (
-                (["portal"], {"GARANT_KAFKA_BOOTSTRAP": run.bootstrap}),
-                (["status-public", "--origin", _address(env, "STATUS_ORIGIN")], {"GARANT_HOME": str(folder)}),
-            ):
-                process = subprocess.Popen([GARANT, "run", *arguments], env=ours | env | own, stderr=log)
-                stack.callback(stop_process, process, 30)
-                roots.append(psutil.Process(process.pid))
+        log = stack.enter_context((folder / "public.log").open("wb"))
+        for arguments, own in (
+            (["portal"], {"GARANT_KAFKA_BOOTSTRAP": run.bootstrap}),
+            (["status-public", "--origin", _address(env, "STATUS_ORIGIN")], {"GARANT_HOME": str(folder)}),
+        ):
+            process = subprocess.Popen([GARANT, "run", *arguments], env=ours | env | own, stderr=log)
+            stack.callback(stop_process, process, 30)
+            roots.append(psutil.Process(process.pid))
         _move_in(garant, folder, server)
         _open_screens(env, relay)
         yield roots
@@ -180,7 +178,7 @@ def rows(line: Line) -> list[Row]:
     """Returns the rows of the benchmarks' table for a line of this module."""
     if line["part"] != "one-server":
         return []
-    what = f"{'a server' if line['public_apart'] else '`garant up --empty`'} with {TARGETS} targets, at rest"
+    what = f"a server with {TARGETS} targets, at rest"
     size, percent = line["memory_mb"], line["percent"]
     return [
         Row(f"Memory of {what}", f"<= {GOAL_MB} MB", f"{size} MB", size <= GOAL_MB),

@@ -147,8 +147,7 @@ def _invoice_day(settings: KafkaSettings, chosen: Namespace) -> Iterator[Line]:
 
 
 def _one_server(_settings: KafkaSettings, _chosen: Namespace) -> Iterator[Line]:
-    for public_apart in (True, False):
-        yield one_server.measure(public_apart=public_apart)
+    yield one_server.measure()
 
 
 PARTS = {
