@@ -98,7 +98,10 @@ USES = {
         "tests/platform/test_kafka_oauth.py",
     ),
     "shared/kafka/security.py": Use(
-        "create_conn", ("aiokafka.conn:create_conn",), "673276cbddb4", "tests/shared/kafka/test_kafka.py"
+        "MetadataRequest create_conn",
+        ("aiokafka.conn:create_conn",),
+        "673276cbddb4",
+        "tests/shared/kafka/test_kafka.py",
     ),
     "shared/kafka/ordered_producer.py": Use(
         "_producer",

@@ -124,7 +124,7 @@ def test_the_figures_in_the_readme_are_those_of_the_sections_that_they_link_to()
         re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-"): text
         for title, text in re.findall(r"^#+ (.+?)\n(.*?)(?=^#|\Z)", PAGE, re.S | re.M)
     }
-    figure = re.compile(r"\d[\d,.]* ?[/a-z]+")
+    figure = re.compile(r"\d[\d,.]* ?[/%A-Za-z]+")
     assert rows
     for anchor, measured in rows:
         assert set() < set(figure.findall(measured)) <= set(figure.findall(sections[anchor])), anchor
