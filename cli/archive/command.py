@@ -136,13 +136,14 @@ def align(service: Service, last_invoice: str | None) -> None:
 @archive.command()
 @click.option("--confirm", is_flag=True, help="All of it is done: email sign-in links again.")
 def review(confirm: bool) -> None:
-    """List what to repeat after a restore."""
+    """Review and confirm what to repeat after a restore."""
     if (pending := SUPPORT.call(GET_BACKUPS).review) is None:
         click.echo("No restore awaits review.")
         return
     click.echo(
         f"Repeat what was done since {format_time(pending.since) if pending.since else 'the dump'}:\n"
         "- removals, erasures, changes of roles and addresses (`garant staff list`, `garant contact list`)\n"
+        "- tickets that were opened in the portal or the console\n"
         "- IBAN, billing details, withdrawn links to credits, webhooks, signing keys, settings\n"
         "- unsubscriptions and incidents; if Kafka was restored too, everything else\n"
         f"Tickets that have lost changes: {', '.join(pending.tickets) or 'none known'}\n"

@@ -161,7 +161,7 @@ def test_open_tickets_that_the_database_has_lost_are_withdrawn(
     with write_transaction(restored) as connection:
         assert get_ticket(connection, "T-000001").status == "withdrawn"
         new = NewTicket(requester, "serious", received_at, "api")
-        assert open_ticket(connection, new, wall_clock)[0] == "T-010003"  # Kafka may have lost some, too
+        assert open_ticket(connection, new, wall_clock)[0] == "T-010004"  # Kafka may have lost some, too
     publish(topics, restored, TICKET_OUTBOX)
     assert "Withdrawn" not in align_database(topics, "support")
 

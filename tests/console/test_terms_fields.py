@@ -53,7 +53,7 @@ def test_what_is_not_changed_stays_the_same(minutes: int) -> None:
         (
             "holidays",
             "2027-08-01\n1 August",
-            "1 August: enter one date per line, such as 2027-08-01, or 2027-12-24 08:00-12:00 "
+            "1 August: enter one date per line, such as 2027-12-25, or 2027-12-24 08:00-12:00 "
             "for a half day.",
         ),
         ("price_per_hour", "1,000", "‘1,000’ can mean 1000 or 1.00. Enter the one you mean."),
