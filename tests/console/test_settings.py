@@ -81,6 +81,14 @@ async def test_the_brand_reaches_portal_and_status_and_outlasts_support(console,
     assert console.get("/settings/logo").status_code == 404
 
 
+@pytest.mark.parametrize("form", [{}, {"HX-Request": "true", "HX-Boosted": "true"}])
+def test_a_background_request_that_overtakes_a_redirect_leaves_it_the_notice(console, form):
+    post(console, **FIELDS)
+    requests = {"HX-Request": "true"}, form, form
+    shown = ['id="notice"' in console.get("/settings", headers=headers).text for headers in requests]
+    assert shown == [False, True, False]
+
+
 def test_only_admins_manage_chats_and_nobody_sees_their_addresses(console, nowhere):
     post(console, "/chats", url=f"{nowhere}/hush", ticket="on")
     [chat] = STATUS.call(LIST_WEBHOOKS)

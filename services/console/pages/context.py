@@ -124,13 +124,15 @@ class PageContext(ABC):
     def render(self, template: str, status: int | None = None, **values: Any) -> Response:
         """A page from the screen's template folder, unless `template` names another one. Its status is 422
         where the form has errors."""
-        notice = unquote(self.request.cookies.get(self.notice_cookie, ""))
+        # A request that a page makes by itself can overtake the redirect that the notice is meant for.
+        is_background = "hx-request" in self.request.headers and "hx-boosted" not in self.request.headers
+        notice = "" if is_background else unquote(self.request.cookies.get(self.notice_cookie, ""))
         path = template if "/" in template else f"{self.screen}/{template}"
         html = render_page(path, self, {"notice": notice, **self.template_values(), **values})
         response = HTMLResponse(html, status or (422 if self.form.errors else 200))
         if self.request.method == "POST":
             response.headers["HX-Push-Url"] = "false"  # nothing is at this address to come back to
-        if self.notice_cookie in self.request.cookies:
+        if notice:
             response.delete_cookie(self.notice_cookie)
         return response
 
