@@ -2,8 +2,11 @@
 
 import asyncio
 
+from fastapi import FastAPI
+from fastapi.testclient import TestClient
+
 from services.status.alerts import quarantine_alerts
-from services.status.alerts.alert_store import list_alerts
+from services.status.alerts.alert_api import alert_routes
 from services.support.inbox.message_queries import list_quarantined_accounts
 from shared.alerts.kinds import ALERT_KINDS
 from shared.contracts.support.client import SupportClient
@@ -50,5 +53,7 @@ def test_people_are_alerted_once_an_hour_and_programs_only_on_request(engine, su
         assert hand_over(here, url) == [("queued", "")] * 2
     assert (len(bodies(engine, chat)), bodies(engine, program)) == (2, [])
     assert "bait" not in f"{emails(support)[0]} {bodies(engine, chat)}".lower()
-    with read_transaction(engine) as connection:
-        assert list_alerts(connection, 10, quarantine=False) == []
+    api = FastAPI()
+    api.include_router(alert_routes(engine, lambda: "UTC", "", here.clock))
+    for query, count in (("", 0), ("ibans=true", 0), ("also=iban.changed&also=ticket.quarantined", 2)):
+        assert len(TestClient(api).get(f"/alerts?{query}").raise_for_status().json()) == count

@@ -10,7 +10,7 @@ from fastapi import APIRouter, Body, Query
 from sqlalchemy import Engine
 
 from services.status.alerts.alert_store import list_alerts, queue_alert
-from shared.contracts.status.alerts import SentAlert
+from shared.contracts.status.alerts import LISTED_ON_REQUEST, SentAlert
 from shared.contracts.support.staff_alerts import StaffAlert, TrialAlert
 from shared.database import Clock, read_transaction, write_transaction
 from shared.errors import NotFound
@@ -23,12 +23,15 @@ def alert_routes(engine: Engine, zone: Callable[[], str], console_url: str, cloc
 
     @routes.get("/alerts")
     def list_(
-        limit: Annotated[int, Query(ge=1, le=1_000)] = 50, ibans: bool = False, quarantine: bool = False
+        limit: Annotated[int, Query(ge=1, le=1_000)] = 50,
+        also: Annotated[tuple[str, ...], Query(description=", ".join(LISTED_ON_REQUEST))] = (),
+        ibans: Annotated[bool, Query(description="The same as `also=iban.changed`")] = False,
     ) -> list[SentAlert]:
-        """The alerts to staff of the last 30 days, the newest first, and whom they reached. Those about
-        an IBAN or the quarantine come only on request, since older programs do not know their types."""
+        """The alerts to staff of the last 30 days, the newest first, and whom they reached. Types that
+        older programs do not know are listed only if `also` names them."""
+        wanted = (*also, "iban.changed") if ibans else also
         with read_transaction(engine) as connection:
-            return list_alerts(connection, limit, ibans=ibans, quarantine=quarantine)
+            return list_alerts(connection, limit, without=set(LISTED_ON_REQUEST).difference(wanted))
 
     @routes.get("/alerts/{alert}")
     def show(alert: AnyId) -> SentAlert:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Collection
 
 from sqlalchemy import Connection, delete, func, select
 
@@ -37,14 +38,12 @@ def list_alerts(
     only: str | None = None,
     *,
     ibans: bool = True,
-    quarantine: bool = True,
+    without: Collection[str] = (),
 ) -> list[SentAlert]:
-    """The latest, the newest first; or `only` the one with that id."""
+    """The latest, the newest first, `without` some types; or `only` the one with that id."""
     query = select(alerts).order_by(alerts.c.at.desc(), alerts.c.alert).limit(limit)
-    if not ibans:
-        query = query.where(~alerts.c.body.contains('"type":"iban.changed"'))
-    if not quarantine:
-        query = query.where(~alerts.c.body.contains('"type":"ticket.quarantined"'))
+    for left_out in without if ibans else (*without, "iban.changed"):
+        query = query.where(~alerts.c.body.contains(f'"type":"{left_out}"'))
     rows = connection.execute(query if only is None else query.where(alerts.c.alert == only)).all()
     c, calls = webhook_calls.c, defaultdict[str, list[AlertCall]](list)
     theirs = select(c.announcement, c.hook, c.state, c.reason).order_by(c.hook)

@@ -33,6 +33,8 @@ class SentAlert(Answer):
     webhooks: list[AlertCall]
 
 
+LISTED_ON_REQUEST = ("iban.changed", "ticket.quarantined")
+"""The types of alerts that older programs would refuse."""
 LIST_ALERTS = Endpoint("GET", "/alerts", list[SentAlert])
 GET_ALERT = Endpoint("GET", "/alerts/{alert}", SentAlert)
 SEND_TEST_ALERT = Endpoint("POST", "/alerts/test", SentAlert)
