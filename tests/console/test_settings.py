@@ -64,6 +64,7 @@ def post(console, path="", logo=None, **fields):
 async def test_the_brand_reaches_portal_and_status_and_outlasts_support(console, status, nowhere):
     assert 'aria-describedby="field-logo-error"' in post(console, logo=b"<svg/>", **FIELDS).text
     assert "hexadecimal" in post(console, **FIELDS | {"colour": "red"}).text
+    assert "Enter a currency code" in post(console, **FIELDS | {"currency": "gold"}).text
     assert post(console, logo=save(draw_logo()), **FIELDS).status_code == 303
     post(console, **FIELDS)  # keeps the logo
     portal = new_portal()

@@ -26,7 +26,13 @@ from shared.user_input.countries import read_country
 from shared.user_input.dates import read_date, read_moment
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
-from shared.user_input.numbers import read_amount, read_decimal, read_percent, read_whole_number
+from shared.user_input.numbers import (
+    read_amount,
+    read_currency,
+    read_decimal,
+    read_percent,
+    read_whole_number,
+)
 from shared.user_input.urls import WebAddress, read_url
 from shared.user_input.words import clean_text
 
@@ -161,6 +167,13 @@ class Form:
     def country(self, name: str, *, required: bool = True) -> str | None:
         """The code of a country."""
         return self.read(name, read_country, required=required)
+
+    def currency(self, name: str, *, required: bool = True) -> str | None:
+        """The code of a currency."""
+        code = self.read(name, read_currency, required=required)
+        if self.errors.pop(name, None):  # the usual message is about an amount in another currency
+            self.refuse(name, "form_currency_code")
+        return code
 
     def url(self, name: str, *, required: bool = True) -> WebAddress | None:
         """A host, or a whole URL."""

@@ -11,12 +11,12 @@ from services.console.access.people import Role
 from services.console.staff.request import StaffRequest
 from services.console.staff.screen import Screen
 from shared.alerts.kinds import ALERT_KINDS
+from shared.contracts.client import RequestRefused
 from shared.contracts.status import webhooks
 from shared.contracts.support.profile import GET_BRAND, GET_PROFILE, MAX_LOGO_BYTES, UPDATE_PROFILE
 from shared.locales.locale import LANGUAGES
 from shared.profile.colours import read_colour
 from shared.user_input.countries import country_names
-from shared.user_input.numbers import read_currency
 
 SCREEN = Screen("settings", position=9, shortcut="n")
 
@@ -52,20 +52,21 @@ def save(request: StaffRequest) -> Response:
         "colour": form.read("colour", read_colour, required=False) or "",
         "language": form.choice("language", ("", *LANGUAGES)),
         "country": form.country("country", required=False) or "",
-        "currency": form.read("currency", read_currency, required=False) or "",
+        "currency": form.currency("currency", required=False) or "",
     }
-    if form.errors.pop("currency", None):  # the usual message is about amounts
-        form.refuse("currency", "no_currency", typed=form.values["currency"])
     if (logo := request.read_file("logo_file")) or "remove_logo" in form.values:
         body["logo_file"] = b64encode(logo or b"").decode()
     if logo is not None and not 0 < len(logo) <= MAX_LOGO_BYTES:
         form.refuse("logo_file", "logo_refused")
     if not form.errors:
         with form.sending():
-            request.support.call(UPDATE_PROFILE, body=body)
-            return request.redirect("/settings", request.locale.text("settings_saved"))
-    if form.errors.get("", "").startswith("the logo"):  # support speaks only English
-        form.errors = {"logo_file": request.locale.text("logo_refused")}
+            try:
+                request.support.call(UPDATE_PROFILE, body=body)
+                return request.redirect("/settings", request.locale.text("settings_saved"))
+            except RequestRefused as refusal:
+                if not logo or refusal.status != 422 or refusal.fields:
+                    raise
+                form.refuse("logo_file", "logo_refused")  # support speaks only English
     return show(request)
 
 

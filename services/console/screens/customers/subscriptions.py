@@ -36,7 +36,6 @@ from shared.locales.locale import LANGUAGES
 from shared.money import format_amount, parse_amount
 from shared.terms.drafts.quota_currency import fetch_quota_mismatch
 from shared.terms.plan_names import fetch_plans
-from shared.user_input.numbers import read_currency
 
 _DEPLOYMENTS = ("cloud", "on-premises")
 _TERMS = ("year", "month")
@@ -79,7 +78,7 @@ def start(request: StaffRequest, account: str = "") -> Response:
     form, picker = request.form, TargetPicker(request)
     if joined := form.values.get("join"):  # the customer who has the id was meant
         account, form.values = joined, {**form.values, "account": joined}
-    currency = form.read("currency", read_currency)
+    currency = form.currency("currency")
     body: dict[str, Any] = {
         "account": form.id("account"),
         "subscription": form.id("subscription"),

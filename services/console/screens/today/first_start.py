@@ -11,7 +11,6 @@ from shared.contracts.support.profile import UPDATE_PROFILE
 from shared.locales.locale import LANGUAGES
 from shared.profile.region import list_country_zones, suggest_settings
 from shared.user_input.countries import country_names
-from shared.user_input.numbers import read_currency
 
 
 def prepare_form(request: RequestContext, known: dict[str, str]) -> tuple[dict[str, str], ...]:
@@ -28,12 +27,10 @@ def save_answers(request: RequestContext) -> Response | None:
     body = {
         "company": form.line("company", 100),
         "country": form.country("country"),
-        "currency": form.read("currency", read_currency),
+        "currency": form.currency("currency"),
         "zone": form.choice("zone", list_zones()),
         "language": form.choice("language", LANGUAGES),
     }
-    if form.errors.pop("currency", None):  # the usual message is about amounts
-        form.refuse("currency", "region_no_currency")
     if not form.errors:
         with form.sending():
             request.support.call(UPDATE_PROFILE, body=body)
