@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from decimal import Decimal
+from typing import get_args
 
 import click
 import msgspec
@@ -13,12 +14,12 @@ from cli.commands.terms_preview import format_warning
 from shared.contracts.client import STATUS, RequestRefused
 from shared.contracts.status.terms import CHECK_SUBSCRIPTIONS
 from shared.errors import OperatorError
-from shared.events import TermsPublished, TermsPublishedV2
+from shared.events import AnyTermsPublished, TermsPublished, TermsPublishedV2
 from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.traps import find_traps
 
-_TYPES = (TermsPublished.__name__, TermsPublishedV2.__name__)
+_TYPES = [one.__name__ for one in get_args(AnyTermsPublished)]
 
 
 def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished]) -> TermsPublished | None:
@@ -36,8 +37,8 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
     if earlier and draft.terms.zone != (zone := earlier[0].terms.zone):
         reason = f"an earlier line has {zone}, and all terms have the same time zone"
         raise DraftInvalid([Mistake(("terms", "zone"), reason)])
-    if isinstance(draft, TermsPublishedV2) and fields["type"] != _TYPES[1]:
-        click.echo(f"line {number}: these terms need the type {_TYPES[1]}, and are given it.", err=True)
+    if _TYPES.index(needed := type(draft).__name__) > _TYPES.index(fields["type"]):
+        click.echo(f"line {number}: these terms need the type {needed}, and are given it.", err=True)
     for one in find_traps(draft.terms):
         click.echo(format_warning(one, f"line {number}: "), err=True)
     return draft

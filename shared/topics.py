@@ -59,7 +59,7 @@ PROBE_TARGETS = Topic(
 )
 UPTIME_CHANGES = Topic(
     "uptime.changes",
-    "Changes of targets' states, how far they were observed, maintenance and corrections.",
+    "Changes of targets' states, how far they were observed, maintenance, corrections and request counts.",
     "target",
     Spread.TARGETS,
     (
@@ -69,6 +69,7 @@ UPTIME_CHANGES = Topic(
         events.DowntimeCorrected,
         events.MaintenanceAnnounced,
         events.MaintenanceCancelled,
+        events.RequestsCounted,
     ),
 )
 SUBSCRIPTION_EVENTS = Topic(
@@ -105,7 +106,7 @@ TERMS_EVENTS = Topic(
     "Terms of service, whole documents.",
     "version",
     Spread.ONE,
-    (events.TermsPublished, events.TermsPublishedV2),
+    (events.TermsPublished, events.TermsPublishedV2, events.TermsPublishedV3),
 )
 JOURNAL = Topic(
     "sla.journal",
@@ -132,7 +133,7 @@ BILLING_CREDITS = Topic(
 )
 DEADLINES = Topic(
     "sla.deadlines",
-    "First responses: due, at risk, met, missed, late.",
+    "First responses and resolutions: due, at risk, met, missed, late.",
     "account",
     Spread.ACCOUNTS,
     (
@@ -142,6 +143,11 @@ DEADLINES = Topic(
         events.ResponseMissed,
         events.ResponseLate,
         events.TicketUncovered,
+        events.ResolutionDue,
+        events.ResolutionAtRisk,
+        events.ResolutionMet,
+        events.ResolutionMissed,
+        events.DeadlineLifted,
     ),
 )
 QUOTA = Topic(

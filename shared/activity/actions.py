@@ -60,7 +60,7 @@ _CAUSES = {
     "target.measured": ["TargetStateChanged", "TargetObserved", "TargetsObserved"],
     "signing.replaced": ["POST /signing-keys/replace"],
     "signing.restored": ["POST /signing-keys/restore"],
-    "terms.published": ["POST /terms", "TermsPublished", "TermsPublishedV2"],
+    "terms.published": ["POST /terms", "TermsPublished", "TermsPublishedV2", "TermsPublishedV3"],
     "ticket.opened": [
         "POST /tickets",
         "POST /messages/{}/split",

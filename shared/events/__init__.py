@@ -5,7 +5,7 @@ No event holds personal data.
 """
 
 from shared.events.billing import BillingEvent, CreditApproved, CreditSettled
-from shared.events.fields import Deployment, Severity, TicketKind
+from shared.events.fields import CreditCause, Deployment, Severity, TicketKind
 from shared.events.journal import (
     ClockAdvanced,
     DecodedEntry,
@@ -30,6 +30,7 @@ from shared.events.probe import (
     ProbeOutcome,
     ProbeResult,
     ProbeResults,
+    RequestsCounted,
     State,
     TargetConfigured,
     TargetDeclared,
@@ -42,6 +43,7 @@ from shared.events.sla import (
     Credit,
     CreditAdjusted,
     CreditGranted,
+    DeadlineLifted,
     EmittedEvent,
     EventRejected,
     JournalPosition,
@@ -52,6 +54,10 @@ from shared.events.sla import (
     QuotaRestored,
     QuotaUsed,
     QuotaWarned,
+    ResolutionAtRisk,
+    ResolutionDue,
+    ResolutionMet,
+    ResolutionMissed,
     ResponseAtRisk,
     ResponseDue,
     ResponseLate,
@@ -69,7 +75,13 @@ from shared.events.subscriptions import (
     SubscriptionStartedV2,
     start_event_type,
 )
-from shared.events.terms import TermsPublished, TermsPublishedV2, terms_event
+from shared.events.terms import (
+    AnyTermsPublished,
+    TermsPublished,
+    TermsPublishedV2,
+    TermsPublishedV3,
+    terms_event,
+)
 from shared.events.tickets import (
     FirstResponseSent,
     SeverityChanged,

@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
-from shared.events.fields import CreditId, Currency, Id, Int32
+from shared.events.fields import CreditCause, CreditId, Currency, Id, Int32
 from shared.money import Amount
 
 
@@ -26,7 +26,7 @@ class CreditApproved(Struct, frozen=True, tag=True, tag_field="type"):
     amount: Amount
     total: Amount
     currency: Currency
-    cause: Literal["uptime", "outage"]
+    cause: CreditCause
     period: Id
 
 

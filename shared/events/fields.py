@@ -22,6 +22,7 @@ Offset = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 Duration = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 """In ms."""
 Deployment = Literal["cloud", "on-premises"]
+CreditCause = Literal["uptime", "outage", "response"]
 TicketKind = Literal["account", "bug", "global", "unclassified"]
 
 

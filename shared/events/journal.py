@@ -8,9 +8,15 @@ from msgspec import Meta, Raw, Struct
 
 from shared.events.fields import Int32, Offset
 from shared.events.operations import DowntimeCorrected, MaintenanceAnnounced, MaintenanceCancelled
-from shared.events.probe import ProbeEvent, TargetObserved, TargetsObserved, TargetStateChanged
+from shared.events.probe import (
+    ProbeEvent,
+    RequestsCounted,
+    TargetObserved,
+    TargetsObserved,
+    TargetStateChanged,
+)
 from shared.events.subscriptions import SubscriptionEvent
-from shared.events.terms import TermsPublished, TermsPublishedV2
+from shared.events.terms import AnyTermsPublished
 from shared.events.tickets import TicketEvent
 from shared.time import Instant
 
@@ -27,16 +33,9 @@ TargetEvent = (
     | DowntimeCorrected
     | MaintenanceAnnounced
     | MaintenanceCancelled
+    | RequestsCounted
 )
-Event = (
-    ProbeEvent
-    | TargetEvent
-    | SubscriptionEvent
-    | TicketEvent
-    | TermsPublished
-    | TermsPublishedV2
-    | ClockAdvanced
-)
+Event = ProbeEvent | TargetEvent | SubscriptionEvent | TicketEvent | AnyTermsPublished | ClockAdvanced
 """All events that the journal can hold. What the SLA service emits is an `EmittedEvent`."""
 
 

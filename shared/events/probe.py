@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Literal
 
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, field
 
 from shared.choices import State as State
 from shared.events.fields import Error, Id, Text
@@ -19,6 +19,7 @@ MAX_RESULTS = 1_000
 ProbeOutcome = Literal["up", "down", "unknown"]
 RoundTripTime = Annotated[int, Meta(le=86_400_000_000)]
 """In microseconds."""
+RequestCount = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 PromQl = Annotated[str, Meta(min_length=1, max_length=10_000)]
 
 
@@ -153,6 +154,16 @@ class TargetsObserved(Struct, frozen=True, tag=True, tag_field="type"):
 
     targets: Annotated[tuple[Id, ...], Meta(max_length=MAX_RESULTS)]
     through: Instant
+
+
+class RequestsCounted(Struct, frozen=True, tag=True, tag_field="type"):
+    """So many requests reached the target in an interval, and so many of them failed."""
+
+    target: Id
+    since: Instant = field(name="from")
+    until: Instant
+    total: RequestCount
+    failed: RequestCount
 
 
 ProbeEvent = TargetDeclared | ProbeResults | ProbeResult

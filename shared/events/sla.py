@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
-from shared.events.fields import CreditId, Currency, Duration, Id, Int32, Offset, Severity
+from shared.events.fields import CreditCause, CreditId, Currency, Duration, Id, Int32, Offset, Severity
 from shared.events.journal import Source
 from shared.money import Amount
 from shared.time import Instant
@@ -56,6 +56,8 @@ class MonthClosed(Struct, frozen=True, omit_defaults=True, tag=True, tag_field="
     journal: JournalPosition
     quarter: QuarterFigures | None = None
     """Only on the last month in service of a quarter that is judged as a whole."""
+    may_terminate: bool = False
+    """The period that ends with this month gives the customer the right to terminate."""
 
 
 class CreditGranted(Struct, frozen=True, tag=True, tag_field="type"):
@@ -65,7 +67,7 @@ class CreditGranted(Struct, frozen=True, tag=True, tag_field="type"):
     subscription: Id
     credit: CreditId
     revision: Int32
-    cause: Literal["uptime", "outage"]
+    cause: CreditCause
     period: Id
     amount: Amount
     total: Amount
@@ -123,6 +125,62 @@ class ResponseLate(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
     due_at: Instant
     at: Instant
     late_by_ms: Duration
+    journal: JournalPosition
+
+
+class ResolutionDue(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    """The ticket is open, and has to be closed by `due_at`. It withdraws an earlier verdict."""
+
+    account: Id
+    subscription: Id
+    ticket: Id
+    revision: Int32
+    severity: Severity
+    due_at: Instant
+    at_risk_at: Instant
+    terms: Id
+    journal: JournalPosition
+
+
+class ResolutionAtRisk(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    """Most of the time for the resolution has passed."""
+
+    account: Id
+    subscription: Id
+    ticket: Id
+    due_at: Instant
+    journal: JournalPosition
+
+
+class ResolutionMet(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    """The ticket was closed in time."""
+
+    account: Id
+    subscription: Id
+    ticket: Id
+    due_at: Instant
+    at: Instant
+    journal: JournalPosition
+
+
+class ResolutionMissed(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    """The ticket was not closed in time."""
+
+    account: Id
+    subscription: Id
+    ticket: Id
+    due_at: Instant
+    journal: JournalPosition
+
+
+class DeadlineLifted(Struct, frozen=True, gc=False, tag=True, tag_field="type"):
+    """The ticket was lowered to a severity that has no such deadline. `revision` is that of the deadline."""
+
+    account: Id
+    subscription: Id
+    ticket: Id
+    revision: Int32
+    deadline: Literal["response", "resolution"]
     journal: JournalPosition
 
 
@@ -195,6 +253,11 @@ EmittedEvent = (
     | ResponseMet
     | ResponseMissed
     | ResponseLate
+    | ResolutionDue
+    | ResolutionAtRisk
+    | ResolutionMet
+    | ResolutionMissed
+    | DeadlineLifted
     | TicketUncovered
     | QuotaOpened
     | QuotaChanged

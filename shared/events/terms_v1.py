@@ -90,8 +90,12 @@ class SupportTermsV1(Struct, frozen=True):
     first_response: FirstResponseTermsV1
 
 
-class QuotaTermsV1(terms.QuotaTerms, frozen=True, forbid_unknown_fields=False):
-    pass
+class QuotaTermsV1(Struct, frozen=True):
+    chf_per_hour: Decimal
+    warn_percent: Annotated[tuple[Annotated[int, Meta(ge=1, le=1_000)], ...], Meta(max_length=20)]
+
+    def __post_init__(self) -> None:
+        terms.QuotaTerms(self.chf_per_hour, self.warn_percent)  # checks the bounds
 
 
 class TermsV1(Struct, frozen=True):

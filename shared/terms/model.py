@@ -12,12 +12,22 @@ from typing import Annotated, Any, Literal, NamedTuple, get_args
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import asdict, fields, force_setattr, replace
 
+from shared.time import HOUR, MINUTE
+
 
 class Bounds(NamedTuple):
     """The least and the greatest value of a number. msgspec's `Meta` cannot bound a Decimal."""
 
     least: int
     most: int
+
+
+class Since(NamedTuple):
+    """Marks a field that the terms have from this `form` on, or that had a narrower type `before` it."""
+
+    form: int
+    before: Any = None
+    was_required: bool = False
 
 
 Percent = Annotated[Decimal, Bounds(0, 100)]
@@ -59,13 +69,23 @@ class _Section(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tr
 
     def __post_init__(self) -> None:
         for name, bounds in _decimal_bounds(type(self)).items():
-            if (number := getattr(self, name)) is not None:
-                check_range(name, number, *bounds)
+            if (value := getattr(self, name)) is not None:
+                for number in value.values() if isinstance(value, dict) else (value,):
+                    check_range(name, number, *bounds)
         # msgspec leaves a field out only if it is the default itself, and a decoded "1" is only equal to it.
         names, defaults = reversed(self.__struct_fields__), reversed(self.__struct_defaults__)
         for name, default in zip(names, defaults, strict=False):
             if getattr(self, name) == default:
                 force_setattr(self, name, default)
+
+
+class _WithShare(_Section, frozen=True):
+    """A part of the terms that names a share of the fee."""
+
+    def __post_init__(self) -> None:
+        if [getattr(self, name) for name in ("percent_of_fee", "hours_of_fee")].count(None) != 1:
+            raise ValueError("give either percent_of_fee or hours_of_fee")
+        super().__post_init__()
 
 
 class StartedDay(_Section, frozen=True, tag_field="rule", tag="started-day"):
@@ -79,11 +99,13 @@ class Exact(_Section, frozen=True, tag_field="rule", tag="exact"):
     times: Annotated[Decimal, Bounds(0, 1_000)] = Decimal(1)
 
 
-class PerDay(_Section, frozen=True, tag_field="rule", tag="per-day"):
-    """Each date that an outage of more than `longer_than_minutes` touches earns `hours_of_fee`."""
+class PerDay(_WithShare, frozen=True, tag_field="rule", tag="per-day"):
+    """Each date that an outage of more than `longer_than_minutes` touches earns a share of the fee."""
 
     longer_than_minutes: Minutes
-    hours_of_fee: HoursOfFee
+    hours_of_fee: Annotated[HoursOfFee | None, Since(3, HoursOfFee, was_required=True)] = None
+    percent_of_fee: Annotated[PercentOfFee | None, Since(3)] = None
+    even_if_met: Annotated[bool, Since(3)] = False
 
 
 class Tier(_Section, frozen=True):
@@ -110,10 +132,10 @@ class Tiers(_Section, frozen=True, tag_field="rule", tag="tiers"):
 
 
 class MaintenanceLimit(_Section, frozen=True):
-    """So many hours of downtime in a calendar month, quarter or year can be excluded as maintenance."""
+    """So many hours of downtime in a calendar week, month, quarter or year can be excluded."""
 
     hours: Hours
-    per: Literal["month", "quarter", "year"]
+    per: Annotated[Literal["week", "month", "quarter", "year"], Since(3, Literal["month", "quarter", "year"])]
 
 
 class Maintenance(_Section, frozen=True):
@@ -121,6 +143,27 @@ class Maintenance(_Section, frozen=True):
     notice_hours: Hours
     counts_as_up: bool = False
     limit: MaintenanceLimit | None = None
+    windows: Annotated[Week | None, Since(3)] = None
+    """Weekly hours, in the time zone of the terms, that are excluded without an announcement."""
+
+    def __post_init__(self) -> None:
+        if self.windows is not None and not self.excluded:
+            raise ValueError("windows need excluded: true; set it, or remove them")
+        super().__post_init__()
+
+
+class Termination(_Section, frozen=True):
+    """The customer may terminate when `missed` of the last `of` periods were below `below_percent`; None:
+    below their target."""
+
+    missed: Annotated[int, Meta(ge=1, le=24)]
+    of: Annotated[int, Meta(ge=1, le=24)]
+    below_percent: Percent | None = None
+
+    def __post_init__(self) -> None:
+        if self.missed > self.of:
+            raise ValueError(f"{self.missed} of {self.of} periods can never be missed; swap the numbers")
+        super().__post_init__()
 
 
 class UptimeTerms(_Section, frozen=True):
@@ -132,11 +175,31 @@ class UptimeTerms(_Section, frozen=True):
     period: Literal["month", "quarter"] = "month"
     min_outage_minutes: Minutes = 0
     step_minutes: Minutes = 0
+    termination: Annotated[tuple[Termination, ...], Meta(max_length=10), Since(3)] = ()
+    measure: Annotated[Literal["time", "requests"], Since(3)] = "time"
+    whole_period: Annotated[bool, Since(3)] = False
+    """Whether a period's days out of service count as up."""
+
+    def __post_init__(self) -> None:
+        if self.measure == "requests":
+            if not isinstance(self.credit, Tiers | Exact):
+                raise ValueError("measure: requests needs the rule tiers or exact")
+            if self.min_outage_minutes or self.step_minutes:
+                raise ValueError(
+                    "measure: requests has no outages; remove min_outage_minutes and step_minutes"
+                )
+        super().__post_init__()
 
 
 class OutageTerms(_Section, frozen=True):
     longer_than_hours: Hours
     credit: StartedDay | Exact
+    longer_than_minutes: Annotated[Minutes, Since(3)] = 0
+    """Is added to the hours."""
+
+    @property
+    def longer_than_ms(self) -> int:
+        return self.longer_than_hours * HOUR + self.longer_than_minutes * MINUTE
 
 
 WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
@@ -183,20 +246,47 @@ class Week(_Section, frozen=True, omit_defaults=False):
 
 
 Allowance = Annotated[str, Meta(pattern=r"^[0-9]{1,4}(m|h|bd)$(?!\n)")]
+NEXT_BUSINESS_DAY = "nbd"
+AnyAllowance = Annotated[
+    Annotated[str, Meta(pattern=r"^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)")] | None, Since(3, Allowance)
+]
+"""A length of time, the closing time of the next business day, or None for no deadline."""
 
 
 class Allowances(_Section, frozen=True):
-    down: Allowance
-    serious: Allowance
-    moderate: Allowance
-    limited: Allowance
+    down: AnyAllowance
+    serious: AnyAllowance
+    moderate: AnyAllowance
+    limited: AnyAllowance
 
 
 class FirstResponseTerms(_Section, frozen=True, rename={"on_premises": "on-premises"}):
-    """First-response allowances by deployment and severity."""
+    """Allowances by deployment and severity, for the first response or for the resolution."""
 
     cloud: Allowances
     on_premises: Allowances
+
+
+class RepeatedMisses(_Section, frozen=True):
+    """So many missed first responses whose deadlines lie within so many dates."""
+
+    missed: Annotated[int, Meta(ge=1, le=1_000)]
+    days: Annotated[int, Meta(ge=1, le=3_660)]
+
+
+class LateCredit(_WithShare, frozen=True):
+    """A share of the month's fee for a missed first response: once, for each full `every_minutes` that it is
+    late, or only `after` repeated misses."""
+
+    percent_of_fee: PercentOfFee | None = None
+    hours_of_fee: HoursOfFee | None = None
+    every_minutes: Annotated[int, Meta(ge=1, le=100_000)] | None = None
+    after: RepeatedMisses | None = None
+
+    def __post_init__(self) -> None:
+        if self.after is not None and self.every_minutes is not None:
+            raise ValueError("after excludes every_minutes; remove one of them")
+        super().__post_init__()
 
 
 class SupportTerms(_Section, frozen=True):
@@ -212,11 +302,19 @@ class SupportTerms(_Section, frozen=True):
         tuple[Literal["down", "serious", "moderate", "limited"], ...], Meta(max_length=4)
     ] = ()
     """The severities whose allowances run in elapsed time, on holidays too."""
+    late_credit: Annotated[LateCredit | None, Since(3)] = None
+    resolution: Annotated[FirstResponseTerms | None, Since(3)] = None
+
+    def allowances(self, severity: str) -> list[str]:
+        """Every allowance that a ticket of this severity can get."""
+        tables = filter(None, (self.first_response, self.resolution))
+        found = (getattr(row, severity) for table in tables for row in (table.cloud, table.on_premises))
+        return [*filter(None, found)]
 
     def __post_init__(self) -> None:
         for severity in self.always_open:
-            for row in (self.first_response.cloud, self.first_response.on_premises):
-                if (allowance := getattr(row, severity)).endswith("bd"):
+            for allowance in self.allowances(severity):
+                if allowance.endswith("bd"):
                     raise ValueError(
                         f"always_open has {severity}, whose allowance {allowance} is in business days; "
                         "give it in hours"
@@ -225,7 +323,10 @@ class SupportTerms(_Section, frozen=True):
 
 
 def minutes_of_allowance(allowance: Allowance, terms: SupportTerms) -> int:
-    """How many minutes "30m", "4h" or "2bd" (business days) are."""
+    """How many minutes "30m", "4h" or "2bd" (business days) are. "nbd" has no fixed length, and counts as
+    one business day."""
+    if allowance == NEXT_BUSINESS_DAY:
+        return terms.business_day_minutes
     if allowance.endswith("bd"):
         return int(allowance[:-2]) * terms.business_day_minutes
     return int(allowance[:-1]) * (60 if allowance.endswith("h") else 1)
@@ -240,11 +341,24 @@ def weekly_minutes(terms: SupportTerms) -> int:
     )
 
 
+HourPrice = Annotated[Decimal, Bounds(1, 1_000_000_000)]
+CurrencyCode = Annotated[str, Meta(pattern=r"^[A-Z]{3}$(?!\n)")]
+
+
 class QuotaTerms(_Section, frozen=True):
     """An hour of support a year for each full `chf_per_hour` of the yearly price, whatever its currency."""
 
-    chf_per_hour: Annotated[Decimal, Bounds(1, 1_000_000_000)]
+    chf_per_hour: HourPrice
     warn_percent: Annotated[tuple[Annotated[int, Meta(ge=1, le=1_000)], ...], Meta(max_length=20)]
+    per_hour: Annotated[dict[CurrencyCode, HourPrice], Meta(max_length=200), Since(3)] = {}
+    """Replaces `chf_per_hour` with an amount for each currency. One that is not listed has no quota."""
+
+    def __hash__(self) -> int:
+        return hash((self.chf_per_hour, self.warn_percent))
+
+    def price_of_hour(self, currency: str) -> Decimal | None:
+        """The yearly price that buys an hour; None where the currency has no quota."""
+        return self.per_hour.get(currency) if self.per_hour else self.chf_per_hour
 
 
 class Claim(_Section, frozen=True):
@@ -254,13 +368,34 @@ class Claim(_Section, frozen=True):
     within_days: Annotated[int, Meta(ge=0, le=3_660)] | None
 
 
-class CreditTerms(_Section, frozen=True):
-    """What the fee of a day is, whether a credit has to be claimed, and what becomes of it when the
-    subscription ends."""
+class Cap(_WithShare, frozen=True):
+    """The most that is credited for one outage, in a period, in a billing period (`term`) or in 12 months."""
 
-    fee: Literal["days", "twelfth"] = "days"
+    per: Literal["outage", "period", "term", "12-months"]
+    percent_of_fee: Annotated[Decimal, Bounds(0, 10_000)] | None = None
+    hours_of_fee: HoursOfFee | None = None
+
+
+Share = Tier | PerDay | LateCredit | Cap
+"""Each has either `percent_of_fee` or `hours_of_fee`."""
+FeeBasis = Literal["days", "twelfth", "price"]
+
+
+class CreditTerms(_Section, frozen=True):
+    """What the fee of a day is, how small and how large credits can be, whether they have to be claimed, and
+    what becomes of them when the subscription ends."""
+
+    fee: Annotated[FeeBasis, Since(3, Literal["days", "twelfth"])] = "days"
     claim: Claim | None = None
     at_end: Literal["owed", "forfeited"] = "owed"
+    caps: Annotated[tuple[Cap, ...], Meta(max_length=4), Since(3)] = ()
+    minimum: Annotated[Decimal, Bounds(0, 1_000_000), Since(3)] = Decimal(0)
+    """A credit that is not above it is 0."""
+
+    def __post_init__(self) -> None:
+        if len({cap.per for cap in self.caps}) < len(self.caps):
+            raise ValueError("two caps have the same `per`; keep the lower one")
+        super().__post_init__()
 
 
 class Plan(_Section, frozen=True):
@@ -291,12 +426,14 @@ class Terms(_Section, frozen=True, dict=True):
     def __post_init__(self) -> None:
         if self.outage is not None and self.uptime is None:
             raise ValueError("outage needs uptime; add an uptime promise, or set outage to null")
+        _check_measure(self.uptime, self.outage, "outage")
         for name, plan in self.plans.items():
             sections = {"uptime": self.uptime, "outage": self.outage} | _own_sections(plan)
             if sections["outage"] is not None and sections["uptime"] is None:
                 raise ValueError(
                     f"outage needs uptime, which plan {name} does not have; set its outage to null, too"
                 )
+            _check_measure(sections["uptime"], sections["outage"], f"the outage of plan {name}")
         super().__post_init__()
 
     def __hash__(self) -> int:
@@ -319,6 +456,11 @@ class Terms(_Section, frozen=True, dict=True):
     def of_all_plans(self) -> list[Terms]:
         """The base, and the terms of each plan."""
         return [self, *self._by_plan.values()] if self.plans else [self]
+
+
+def _check_measure(uptime: UptimeTerms | None, outage: OutageTerms | None, name: str) -> None:
+    if uptime is not None and outage is not None and uptime.measure == "requests":
+        raise ValueError(f"measure: requests has no outages; set {name} to null")
 
 
 def _own_sections(plan: Plan) -> dict[str, Any]:

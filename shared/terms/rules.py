@@ -96,7 +96,7 @@ def counted_length(down_ms: int, uptime: UptimeTerms) -> int:
 
 def is_long_outage(down_ms: int, rule: OutageTerms | None) -> bool:
     """Whether an outage earns a credit of its own."""
-    return rule is not None and down_ms > rule.longer_than_hours * HOUR
+    return rule is not None and down_ms > rule.longer_than_ms
 
 
 def started_days(down_ms: int) -> int:

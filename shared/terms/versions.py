@@ -155,13 +155,13 @@ def _check_zone(name: str) -> None:
 
 
 def _check_response_times(support: SupportTerms) -> None:
-    """Raises TermsRejected if a first response could be due only after more than ten years."""
-    weekly, rows = weekly_minutes(support), support.first_response
+    """Raises TermsRejected if a deadline could lie more than ten years ahead."""
+    weekly = weekly_minutes(support)
     in_open_time = [
-        minutes_of_allowance(getattr(row, severity), support)
-        for row in (rows.cloud, rows.on_premises)
+        minutes_of_allowance(allowance, support)
         for severity in Allowances.__struct_fields__
         if severity not in support.always_open
+        for allowance in support.allowances(severity)
     ]
     if (longest := max(in_open_time, default=0)) > weekly * _MAX_WAIT_WEEKS:
         raise TermsRejected(

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from services.sla.projections.history import History
 from services.sla.projections.sla_projection import SlaProjection
 from shared.contracts.status.terms import Verdict
-from shared.events import EventRejected, Source, TermsPublished, TermsPublishedV2
+from shared.events import AnyTermsPublished, EventRejected, Source, TermsPublished
 from shared.events.codec import decode_entry_with_event
 from shared.terms.versions import TermsVersions, publish_terms
 from shared.topics import TERMS_EVENTS
@@ -27,7 +27,7 @@ class TermsRecords(Struct):
     its entries with terms, each with its offset. `knows_v2`: they were not read by a release that skips
     `TermsPublishedV2`."""
 
-    published: dict[int, TermsPublished | TermsPublishedV2] = {}
+    published: dict[int, AnyTermsPublished] = {}
     entries: dict[int, list[tuple[int, bytes]]] = {}
     knows_v2: bool = False
 

@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from shared.calendar import list_zones
-from shared.events import TermsPublishedV2, terms_event
+from shared.events import TermsPublishedV2, TermsPublishedV3, terms_event
 from shared.terms.drafts.findings import Finding, find_in_all_plans
 from shared.terms.drafts.zones import suggest_zone
 from shared.terms.model import BUILT_IN, Terms, Tiers, weekly_minutes
@@ -94,7 +94,7 @@ def _check_support(terms: Terms) -> Iterator[Finding]:
         return
     only_support = Terms(BUILT_IN.zone, None, None, replace(terms.support, zone=None), None)
     try:
-        publish_terms(TermsVersions(), TermsPublishedV2("any", date.min, False, only_support), 0)
+        publish_terms(TermsVersions(), TermsPublishedV3("any", date.min, False, only_support), 0)
     except TermsRejected:
         values = {"weekly_minutes": weekly_minutes(terms.support)}
         yield Finding("support_hardly_open", ("support", "week"), values)

@@ -14,7 +14,7 @@ from shared.events import TermsPublished, TermsPublishedV2, terms_event
 from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
 from shared.terms.drafts.findings import Finding
 from shared.terms.drafts.not_covered import explain_key
-from shared.terms.model import Plan
+from shared.terms.model import Plan, Terms
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.yaml_document import format_path
 
@@ -22,6 +22,7 @@ from shared.user_input.yaml_document import format_path
 class Draft(TermsPublishedV2, frozen=True, tag=TermsPublishedV2.__name__):
     """The fields of a file or a request. Unlike the event, it takes only true or false for an answer."""
 
+    terms: Terms
     built_in_applied: bool = True
 
     def as_event(self) -> TermsPublished:

@@ -13,6 +13,7 @@ import msgspec
 import yaml
 
 from shared.events import TermsPublished, TermsPublishedV2
+from shared.terms.drafts.draft_json import Draft
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import TermsField, all_fields, field_at, fields_of
 from shared.terms.model import HolidayHours, Plan
@@ -50,7 +51,7 @@ def format_yaml(terms: TermsPublished, holiday_names: Mapping[date, str], curren
         base.setdefault("credits", {})
     lists = [one["support"]["holidays"] for one in (base, *plans.values()) if one.get("support")]
     writer.shared_holidays = lists[0] if lists and lists[0] in lists[1:] else None
-    lines = list(writer.format_lines(fields, fields_of(TermsPublishedV2), ""))
+    lines = list(writer.format_lines(fields, fields_of(Draft), ""))
     if plans:
         lines.append(_with_comment("  plans:", field_at("plans").comment))
         writer.shows_options = False

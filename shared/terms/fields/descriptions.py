@@ -84,6 +84,8 @@ _SECTIONS = {
     "credits": Description(kinds.SECTION, label="credit_conditions", heading="credit_conditions"),
 }
 
+_SHARE = {"percent_of_fee": Description(kinds.PERCENT), "hours_of_fee": Description(kinds.HOURS_OF_FEE)}
+
 DESCRIPTIONS: dict[type, dict[str, Description]] = {
     TermsPublished: {
         "version": Description(kinds.TEXT, "any name that no other version has"),
@@ -136,6 +138,9 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             statement=("downtime", _state_step),
             explanation=("length of an outage", "rounded down to a multiple of {} min".format),
         ),
+        "measure": Description(kinds.CHOICE, "time, or requests: by the share that failed"),
+        "whole_period": Description(kinds.YES_OR_NO, "true: days out of service count as up"),
+        "termination": Description(kinds.TIERS, "customers may terminate after so many missed periods"),
         "close_after_hours": Description(
             kinds.HOURS,
             "how long after its end a month waits for late results",
@@ -168,6 +173,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             words={None: "no_limit"},
             statement=("maintenance", _state_limit),
         ),
+        "windows": Description(kinds.WEEK, "excluded every week, without an announcement"),
         "counts_as_up": Description(
             kinds.YES_OR_NO,
             "true: maintenance counts as up; false: it is left out of the period",
@@ -190,6 +196,8 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
     model.PerDay: {
         "longer_than_minutes": Description(kinds.MINUTES, "each date that a longer outage touches earns"),
         "hours_of_fee": Description(kinds.HOURS_OF_FEE, "the fee for so many hours", label="hours_per_day"),
+        "percent_of_fee": Description(kinds.PERCENT, "this much of the period's fee"),
+        "even_if_met": Description(kinds.YES_OR_NO, "true: also in a period that met the commitment"),
     },
     model.Tiers: {
         "tiers": Description(
@@ -201,13 +209,25 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
     },
     model.Tier: {
         "below_percent": Description(kinds.PERCENT, label="tier_below"),
-        "percent_of_fee": Description(kinds.PERCENT),
-        "hours_of_fee": Description(kinds.HOURS_OF_FEE),
+        **_SHARE,
+    },
+    model.Cap: {"per": Description(kinds.CHOICE), **_SHARE},
+    model.LateCredit: {
+        **_SHARE,
+        "every_minutes": Description(kinds.MINUTES),
+        "after": Description(kinds.GROUP),
+    },
+    model.RepeatedMisses: {"missed": Description(kinds.DAYS), "days": Description(kinds.DAYS)},
+    model.Termination: {
+        "missed": Description(kinds.DAYS),
+        "of": Description(kinds.DAYS),
+        "below_percent": Description(kinds.PERCENT),
     },
     model.OutageTerms: {
         "longer_than_hours": Description(
             kinds.HOURS, "a single longer outage is credited, whatever the uptime"
         ),
+        "longer_than_minutes": Description(kinds.MINUTES, "added to the hours"),
         "credit": Description(
             kinds.RULE, "started-day or exact", input_name="outage_rule", prefix="outage_", label="credit"
         ),
@@ -229,6 +249,8 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "in business minutes (30m), hours (4h) or days (2bd)",
             heading="first_response",
         ),
+        "late_credit": Description(kinds.GROUP, "the credit for a missed first response"),
+        "resolution": Description(kinds.ALLOWANCE_TABLE, "until a ticket is closed"),
         "always_open": Description(
             kinds.SEVERITY_LIST,
             "these severities run around the clock, on holidays too",
@@ -276,6 +298,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "an hour of support a year for each full amount of the annual fee",
             input_name="price_per_hour",
         ),
+        "per_hour": Description(kinds.PLANS, "that amount by currency; others have no quota"),
         "warn_percent": Description(kinds.PERCENTAGES, "customers are warned when they have used this much"),
     },
     model.CreditTerms: {
@@ -290,6 +313,8 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             words={None: "claim_automatic"},
             explanation=("claim", kinds.CLAIM.format),
         ),
+        "caps": Description(kinds.TIERS, "the most that is credited, for all causes together"),
+        "minimum": Description(kinds.PRICE, "a credit that is not above it is 0"),
         "at_end": Description(
             kinds.CHOICE,
             "credit left when a subscription ends is owed, or forfeited",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from types import NoneType
-from typing import Any, get_args
+from typing import Any
 
 from msgspec import NODEFAULT, Meta, Struct, structs
 
@@ -33,7 +33,7 @@ class TermsField(Description, frozen=True, kw_only=True):
 
     @property
     def is_nullable(self) -> bool:
-        return NoneType in get_args(self.annotation)
+        return NoneType in unpack_type(self.annotation)
 
     @property
     def classes(self) -> tuple[type[Struct], ...]:

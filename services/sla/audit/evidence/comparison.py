@@ -36,6 +36,7 @@ _WIDENING = (
     | events.SubscriptionChanged
     | events.SubscriptionCancelled
     | events.TermsPublishedV2
+    | events.TermsPublishedV3
 )
 """These can give an account more targets or time, terms by their time zone. Old lines come in with them."""
 

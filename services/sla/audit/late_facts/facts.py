@@ -35,6 +35,7 @@ _FILED_UNDER: dict[type, str] = {
     events.TicketWithdrawn: "account",
     events.TermsPublished: "",
     events.TermsPublishedV2: "",
+    events.TermsPublishedV3: "",
 }
 """The events that downtime, verdicts and credits depend on, but for observations."""
 
