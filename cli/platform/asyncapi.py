@@ -17,12 +17,11 @@ import yaml
 
 from cli.platform.generated_files import REPOSITORY, write_or_check
 from shared.events import (
+    AnyTermsPublished,
     ClockAdvanced,
     JournalEntry,
     SubscriptionEvent,
     TargetEvent,
-    TermsPublished,
-    TermsPublishedV2,
     TicketEvent,
 )
 from shared.kafka.cloudevents import AUTHOR, DEAD_LETTER_REASON, ORIGIN
@@ -30,6 +29,7 @@ from shared.kafka.permissions import ACCESSES, Access
 from shared.kafka.topic_admin import topic_config
 from shared.money import Amount
 from shared.settings import KafkaSettings
+from shared.terms.model import Terms
 from shared.time import Instant
 from shared.topics import DEAD_LETTERS, HOLD_MANY_TARGETS, TOPICS, Spread, Topic
 from shared.tracing.context import TRACEPARENT
@@ -38,8 +38,7 @@ JOURNALLED: tuple[type[Any], ...] = (
     *get_args(TargetEvent),
     *get_args(SubscriptionEvent),
     *get_args(TicketEvent),
-    TermsPublished,
-    TermsPublishedV2,
+    *get_args(AnyTermsPublished),
     ClockAdvanced,
 )
 """The events a journal entry may hold."""
@@ -250,7 +249,7 @@ def _operation(access: Access, action: Literal["send", "receive"], topic: Topic)
 def _schemas() -> dict[str, Any]:
     records = [record for topic in TOPICS for record in topic.records]
     _, found = msgspec.json.schema_components(
-        [*records, ClockAdvanced], schema_hook=_text_form, ref_template=_SCHEMA + "{name}"
+        [*records, ClockAdvanced, Terms], schema_hook=_text_form, ref_template=_SCHEMA + "{name}"
     )
     found = {name: _asyncapi_form(schema) for name, schema in sorted(found.items())}
     events = [{"$ref": _SCHEMA + record.__name__} for record in JOURNALLED]

@@ -55,8 +55,9 @@ channels:
         bindingVersion: 0.5.0
   uptime.changes:
     address: uptime.changes
-    description: 'Changes of targets'' states, how far they were observed, maintenance and corrections. Key: target;
-      one partition holds all of a target''s records (GARANT_KAFKA_TARGET_PARTITIONS). Kept for ever.'
+    description: 'Changes of targets'' states, how far they were observed, maintenance, corrections and request
+      counts. Key: target; one partition holds all of a target''s records (GARANT_KAFKA_TARGET_PARTITIONS). Kept
+      for ever.'
     messages:
       TargetStateChanged:
         $ref: '#/components/messages/TargetStateChanged'
@@ -70,6 +71,8 @@ channels:
         $ref: '#/components/messages/MaintenanceAnnounced'
       MaintenanceCancelled:
         $ref: '#/components/messages/MaintenanceCancelled'
+      RequestsCounted:
+        $ref: '#/components/messages/RequestsCounted'
     bindings:
       kafka:
         topic: uptime.changes
@@ -147,6 +150,8 @@ channels:
         $ref: '#/components/messages/TermsPublished'
       TermsPublishedV2:
         $ref: '#/components/messages/TermsPublishedV2'
+      TermsPublishedV3:
+        $ref: '#/components/messages/TermsPublishedV3'
     bindings:
       kafka:
         topic: terms.events
@@ -237,8 +242,8 @@ channels:
         bindingVersion: 0.5.0
   sla.deadlines:
     address: sla.deadlines
-    description: 'First responses: due, at risk, met, missed, late. Key: account; one partition holds all of an
-      account''s records (GARANT_KAFKA_ACCOUNT_PARTITIONS). Kept for ever.'
+    description: 'First responses and resolutions: due, at risk, met, missed, late. Key: account; one partition
+      holds all of an account''s records (GARANT_KAFKA_ACCOUNT_PARTITIONS). Kept for ever.'
     messages:
       ResponseDue:
         $ref: '#/components/messages/ResponseDue'
@@ -252,6 +257,16 @@ channels:
         $ref: '#/components/messages/ResponseLate'
       TicketUncovered:
         $ref: '#/components/messages/TicketUncovered'
+      ResolutionDue:
+        $ref: '#/components/messages/ResolutionDue'
+      ResolutionAtRisk:
+        $ref: '#/components/messages/ResolutionAtRisk'
+      ResolutionMet:
+        $ref: '#/components/messages/ResolutionMet'
+      ResolutionMissed:
+        $ref: '#/components/messages/ResolutionMissed'
+      DeadlineLifted:
+        $ref: '#/components/messages/DeadlineLifted'
     bindings:
       kafka:
         topic: sla.deadlines
@@ -1191,6 +1206,23 @@ components:
             type: string
             description: the record's target
           bindingVersion: 0.5.0
+    RequestsCounted:
+      name: RequestsCounted
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.RequestsCounted
+      payload:
+        $ref: '#/components/schemas/RequestsCounted'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's target
+          bindingVersion: 0.5.0
     SubscriptionStarted:
       name: SubscriptionStarted
       headers:
@@ -1446,6 +1478,23 @@ components:
             type: string
             description: the record's version
           bindingVersion: 0.5.0
+    TermsPublishedV3:
+      name: TermsPublishedV3
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.TermsPublishedV3
+      payload:
+        $ref: '#/components/schemas/TermsPublishedV3'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's version
+          bindingVersion: 0.5.0
     JournalEntry:
       name: JournalEntry
       headers:
@@ -1460,6 +1509,7 @@ components:
               - garant.DowntimeCorrected
               - garant.MaintenanceAnnounced
               - garant.MaintenanceCancelled
+              - garant.RequestsCounted
               - garant.SubscriptionStarted
               - garant.SubscriptionStartedV2
               - garant.SubscriptionChanged
@@ -1475,6 +1525,7 @@ components:
               - garant.TicketWithdrawn
               - garant.TermsPublished
               - garant.TermsPublishedV2
+              - garant.TermsPublishedV3
               - garant.ClockAdvanced
       payload:
         $ref: '#/components/schemas/JournalEntry'
@@ -1665,6 +1716,91 @@ components:
             type: string
             description: the record's account
           bindingVersion: 0.5.0
+    ResolutionDue:
+      name: ResolutionDue
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.ResolutionDue
+      payload:
+        $ref: '#/components/schemas/ResolutionDue'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's account
+          bindingVersion: 0.5.0
+    ResolutionAtRisk:
+      name: ResolutionAtRisk
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.ResolutionAtRisk
+      payload:
+        $ref: '#/components/schemas/ResolutionAtRisk'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's account
+          bindingVersion: 0.5.0
+    ResolutionMet:
+      name: ResolutionMet
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.ResolutionMet
+      payload:
+        $ref: '#/components/schemas/ResolutionMet'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's account
+          bindingVersion: 0.5.0
+    ResolutionMissed:
+      name: ResolutionMissed
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.ResolutionMissed
+      payload:
+        $ref: '#/components/schemas/ResolutionMissed'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's account
+          bindingVersion: 0.5.0
+    DeadlineLifted:
+      name: DeadlineLifted
+      headers:
+        allOf:
+        - $ref: '#/components/schemas/CloudEvent'
+        - properties:
+            ce_type:
+              enum:
+              - garant.DeadlineLifted
+      payload:
+        $ref: '#/components/schemas/DeadlineLifted'
+      bindings:
+        kafka:
+          key:
+            type: string
+            description: the record's account
+          bindingVersion: 0.5.0
     QuotaOpened:
       name: QuotaOpened
       headers:
@@ -1849,17 +1985,25 @@ components:
       type: object
       properties:
         down:
-          type: string
-          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
         serious:
-          type: string
-          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
         moderate:
-          type: string
-          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
         limited:
-          type: string
-          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+          anyOf:
+          - type: string
+            pattern: ^([0-9]{1,4}(m|h|bd)|nbd)$(?!\n)
+          - type: 'null'
       required:
       - down
       - serious
@@ -1887,6 +2031,55 @@ components:
       - serious
       - moderate
       - limited
+    AllowancesV2:
+      title: AllowancesV2
+      type: object
+      properties:
+        down:
+          type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+        serious:
+          type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+        moderate:
+          type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+        limited:
+          type: string
+          pattern: ^[0-9]{1,4}(m|h|bd)$(?!\n)
+      required:
+      - down
+      - serious
+      - moderate
+      - limited
+      additionalProperties: false
+    Cap:
+      title: Cap
+      description: The most that is credited for one outage, in a period, in a billing period (`term`) or in 12
+        months.
+      type: object
+      properties:
+        per:
+          enum:
+          - 12-months
+          - outage
+          - period
+          - term
+        percent_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        hours_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+      required:
+      - per
+      additionalProperties: false
     Check:
       title: Check
       description: One probe of a target, e.g. "icmp" or "tcp:443"; only required checks decide its state.
@@ -2073,6 +2266,7 @@ components:
         cause:
           enum:
           - outage
+          - response
           - uptime
         period:
           type: string
@@ -2153,6 +2347,7 @@ components:
         cause:
           enum:
           - outage
+          - response
           - uptime
         period:
           type: string
@@ -2196,6 +2391,7 @@ components:
         cause:
           enum:
           - outage
+          - response
           - uptime
         period:
           type: string
@@ -2294,8 +2490,40 @@ components:
       - document
     CreditTerms:
       title: CreditTerms
-      description: What the fee of a day is, whether a credit has to be claimed, and what becomes of it when the
-        subscription ends.
+      description: What the fee of a day is, how small and how large credits can be, whether they have to be claimed,
+        and what becomes of them when the subscription ends.
+      type: object
+      properties:
+        fee:
+          enum:
+          - days
+          - price
+          - twelfth
+          default: days
+        claim:
+          anyOf:
+          - $ref: '#/components/schemas/Claim'
+          - type: 'null'
+          default: null
+        at_end:
+          enum:
+          - forfeited
+          - owed
+          default: owed
+        caps:
+          type: array
+          items:
+            $ref: '#/components/schemas/Cap'
+          maxItems: 4
+          default: []
+        minimum:
+          type: string
+          format: decimal
+          default: '0'
+      required: []
+      additionalProperties: false
+    CreditTermsV2:
+      title: CreditTermsV2
       type: object
       properties:
         fee:
@@ -2315,6 +2543,44 @@ components:
           default: owed
       required: []
       additionalProperties: false
+    DeadlineLifted:
+      title: DeadlineLifted
+      description: The ticket was lowered to a severity that has no such deadline. `revision` is that of the deadline.
+      type: object
+      properties:
+        type:
+          enum:
+          - DeadlineLifted
+        account:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subscription:
+          type: string
+          maxLength: 200
+          minLength: 1
+        ticket:
+          type: string
+          maxLength: 200
+          minLength: 1
+        revision:
+          type: integer
+          minimum: 0
+          maximum: 2147483647
+        deadline:
+          enum:
+          - resolution
+          - response
+        journal:
+          $ref: '#/components/schemas/JournalPosition'
+      required:
+      - type
+      - account
+      - subscription
+      - ticket
+      - revision
+      - deadline
+      - journal
     DowntimeCorrected:
       title: DowntimeCorrected
       description: '`imported`: it is history from a former monitor. It counts the same, but is no news to anybody.'
@@ -2456,7 +2722,7 @@ components:
       - at
     FirstResponseTerms:
       title: FirstResponseTerms
-      description: First-response allowances by deployment and severity.
+      description: Allowances by deployment and severity, for the first response or for the resolution.
       type: object
       properties:
         cloud:
@@ -2478,6 +2744,18 @@ components:
       required:
       - cloud
       - on-premises
+    FirstResponseTermsV2:
+      title: FirstResponseTermsV2
+      type: object
+      properties:
+        cloud:
+          $ref: '#/components/schemas/AllowancesV2'
+        on-premises:
+          $ref: '#/components/schemas/AllowancesV2'
+      required:
+      - cloud
+      - on-premises
+      additionalProperties: false
     HolidayHours:
       title: HolidayHours
       description: 'Other opening hours for one date: a half-day, or hours on a Sunday.'
@@ -2542,6 +2820,7 @@ components:
           - $ref: '#/components/schemas/DowntimeCorrected'
           - $ref: '#/components/schemas/MaintenanceAnnounced'
           - $ref: '#/components/schemas/MaintenanceCancelled'
+          - $ref: '#/components/schemas/RequestsCounted'
           - $ref: '#/components/schemas/SubscriptionStarted'
           - $ref: '#/components/schemas/SubscriptionStartedV2'
           - $ref: '#/components/schemas/SubscriptionChanged'
@@ -2557,6 +2836,7 @@ components:
           - $ref: '#/components/schemas/TicketWithdrawn'
           - $ref: '#/components/schemas/TermsPublished'
           - $ref: '#/components/schemas/TermsPublishedV2'
+          - $ref: '#/components/schemas/TermsPublishedV3'
           - $ref: '#/components/schemas/ClockAdvanced'
       required:
       - recorded_at
@@ -2589,6 +2869,38 @@ components:
       - offset
       - index
       - digest
+    LateCredit:
+      title: LateCredit
+      description: 'A share of the month''s fee for a missed first response: once, for each full `every_minutes`
+        that it is late, or only `after` repeated misses.'
+      type: object
+      properties:
+        percent_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        hours_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        every_minutes:
+          anyOf:
+          - type: integer
+            minimum: 1
+            maximum: 100000
+          - type: 'null'
+          default: null
+        after:
+          anyOf:
+          - $ref: '#/components/schemas/RepeatedMisses'
+          - type: 'null'
+          default: null
+      required: []
+      additionalProperties: false
     Maintenance:
       title: Maintenance
       type: object
@@ -2605,6 +2917,11 @@ components:
         limit:
           anyOf:
           - $ref: '#/components/schemas/MaintenanceLimit'
+          - type: 'null'
+          default: null
+        windows:
+          anyOf:
+          - $ref: '#/components/schemas/Week'
           - type: 'null'
           default: null
       required:
@@ -2671,7 +2988,25 @@ components:
       - at
     MaintenanceLimit:
       title: MaintenanceLimit
-      description: So many hours of downtime in a calendar month, quarter or year can be excluded as maintenance.
+      description: So many hours of downtime in a calendar week, month, quarter or year can be excluded.
+      type: object
+      properties:
+        hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        per:
+          enum:
+          - month
+          - quarter
+          - week
+          - year
+      required:
+      - hours
+      - per
+      additionalProperties: false
+    MaintenanceLimitV2:
+      title: MaintenanceLimitV2
       type: object
       properties:
         hours:
@@ -2700,6 +3035,28 @@ components:
       required:
       - excluded
       - notice_hours
+    MaintenanceV2:
+      title: MaintenanceV2
+      type: object
+      properties:
+        excluded:
+          type: boolean
+        notice_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        counts_as_up:
+          type: boolean
+          default: false
+        limit:
+          anyOf:
+          - $ref: '#/components/schemas/MaintenanceLimitV2'
+          - type: 'null'
+          default: null
+      required:
+      - excluded
+      - notice_hours
+      additionalProperties: false
     MonthClosed:
       title: MonthClosed
       type: object
@@ -2759,6 +3116,9 @@ components:
           - $ref: '#/components/schemas/QuarterFigures'
           - type: 'null'
           default: null
+        may_terminate:
+          type: boolean
+          default: false
       required:
       - type
       - account
@@ -2785,6 +3145,11 @@ components:
           anyOf:
           - $ref: '#/components/schemas/StartedDay'
           - $ref: '#/components/schemas/Exact'
+        longer_than_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+          default: 0
       required:
       - longer_than_hours
       - credit
@@ -2804,9 +3169,55 @@ components:
       required:
       - longer_than_hours
       - credit
+    OutageTermsV2:
+      title: OutageTermsV2
+      type: object
+      properties:
+        longer_than_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        credit:
+          anyOf:
+          - $ref: '#/components/schemas/StartedDay'
+          - $ref: '#/components/schemas/Exact'
+      required:
+      - longer_than_hours
+      - credit
+      additionalProperties: false
     PerDay:
       title: PerDay
-      description: Each date that an outage of more than `longer_than_minutes` touches earns `hours_of_fee`.
+      description: Each date that an outage of more than `longer_than_minutes` touches earns a share of the fee.
+      type: object
+      properties:
+        rule:
+          enum:
+          - per-day
+        longer_than_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        hours_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        percent_of_fee:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+        even_if_met:
+          type: boolean
+          default: false
+      required:
+      - rule
+      - longer_than_minutes
+      additionalProperties: false
+    PerDayV2:
+      title: PerDayV2
       type: object
       properties:
         rule:
@@ -2862,6 +3273,30 @@ components:
           - type: 'null'
         credits:
           $ref: '#/components/schemas/CreditTerms'
+      required: []
+      additionalProperties: false
+    PlanV2:
+      title: PlanV2
+      type: object
+      properties:
+        uptime:
+          anyOf:
+          - $ref: '#/components/schemas/UptimeTermsV2'
+          - type: 'null'
+        outage:
+          anyOf:
+          - $ref: '#/components/schemas/OutageTermsV2'
+          - type: 'null'
+        support:
+          anyOf:
+          - $ref: '#/components/schemas/SupportTermsV2'
+          - type: 'null'
+        quota:
+          anyOf:
+          - $ref: '#/components/schemas/QuotaTermsV2'
+          - type: 'null'
+        credits:
+          $ref: '#/components/schemas/CreditTermsV2'
       required: []
       additionalProperties: false
     ProbeResult:
@@ -3114,6 +3549,15 @@ components:
             minimum: 1
             maximum: 1000
           maxItems: 20
+        per_hour:
+          type: object
+          propertyNames:
+            pattern: ^[A-Z]{3}$(?!\n)
+          additionalProperties:
+            type: string
+            format: decimal
+          maxProperties: 200
+          default: {}
       required:
       - chf_per_hour
       - warn_percent
@@ -3135,6 +3579,24 @@ components:
       required:
       - chf_per_hour
       - warn_percent
+    QuotaTermsV2:
+      title: QuotaTermsV2
+      type: object
+      properties:
+        chf_per_hour:
+          type: string
+          format: decimal
+        warn_percent:
+          type: array
+          items:
+            type: integer
+            minimum: 1
+            maximum: 1000
+          maxItems: 20
+      required:
+      - chf_per_hour
+      - warn_percent
+      additionalProperties: false
     QuotaUsed:
       title: QuotaUsed
       type: object
@@ -3216,6 +3678,217 @@ components:
       - percent
       - used_minutes
       - quota_minutes
+      - journal
+    RepeatedMisses:
+      title: RepeatedMisses
+      description: So many missed first responses whose deadlines lie within so many dates.
+      type: object
+      properties:
+        missed:
+          type: integer
+          minimum: 1
+          maximum: 1000
+        days:
+          type: integer
+          minimum: 1
+          maximum: 3660
+      required:
+      - missed
+      - days
+      additionalProperties: false
+    RequestsCounted:
+      title: RequestsCounted
+      description: So many requests reached the target in an interval, and so many of them failed.
+      type: object
+      properties:
+        type:
+          enum:
+          - RequestsCounted
+        target:
+          type: string
+          maxLength: 200
+          minLength: 1
+        from:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        until:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        total:
+          type: integer
+          minimum: 0
+          maximum: 9223372036854775807
+        failed:
+          type: integer
+          minimum: 0
+          maximum: 9223372036854775807
+      required:
+      - type
+      - target
+      - from
+      - until
+      - total
+      - failed
+    ResolutionAtRisk:
+      title: ResolutionAtRisk
+      description: Most of the time for the resolution has passed.
+      type: object
+      properties:
+        type:
+          enum:
+          - ResolutionAtRisk
+        account:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subscription:
+          type: string
+          maxLength: 200
+          minLength: 1
+        ticket:
+          type: string
+          maxLength: 200
+          minLength: 1
+        due_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        journal:
+          $ref: '#/components/schemas/JournalPosition'
+      required:
+      - type
+      - account
+      - subscription
+      - ticket
+      - due_at
+      - journal
+    ResolutionDue:
+      title: ResolutionDue
+      description: The ticket is open, and has to be closed by `due_at`. It withdraws an earlier verdict.
+      type: object
+      properties:
+        type:
+          enum:
+          - ResolutionDue
+        account:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subscription:
+          type: string
+          maxLength: 200
+          minLength: 1
+        ticket:
+          type: string
+          maxLength: 200
+          minLength: 1
+        revision:
+          type: integer
+          minimum: 0
+          maximum: 2147483647
+        severity:
+          enum:
+          - down
+          - limited
+          - moderate
+          - serious
+        due_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        at_risk_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        terms:
+          type: string
+          maxLength: 200
+          minLength: 1
+        journal:
+          $ref: '#/components/schemas/JournalPosition'
+      required:
+      - type
+      - account
+      - subscription
+      - ticket
+      - revision
+      - severity
+      - due_at
+      - at_risk_at
+      - terms
+      - journal
+    ResolutionMet:
+      title: ResolutionMet
+      description: The ticket was closed in time.
+      type: object
+      properties:
+        type:
+          enum:
+          - ResolutionMet
+        account:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subscription:
+          type: string
+          maxLength: 200
+          minLength: 1
+        ticket:
+          type: string
+          maxLength: 200
+          minLength: 1
+        due_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        journal:
+          $ref: '#/components/schemas/JournalPosition'
+      required:
+      - type
+      - account
+      - subscription
+      - ticket
+      - due_at
+      - at
+      - journal
+    ResolutionMissed:
+      title: ResolutionMissed
+      description: The ticket was not closed in time.
+      type: object
+      properties:
+        type:
+          enum:
+          - ResolutionMissed
+        account:
+          type: string
+          maxLength: 200
+          minLength: 1
+        subscription:
+          type: string
+          maxLength: 200
+          minLength: 1
+        ticket:
+          type: string
+          maxLength: 200
+          minLength: 1
+        due_at:
+          type: string
+          format: date-time
+          pattern: ^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$
+        journal:
+          $ref: '#/components/schemas/JournalPosition'
+      required:
+      - type
+      - account
+      - subscription
+      - ticket
+      - due_at
       - journal
     ResponseAtRisk:
       title: ResponseAtRisk
@@ -3735,6 +4408,16 @@ components:
             - serious
           maxItems: 4
           default: []
+        late_credit:
+          anyOf:
+          - $ref: '#/components/schemas/LateCredit'
+          - type: 'null'
+          default: null
+        resolution:
+          anyOf:
+          - $ref: '#/components/schemas/FirstResponseTerms'
+          - type: 'null'
+          default: null
       required:
       - week
       - business_day_minutes
@@ -3778,6 +4461,58 @@ components:
       - at_risk_percent
       - news_grace_minutes
       - first_response
+    SupportTermsV2:
+      title: SupportTermsV2
+      type: object
+      properties:
+        week:
+          $ref: '#/components/schemas/Week'
+        business_day_minutes:
+          type: integer
+          minimum: 1
+          maximum: 1440
+        holidays:
+          type: array
+          items:
+            anyOf:
+            - type: string
+              format: date
+            - $ref: '#/components/schemas/HolidayHours'
+          maxItems: 1000
+        at_risk_percent:
+          type: integer
+          minimum: 1
+          maximum: 100
+        news_grace_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        first_response:
+          $ref: '#/components/schemas/FirstResponseTermsV2'
+        zone:
+          anyOf:
+          - type: string
+            maxLength: 100
+          - type: 'null'
+          default: null
+        always_open:
+          type: array
+          items:
+            enum:
+            - down
+            - limited
+            - moderate
+            - serious
+          maxItems: 4
+          default: []
+      required:
+      - week
+      - business_day_minutes
+      - holidays
+      - at_risk_percent
+      - news_grace_minutes
+      - first_response
+      additionalProperties: false
     TargetConfigured:
       title: TargetConfigured
       description: What agents are to probe, as a person or a program has asked for it; `author` is a staff id.
@@ -3995,6 +4730,30 @@ components:
       - type
       - targets
       - through
+    Termination:
+      title: Termination
+      description: 'The customer may terminate when `missed` of the last `of` periods were below `below_percent`;
+        None: below their target.'
+      type: object
+      properties:
+        missed:
+          type: integer
+          minimum: 1
+          maximum: 24
+        of:
+          type: integer
+          minimum: 1
+          maximum: 24
+        below_percent:
+          anyOf:
+          - type: string
+            format: decimal
+          - type: 'null'
+          default: null
+      required:
+      - missed
+      - of
+      additionalProperties: false
     Terms:
       title: Terms
       description: A complete document of terms. A section that is None makes no such promise.
@@ -4111,10 +4870,43 @@ components:
         major:
           type: boolean
         terms:
+          $ref: '#/components/schemas/TermsV2'
+        built_in_applied:
+          type: boolean
+          default: true
+      required:
+      - type
+      - version
+      - effective_on
+      - major
+      - terms
+    TermsPublishedV3:
+      title: TermsPublishedV3
+      description: Terms with caps, late credits, or any other field that `TermsPublishedV2` does not have. `form`
+        says which fields they may use, so that later ones need no other event.
+      type: object
+      properties:
+        type:
+          enum:
+          - TermsPublishedV3
+        version:
+          type: string
+          maxLength: 200
+          minLength: 1
+        effective_on:
+          type: string
+          format: date
+        major:
+          type: boolean
+        terms:
           $ref: '#/components/schemas/Terms'
         built_in_applied:
           type: boolean
           default: true
+        form:
+          type: integer
+          minimum: 3
+          default: 3
       required:
       - type
       - version
@@ -4143,6 +4935,48 @@ components:
       - outage
       - support
       - quota
+    TermsV2:
+      title: TermsV2
+      type: object
+      properties:
+        zone:
+          type: string
+          maxLength: 100
+        uptime:
+          anyOf:
+          - $ref: '#/components/schemas/UptimeTermsV2'
+          - type: 'null'
+        outage:
+          anyOf:
+          - $ref: '#/components/schemas/OutageTermsV2'
+          - type: 'null'
+        support:
+          anyOf:
+          - $ref: '#/components/schemas/SupportTermsV2'
+          - type: 'null'
+        quota:
+          anyOf:
+          - $ref: '#/components/schemas/QuotaTermsV2'
+          - type: 'null'
+        credits:
+          $ref: '#/components/schemas/CreditTermsV2'
+          default: {}
+        plans:
+          type: object
+          propertyNames:
+            maxLength: 200
+            minLength: 1
+          additionalProperties:
+            $ref: '#/components/schemas/PlanV2'
+          maxProperties: 100
+          default: {}
+      required:
+      - zone
+      - uptime
+      - outage
+      - support
+      - quota
+      additionalProperties: false
     TicketClassified:
       title: TicketClassified
       type: object
@@ -4420,6 +5254,20 @@ components:
           minimum: 0
           maximum: 100000
           default: 0
+        termination:
+          type: array
+          items:
+            $ref: '#/components/schemas/Termination'
+          maxItems: 10
+          default: []
+        measure:
+          enum:
+          - requests
+          - time
+          default: time
+        whole_period:
+          type: boolean
+          default: false
       required:
       - target_percent
       - close_after_hours
@@ -4455,6 +5303,51 @@ components:
       - bridge_hours
       - maintenance
       - credit
+    UptimeTermsV2:
+      title: UptimeTermsV2
+      type: object
+      properties:
+        target_percent:
+          type: string
+          format: decimal
+        close_after_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        bridge_hours:
+          type: integer
+          minimum: 0
+          maximum: 100000
+        maintenance:
+          $ref: '#/components/schemas/MaintenanceV2'
+        credit:
+          anyOf:
+          - $ref: '#/components/schemas/StartedDay'
+          - $ref: '#/components/schemas/Exact'
+          - $ref: '#/components/schemas/Tiers'
+          - $ref: '#/components/schemas/PerDayV2'
+        period:
+          enum:
+          - month
+          - quarter
+          default: month
+        min_outage_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+          default: 0
+        step_minutes:
+          type: integer
+          minimum: 0
+          maximum: 100000
+          default: 0
+      required:
+      - target_percent
+      - close_after_hours
+      - bridge_hours
+      - maintenance
+      - credit
+      additionalProperties: false
     Week:
       title: Week
       type: object

@@ -7,7 +7,7 @@ outages are both computed from this.
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Hashable, Mapping
 from datetime import date
 from enum import IntEnum
 from functools import lru_cache
@@ -16,19 +16,22 @@ from typing import Any, cast
 
 from msgspec import Struct
 
+from services.sla.projections.failed_requests import apply_counts, counts_between
 from services.sla.projections.maintenance import (
     ExcludedSpans,
     MaintenanceBudget,
     announced_time,
     excluded_time,
 )
-from services.sla.projections.spans import join_equal
+from services.sla.projections.spans import by_date, join_equal, merge_overlaps
+from services.sla.projections.standing_windows import standing_time, time_in_windows
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.timeline import NEVER, Timeline, TimelineSpan, TimelineState, spans_between
 from shared import calendar
+from shared.terms.model import Week
 from shared.terms.rules import terms_of_month, terms_of_quarter
 from shared.terms.versions import TermsVersion, TermsVersions
-from shared.time import HOUR
+from shared.time import DAY, HOUR
 
 _NO_TIMELINE = Timeline()
 
@@ -47,9 +50,18 @@ class Availability(IntEnum):
     """Excluded, and a target in maintenance was down: an outage continues through it."""
     NO_TARGET = 6
     DOWN = 7
+    FAILING = 8
+    """Stands for failed requests: it is downtime, but no outage."""
+    EXCLUDED_FAILING = 9
 
 
 UNMEASURED_STATES = (Availability.UNMEASURED, Availability.NO_DATA, Availability.NO_DATA_SINCE_DOWN)
+DOWN_STATES = (Availability.DOWN, Availability.FAILING)
+EXCLUDED_STATES = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN, Availability.EXCLUDED_FAILING)
+_BEYOND_LIMIT = {
+    Availability.EXCLUDED_DOWN: Availability.DOWN,
+    Availability.EXCLUDED_FAILING: Availability.FAILING,
+}
 
 Span = tuple[int, int, Availability]
 """From one instant (ms) up to another, and the state between them."""
@@ -62,6 +74,7 @@ _AVAILABILITY_OF = {
     TimelineState.NO_DATA: Availability.NO_DATA,
     TimelineState.NO_DATA_SINCE_DOWN: Availability.NO_DATA_SINCE_DOWN,
     TimelineState.DOWN: Availability.DOWN,
+    TimelineState.FAILING: Availability.FAILING,
 }
 
 
@@ -70,6 +83,11 @@ class TermsUse(Struct, frozen=True):
 
     quarters: bool
     maintenance_limit: bool
+    weekly_limit: bool = False
+    windows: frozenset[Week] = frozenset()
+    requests: bool = False
+    termination: bool = False
+    caps: bool = False
 
 
 class SubscriptionView(Struct, frozen=True):
@@ -155,21 +173,32 @@ class SubscriptionView(Struct, frozen=True):
         """Which of the costly rules any terms have."""
         if (uses := self.cache.get(TermsUse)) is not None:
             return cast("TermsUse", uses)
-        promises = [
-            terms.uptime
-            for version in self.terms.since(date.min)
-            for terms in version.terms.of_all_plans()
-            if terms.uptime is not None
-        ]
-        self.cache[TermsUse] = uses = TermsUse(
-            quarters=any(uptime.period == "quarter" for uptime in promises),
-            maintenance_limit=any(uptime.maintenance.limit for uptime in promises),
-        )
+        self.cache[TermsUse] = uses = _find_uses(self.terms)
         return uses
 
     def bridge_ms(self, instant: int) -> int:
         """The longest unmeasured time (ms) that counts as down when it begins at `instant`."""
         return self.terms.bridge_hours(calendar.local_date(instant, self.zone)) * HOUR
+
+
+def _find_uses(versions: TermsVersions) -> TermsUse:
+    # A version that was replaced by another counts, too: a ticket may have been recorded under it.
+    plans = [
+        terms
+        for version in (*versions.since(date.min), *versions.accepted)
+        for terms in version.terms.of_all_plans()
+    ]
+    promises = [terms.uptime for terms in plans if terms.uptime is not None]
+    limits = {uptime.maintenance.limit.per for uptime in promises if uptime.maintenance.limit}
+    return TermsUse(
+        quarters=any(uptime.period == "quarter" for uptime in promises),
+        maintenance_limit=bool(limits),
+        weekly_limit="week" in limits,
+        windows=frozenset(uptime.maintenance.windows for uptime in promises if uptime.maintenance.windows),
+        requests=any(uptime.measure == "requests" for uptime in promises),
+        termination=any(uptime.termination for uptime in promises),
+        caps=any(terms.credits.caps for terms in plans),
+    )
 
 
 def month_bounds(view: SubscriptionView, month: date) -> tuple[int, int]:
@@ -208,18 +237,20 @@ def availability_between(view: SubscriptionView, start: int, end: int) -> list[S
 
 def _limit_maintenance(view: SubscriptionView, spans: list[Span]) -> list[Span]:
     """Returns `spans` with the excluded downtime beyond the limit of the terms as downtime."""
-    if not any(state is Availability.EXCLUDED_DOWN for _, _, state in spans):
+    if not any(state in _BEYOND_LIMIT for _, _, state in spans):
         return spans
     start, budget = spans[0][0], MaintenanceBudget(view.zone, view.terms_of)
-    new_year = calendar.day_start(calendar.local_date(start, view.zone).replace(month=1, day=1), view.zone)
+    # A week can begin in the year before.
+    year = calendar.local_date(start - (8 * DAY if view.uses.weekly_limit else 0), view.zone).year
+    new_year = calendar.day_start(date(year, 1, 1), view.zone)
     for begins, ends, state in availability_without_limit(view, new_year, start):
-        if state is Availability.EXCLUDED_DOWN:
+        if state in _BEYOND_LIMIT:
             budget.use(begins, ends)
     limited: list[Span] = []
     for begins, ends, state in spans:
-        if state is Availability.EXCLUDED_DOWN:
-            for since, until, month_end in budget.use(begins, ends):
-                limited += [(since, until, state), (until, month_end, Availability.DOWN)]
+        if state in _BEYOND_LIMIT:
+            for since, until, day_end in budget.use(begins, ends):
+                limited += [(since, until, state), (until, day_end, _BEYOND_LIMIT[state])]
         else:
             limited.append((begins, ends, state))
     limited = join_equal(limited)
@@ -236,7 +267,7 @@ def availability_without_limit(view: SubscriptionView, start: int, end: int) -> 
         return cast("list[Span]", cached)
     spans: list[Span] = []
     for begins, ends, names in target_periods(view, start, end):
-        spans += _combine_targets(view, begins, ends, names)
+        spans += _measure_targets(view, begins, ends, names)
     view.cache[key] = spans = join_equal(spans)
     return spans
 
@@ -261,27 +292,50 @@ def target_periods(view: SubscriptionView, start: int, end: int) -> list[tuple[i
 def availability_outside_maintenance(
     view: SubscriptionView, start: int, end: int, names: tuple[str, ...]
 ) -> list[Span]:
-    """Returns the availability of these targets together, as if all maintenance was excluded.
+    """Returns the availability of these targets together, by the probes, and as if all maintenance and
+    the standing windows of all terms were excluded.
 
     Unlike a subscription's own, it does not depend on the service window.
     """
-    return _combine_targets(view, start, end, names, lambda timeline: announced_time(timeline, start, end))
+    timelines = [view.timeline(name) for name in names]
+    states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]
+    excluded = [
+        announced_time(timeline, start, end) if timeline.maintenance else [] for timeline in timelines
+    ]
+    if weeks := view.uses.windows:
+        excluded = [merge_overlaps(own + time_in_windows(weeks, start, end, view.zone)) for own in excluded]
+    return _combine_targets(start, end, states, excluded)
+
+
+def _measure_targets(view: SubscriptionView, start: int, end: int, names: tuple[str, ...]) -> list[Span]:
+    """The availability of these targets together, by the subscription's terms."""
+    timelines, zone, uses = [view.timeline(name) for name in names], view.zone, view.uses
+    since, until = start, end
+    if has_counts := uses.requests and any(timeline.counts for timeline in timelines):
+        # Whole dates, so that the pieces of a count do not depend on who asks.
+        since = calendar.day_start(calendar.local_date(start, zone), zone)
+        _, _, until = next(by_date(end - 1, NEVER, zone))
+    states = [spans_between(timeline, since, until, view.bridge_ms) for timeline in timelines]
+    excluded = [
+        excluded_time(each, since, until, zone, view.terms_of) if each.maintenance else []
+        for each in timelines
+    ]
+    if uses.windows:
+        standing = standing_time(since, until, zone, view.terms_of)
+        excluded = [merge_overlaps(own + standing) for own in excluded]
+    if not has_counts:
+        return _combine_targets(start, end, states, excluded)
+    counts = [counts_between(timeline, since, until, zone, view.terms_of) for timeline in timelines]
+    spans = _combine_targets(since, until, apply_counts(states, counts, excluded), excluded)
+    return [(max(a, start), min(b, end), state) for a, b, state in spans if a < end and b > start]
 
 
 def _combine_targets(
-    view: SubscriptionView,
-    start: int,
-    end: int,
-    names: tuple[str, ...],
-    excluded_of: Callable[[Timeline], ExcludedSpans] | None = None,
+    start: int, end: int, states: list[list[TimelineSpan]], excluded: list[ExcludedSpans]
 ) -> list[Span]:
-    if not names:
+    if not states:
         return [(start, end, Availability.NO_TARGET)]
-    excluded_of = excluded_of or (lambda each: excluded_time(each, start, end, view.zone, view.terms_of))
-    timelines = [view.timeline(name) for name in names]
-    states = [spans_between(timeline, start, end, view.bridge_ms) for timeline in timelines]
-    excluded = [excluded_of(timeline) if timeline.maintenance else [] for timeline in timelines]
-    if len(names) == 1 and not excluded[0]:
+    if len(states) == 1 and not excluded[0]:
         return [(begins, ends, _AVAILABILITY_OF[state]) for begins, ends, state in states[0]]
     edges = {start, end}
     edges.update(begins for spans in states for begins, _, _ in spans)
@@ -301,11 +355,15 @@ def _availability_at(
 
 @lru_cache(maxsize=1_024)
 def _combine_states(by_target: tuple[TimelineState, ...], in_maintenance: tuple[bool, ...]) -> Availability:
-    down = [state is TimelineState.DOWN for state in by_target]
-    if any(is_down and not out for is_down, out in zip(down, in_maintenance, strict=True)):
+    counted = [state for state, is_excluded in zip(by_target, in_maintenance, strict=True) if not is_excluded]
+    if TimelineState.DOWN in counted:
         return Availability.DOWN
+    if TimelineState.FAILING in counted:
+        return Availability.FAILING
+    if TimelineState.DOWN in by_target:
+        return Availability.EXCLUDED_DOWN
     if any(in_maintenance):
-        return Availability.EXCLUDED_DOWN if any(down) else Availability.EXCLUDED
+        return Availability.EXCLUDED_FAILING if TimelineState.FAILING in by_target else Availability.EXCLUDED
     if TimelineState.NO_DATA_SINCE_DOWN in by_target:
         return Availability.NO_DATA_SINCE_DOWN
     if len(set(by_target)) == 1:

@@ -11,6 +11,7 @@ from typing import Any
 from msgspec import Struct
 
 from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.spans import by_date
 from services.sla.projections.subscriptions import daily_rate, term_days
 from shared import calendar
 from shared.money import Amount, format_amount, round_half_up
@@ -95,11 +96,8 @@ def downtime_by_date(spans: Iterable[DownSpan], zone: str) -> dict[date, int]:
     """The downtime (ms) on each local date that has any."""
     down_ms: dict[date, int] = {}
     for start, end in spans:
-        while start < end:
-            day = calendar.local_date(start, zone)
-            until = min(end, calendar.next_day_start(day, zone))
-            down_ms[day] = down_ms.get(day, 0) + until - start
-            start = until
+        for day, since, until in by_date(start, end, zone):
+            down_ms[day] = down_ms.get(day, 0) + until - since
     return down_ms
 
 
@@ -125,5 +123,14 @@ def rate_line(view: SubscriptionView, day: date) -> dict[str, Any]:
 def credit_amount(
     exact: Fraction, terms: str, calculation: dict[str, Any], rules: CreditTerms = BUILT_IN.credits
 ) -> CreditAmount:
-    """Rounds `exact` (hundredths) half up, once. The calculation keeps the fraction, in whole units."""
-    return CreditAmount(round_half_up(exact), terms, {**calculation, "exact": str(exact / 100)}, rules)
+    """Rounds `exact` (hundredths) half up, once; a total that is not above the minimum is 0. The calculation
+    keeps the fraction, in whole units."""
+    total, calculation = round_half_up(exact), {**calculation, "exact": str(exact / 100)}
+    if 0 < total <= rules.minimum * 100:
+        total, calculation["minimum"] = Amount(0), str(rules.minimum)
+    return CreditAmount(total, terms, calculation, rules)
+
+
+def no_credit(terms: str) -> CreditAmount:
+    """The amount of a credit that is not earned, or no longer."""
+    return CreditAmount(Amount(0), terms, {"rule": "none", "exact": "0"})

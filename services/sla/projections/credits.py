@@ -7,14 +7,21 @@ differs from what was published before, a new revision is published with the dif
 from __future__ import annotations
 
 from datetime import date
-from typing import Any, Literal
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from services.sla.projections.availability import SubscriptionView, month_bounds
-from services.sla.projections.credit_amounts import CreditAmount
+from services.sla.projections.caps import apply_caps
+from services.sla.projections.credit_amounts import CreditAmount, no_credit
+from services.sla.projections.credit_keys import CreditKey, granted_like, month_key, outage_key, quarter_key
 from services.sla.projections.findings import Findings, findings_since
-from services.sla.projections.outages import outage_credit, outage_period, terms_of_outage
+from services.sla.projections.late_credits import (
+    growing_since,
+    late_credits,
+    next_conclusion,
+    unanswered_since,
+)
+from services.sla.projections.outages import outage_credit, terms_of_outage
 from services.sla.projections.periods import month_name
 from services.sla.projections.sorted_dict import by_key, insert_sorted, items_since
 from services.sla.projections.subscriptions import (
@@ -23,6 +30,7 @@ from services.sla.projections.subscriptions import (
     MonthFigures,
     SubscriptionHistory,
 )
+from services.sla.projections.termination import right_to_terminate
 from services.sla.projections.timeline import NEVER
 from services.sla.projections.uptime import next_close, shortfall_credit
 from shared import calendar
@@ -38,18 +46,28 @@ def next_due(view: SubscriptionView) -> int | None:
     instants = [view.window_end] if window_is_open else []
     if (closing := next_close(view)) is not None:
         instants.append(closing[0])
+    if view.subscription.late_tickets and growing_since(view) < NEVER:
+        instants.append(next_conclusion(view))
     return min(instants, default=None)
 
 
 def on_due(view: SubscriptionView, due: int) -> list[MonthClosed | Credit]:
     """Closes the month that is due at `due` (ms), if one is, and returns the events of that instant."""
-    since = due
+    since = min(due, growing_since(view)) if view.subscription.late_tickets else due
     closing = next_close(view)
     if closing is not None and closing[0] <= due:
         month = closing[1]
         insert_sorted(view.subscription.months, month, ClosedMonth(0, _NOT_YET_COMPUTED), by_key)
         since = min(since, month_bounds(view, month)[0])
     return update_credits(view, since, due)
+
+
+def on_change(view: SubscriptionView, day: date, now: int) -> list[MonthClosed | Credit]:
+    """Updates months and credits at `now` (ms), after the subscription or the terms changed from `day` on."""
+    subscription = view.subscription
+    if view.uses.caps and day > subscription.starts_on:  # a cap can be a share of a whole billing period
+        day = calendar.term_of(day, subscription.starts_on, subscription.term_months)[0]
+    return update_credits(view, min(calendar.day_start(day, view.zone), unanswered_since(view)), now)
 
 
 def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthClosed | Credit]:
@@ -62,10 +80,13 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
     first_month, start, findings = findings_since(view, since, now)
 
     months: list[MonthClosed] = []
-    credits: list[Credit] = []
+    periods: dict[CreditKey, CreditAmount] = {}
     quarters: dict[date, CreditAmount] = {}
+    uses = view.uses
     for month, closed in items_since(subscription.months, first_month, by_key):
         figures, shortfall = findings.of_month(view, month)
+        if uses.termination and right_to_terminate(view, month, figures):
+            figures = replace(figures, may_terminate=True)
         if figures != closed.figures:
             closed.revision, closed.figures = closed.revision + 1, figures
             ids = subscription.account, subscription.subscription, month_name(month)
@@ -74,61 +95,56 @@ def update_credits(view: SubscriptionView, since: int, now: int) -> list[MonthCl
         if amount and figures.quarter:
             quarters[calendar.quarter_of(month)], amount = amount, None
         if amount or month in subscription.uptime_credits:
-            granted, amount = subscription.uptime_credits, amount or _no_credit(figures.terms)
-            credits += _revise_credit(subscription, "uptime", granted, month, month_name(month), amount)
+            periods[month_key(view, month)] = amount or no_credit(figures.terms)
     if quarters or subscription.quarter_credits:
-        credits += _update_quarter_credits(view, calendar.quarter_of(first_month), quarters)
-        credits.sort(key=lambda credit: credit.period)
-    return [*months, *_update_outage_credits(view, start, findings), *credits]
+        periods |= _quarter_credits(view, calendar.quarter_of(first_month), quarters)
+        periods = dict(sorted(periods.items(), key=lambda item: item[0].name))
+    earned = _outage_credits(view, start, findings) | periods
+    if subscription.late_tickets:
+        earned |= late_credits(view, start, now)
+    if not earned:
+        return [*months]
+    if uses.caps:
+        earned = apply_caps(view, earned)
+    credits = [event for key, amount in earned.items() for event in _revise_credit(subscription, key, amount)]
+    if uses.caps:  # decreases first, so that no consumer ever sees a cap exceeded
+        credits.sort(key=lambda credit: credit.amount >= 0)
+    return [*months, *credits]
 
 
-def _update_quarter_credits(
+def _quarter_credits(
     view: SubscriptionView, first: date, earned: dict[date, CreditAmount]
-) -> list[Credit]:
-    """Updates the credits of the quarters from `first` on."""
-    subscription = view.subscription
-    granted = subscription.quarter_credits = subscription.quarter_credits or {}
-    credits: list[Credit] = []
-    for quarter in sorted({*earned, *(known for known, _ in items_since(granted, first, by_key))}):
-        amount = earned.get(quarter) or _no_credit(view.terms_of(quarter).version)
-        credits += _revise_credit(
-            subscription, "uptime", granted, quarter, calendar.quarter_name(quarter), amount
-        )
-    return credits
+) -> dict[CreditKey, CreditAmount]:
+    """The credits of the quarters from `first` on that are `earned`, or were."""
+    known = items_since(view.subscription.quarter_credits or {}, first, by_key)
+    return {
+        quarter_key(view, quarter): earned.get(quarter) or no_credit(view.terms_of(quarter).version)
+        for quarter in (*earned, *(quarter for quarter, _ in known))
+    }
 
 
-def _update_outage_credits(view: SubscriptionView, start: int, findings: Findings) -> list[Credit]:
-    """Updates the credits of the outages from `start` on (ms)."""
-    subscription = view.subscription
-    credits: list[Credit] = []
-    if not findings.long_outages and not subscription.outage_credits:
-        return credits
+def _outage_credits(view: SubscriptionView, start: int, findings: Findings) -> dict[CreditKey, CreditAmount]:
+    """The credits of the outages from `start` on (ms) that are long, or were."""
+    granted = view.subscription.outage_credits
+    if not findings.long_outages and not granted:
+        return {}
     outages = {
         spans[0][0]: outage_credit(view, spans, findings.ends.get(spans[0][0]))
         for spans in findings.long_outages
     }
-    granted = subscription.outage_credits
     # When the first terms bring another time zone, the service window can begin after a credited outage did.
     known = items_since(granted, start if start > view.window_start else -NEVER, by_key)
-    for outage_start in sorted({*outages, *(began for began, _ in known)}):
-        amount = outages.get(outage_start) or _no_credit(terms_of_outage(view, outage_start).version)
-        credits += _revise_credit(
-            subscription, "outage", granted, outage_start, outage_period(outage_start), amount
-        )
-    return credits
+    return {
+        outage_key(began): outages.get(began) or no_credit(terms_of_outage(view, began).version)
+        for began in sorted({*outages, *(began for began, _ in known)})
+    }
 
 
-def _revise_credit(
-    subscription: SubscriptionHistory,
-    cause: Literal["uptime", "outage"],
-    granted: dict[Any, GrantedCredit],
-    key: Any,
-    period: str,
-    amount: CreditAmount,
-) -> list[Credit]:
+def _revise_credit(subscription: SubscriptionHistory, key: CreditKey, amount: CreditAmount) -> list[Credit]:
     """Returns the event that brings a credit to `amount`; nothing where its total is that already,
     unless it is now to be claimed or forfeited by other rules: billing learns of those from a revision."""
-    before = granted.get(key)
+    granted = granted_like(subscription, key)
+    before = granted.get(key.entry)
     difference = amount.total - (before.total if before else 0)
     conditions = amount.rules.claim, amount.rules.at_end == "forfeited"
     if difference == 0 and not (
@@ -136,16 +152,16 @@ def _revise_credit(
     ):
         return []
     revision = before.revision + 1 if before else 1
-    insert_sorted(granted, key, GrantedCredit(revision, amount.total, *conditions), by_key)
+    insert_sorted(granted, key.entry, GrantedCredit(revision, amount.total, *conditions), by_key)
     event = CreditGranted if revision == 1 else CreditAdjusted
     return [
         event(
             subscription.account,
             subscription.subscription,
-            f"{subscription.subscription}/{cause}/{period}",
+            f"{subscription.subscription}/{key.cause}/{key.name}",
             revision,
-            cause,
-            period,
+            key.cause,
+            key.period,
             Amount(difference),
             amount.total,
             subscription.currency,
@@ -154,8 +170,3 @@ def _revise_credit(
             POSITION_PENDING,
         )
     ]
-
-
-def _no_credit(terms: str) -> CreditAmount:
-    """The amount of a credit that is not earned, or no longer."""
-    return CreditAmount(Amount(0), terms, {"rule": "none", "exact": "0"})

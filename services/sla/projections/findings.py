@@ -18,11 +18,12 @@ from services.sla.projections.availability import (
 )
 from services.sla.projections.credit_amounts import DownSpan, clip
 from services.sla.projections.outages import counted_downtime, down_spans_to_credit, find_outages, is_long
-from services.sla.projections.periods import ends_quarter, period_of
+from services.sla.projections.periods import ends_quarter, idle_time, period_of
 from services.sla.projections.spans import overlay
 from services.sla.projections.subscriptions import MonthFigures
 from services.sla.projections.uptime import Shortfall, month_figures, month_shortfall
 from shared import calendar
+from shared.time import DAY
 
 
 class Findings(Struct, frozen=True):
@@ -43,7 +44,8 @@ class Findings(Struct, frozen=True):
         """The figures of a closed month, and what the period that ends with it earns a credit for."""
         of_quarter = view.quarter_terms(month)
         terms = of_quarter or view.terms_on(view.first_day(month))
-        key = month, terms.number, terms.plan, of_quarter and ends_quarter(view, month)
+        idle_ms = idle_time(view, month, terms.terms.uptime)
+        key = month, terms.number, terms.plan, of_quarter and ends_quarter(view, month), idle_ms
         if (found := self._months.get(key)) is None:
             figures = month_figures(view, month, self.spans, terms.version)
             shortfall = month_shortfall(view, month, figures, self.spans, self.long_outages, self.outages)
@@ -71,8 +73,12 @@ def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int
         start = month_bounds(view, month)[0]
         if start <= first:
             return month, start
-        before = availability_between(view, start - 1, start)
-        if not before or before[0][2] in (Availability.UP, Availability.UNMEASURED):
+        if view.uses.windows:  # every month can begin in one
+            before = availability_between(view, start - 7 * DAY, start)
+            before = [span for span in before if span[2] is not Availability.EXCLUDED] or before
+        else:
+            before = availability_between(view, start - 1, start)
+        if not before or before[-1][2] in (Availability.UP, Availability.UNMEASURED):
             return month, start
         month = calendar.add_months(month, -1)
 
@@ -80,7 +86,10 @@ def _first_month_affected(view: SubscriptionView, since: int) -> tuple[date, int
 def _findings(view: SubscriptionView, start: int, now: int) -> Findings:
     """Subscriptions that began before `start` share these, whenever they began."""
     window_is_over, closed_end = now >= view.window_end, _judged_until(view)
-    spans = availability_between(view, start, max(known_until(view), now, closed_end or now) + 1)
+    end = max(known_until(view), now, closed_end or now) + 1
+    if view.uses.windows:  # a report with a mistyped year would bring millions of them
+        end = min(end, now + 366 * DAY)
+    spans = availability_between(view, start, end)
     key = id(spans), window_is_over, closed_end  # `spans` stays in the cache, so its id is not used again
     if (findings := view.cache.get(key)) is None:
         outages = down_spans_to_credit(find_outages(spans, window_is_over), closed_end)

@@ -4,11 +4,11 @@ up to their limit."""
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator
-from datetime import date
+from collections.abc import Callable
+from datetime import date, timedelta
 
 from services.sla.projections.sorted_dict import items_since
-from services.sla.projections.spans import merge_overlaps
+from services.sla.projections.spans import by_date, by_month, merge_overlaps
 from services.sla.projections.timeline import Timeline, maintenance_ends
 from shared import calendar
 from shared.terms.model import Maintenance
@@ -43,7 +43,7 @@ def excluded_time(
             ends = min(ends, maintenance.cancelled_at)
         begins, ends = max(begins, start), min(ends, end)
         notice_ms = maintenance.starts_at - maintenance.announced_at
-        for month, since, until in _by_month(begins, ends, zone):
+        for month, since, until in by_month(begins, ends, zone):
             rule = maintenance_rule(terms_of(month))
             if excludes_maintenance(rule, notice_ms):
                 excluded.append((since, until))
@@ -57,7 +57,7 @@ def maintenance_rule(version: TermsVersion) -> Maintenance:
 
 
 class MaintenanceBudget:
-    """How much downtime of one subscription was excluded in each calendar month, quarter and year."""
+    """How much downtime of one subscription was excluded in each calendar week, month, quarter and year."""
 
     def __init__(self, zone: str, terms_of: Callable[[date], TermsVersion]) -> None:
         self._zone = zone
@@ -68,11 +68,13 @@ class MaintenanceBudget:
         """Excludes as much of the downtime in maintenance from `start` to `end` (ms) as the limit allows.
         It has to be called in order of time, from the beginning of a year on.
 
-        Returns for each month when its part begins, until when that is excluded, and when it ends.
+        Returns for each date when its part begins, until when that is excluded, and when it ends.
         """
         parts = []
-        for month, since, until in _by_month(start, end, self._zone):
+        for day, since, until in by_date(start, end, self._zone):
+            month = calendar.month_of(day)
             firsts = {"month": month, "quarter": calendar.quarter_of(month), "year": month.replace(month=1)}
+            firsts["week"] = day - timedelta(days=day.weekday())
             excluded_ms = until - since
             if (limit := maintenance_rule(self._terms_of(month)).limit) is not None:
                 left_ms = limit.hours * HOUR - self._used_ms[limit.per, firsts[limit.per]]
@@ -80,12 +82,3 @@ class MaintenanceBudget:
             self._used_ms.update(dict.fromkeys(firsts.items(), excluded_ms))
             parts.append((since, since + excluded_ms, until))
         return parts
-
-
-def _by_month(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
-    """Cuts [start, end) at the ends of months."""
-    while start < end:
-        month = calendar.month_of(calendar.local_date(start, zone))
-        until = min(end, calendar.day_start(calendar.next_month(month), zone))
-        yield month, start, until
-        start = until

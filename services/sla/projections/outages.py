@@ -7,7 +7,13 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from services.sla.projections.availability import Availability, Span, SubscriptionView
+from services.sla.projections.availability import (
+    DOWN_STATES,
+    EXCLUDED_STATES,
+    Availability,
+    Span,
+    SubscriptionView,
+)
 from services.sla.projections.credit_amounts import (
     CreditAmount,
     DownSpan,
@@ -22,7 +28,7 @@ from shared import calendar
 from shared.terms.model import Exact
 from shared.terms.rules import counted_length, is_long_outage
 from shared.terms.versions import TermsVersion
-from shared.time import HOUR, Instant, format_instant
+from shared.time import Instant, format_instant
 
 
 class Outage(Struct, frozen=True):
@@ -36,8 +42,8 @@ class Outage(Struct, frozen=True):
         return self.down_spans[0][0]
 
 
-_INCONCLUSIVE_STATES = (Availability.NO_DATA_SINCE_DOWN, Availability.EXCLUDED, Availability.EXCLUDED_DOWN)
-_CONCLUSIVE_STATES = (Availability.UP, Availability.UNMEASURED, Availability.DOWN)
+_INCONCLUSIVE_STATES = (Availability.NO_DATA_SINCE_DOWN, *EXCLUDED_STATES)
+_CONCLUSIVE_STATES = (Availability.UP, Availability.UNMEASURED, *DOWN_STATES)
 
 
 def find_outages(spans: list[Span], window_is_over: bool) -> list[Outage]:
@@ -131,7 +137,7 @@ def outage_credit(
             "starts_at": format_instant(down_spans[0][0]),
             "ends_at": format_instant(down_spans[-1][1]),
             "down_ms": total_ms(down_spans),
-            "longer_than_ms": rule.longer_than_hours * HOUR,
+            "longer_than_ms": rule.longer_than_ms,
             **rates,
             # Of an outage that was cut off at a month's end, this is the first date of the next month.
             **credit_conditions(version, calendar.local_date(ended_at or down_spans[-1][1], view.zone)),

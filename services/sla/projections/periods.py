@@ -7,6 +7,7 @@ from functools import lru_cache
 
 from services.sla.projections.availability import SubscriptionView, month_bounds, target_periods
 from shared import calendar
+from shared.terms.model import UptimeTerms
 
 
 def period_of(view: SubscriptionView, month: date) -> tuple[date, date]:
@@ -27,6 +28,17 @@ def period_days(view: SubscriptionView, month: date) -> tuple[date, date]:
     """The first date of that period in the service window, and the first date after its last one there."""
     first, end = period_of(view, month)
     return view.first_day(first), min(end, view.subscription.ends_on or end)
+
+
+def idle_time(view: SubscriptionView, month: date, uptime: UptimeTerms | None) -> tuple[int, int]:
+    """The time out of service (ms) that counts as up in the month, and in its period."""
+    if uptime is None or not uptime.whole_period:
+        return 0, 0
+    of_month, of_period = (
+        end - start - max(min(end, view.window_end) - max(start, view.window_start), 0)
+        for start, end in (month_bounds(view, month), period_bounds(view, month))
+    )
+    return of_month, of_period
 
 
 def has_window(view: SubscriptionView, month: date) -> bool:

@@ -11,6 +11,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 
 from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.standing_windows import time_in_windows
 from services.sla.projections.timeline import NEVER, steady_until
 from services.sla.projections.timeline_store import TargetGroup, TimelineStore
 from services.sla.projections.uptime import closed_until
@@ -74,6 +75,9 @@ def unaffected_until(view: SubscriptionView, target: str, now: int) -> int:
         return NEVER
     if view.window_end <= now or (closed_until(view) or -NEVER) > timeline.through:
         return now
+    weeks = view.uses.windows
+    if weeks and time_in_windows(weeks, timeline.through - 1, timeline.through, view.zone):
+        return now  # an outage that ended in a standing window is concluded after it
     targets = view.subscription.targets
     index = max(bisect_right(targets.days, calendar.local_date(now, view.zone)) - 1, 0)
     if index and calendar.day_start(targets.days[index], view.zone) >= timeline.through:

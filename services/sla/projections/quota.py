@@ -223,7 +223,7 @@ def _quota(
     The highest price that applied on any day of the year up to today counts.
     """
     version, promised = terms.on(starts_on).version, _terms_of(subscription, starts_on, terms)
-    if promised is None:
+    if promised is None or (price_of_hour := promised.price_of_hour(subscription.currency)) is None:
         return 0, version
     last = min(_end(subscription, starts_on), today + _DAY)
     prices = [subscription.prices.on(starts_on)]
@@ -233,13 +233,14 @@ def _quota(
         if starts_on < day < last
     ]
     yearly_price = Fraction(max(prices) * (_MONTHS // subscription.term_months), 100)
-    hours = int(yearly_price // Fraction(promised.chf_per_hour))
+    hours = int(yearly_price // Fraction(price_of_hour))
     return min(hours, _MAX_HOURS) * 60, version
 
 
 def _terms_of(subscription: SubscriptionHistory, starts_on: date, terms: TermsVersions) -> QuotaTerms | None:
     """What is promised for the year that begins on `starts_on`."""
-    return terms.on(starts_on).terms.for_plan(subscription.plan_on(starts_on)).quota
+    quota = terms.on(starts_on).terms.for_plan(subscription.plan_on(starts_on)).quota
+    return None if quota and quota.per_hour and subscription.currency not in quota.per_hour else quota
 
 
 def _next_year(subscription: SubscriptionHistory, terms: TermsVersions) -> date | None:

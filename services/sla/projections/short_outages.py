@@ -10,7 +10,7 @@ from services.sla.projections.availability import (
 )
 from services.sla.projections.uptime import closed_until
 from shared import calendar
-from shared.time import DAY, HOUR
+from shared.time import DAY
 
 _CALM = (Availability.UP, Availability.UNMEASURED)
 """An instant in one of these states has ended every outage before it, whatever is reported later."""
@@ -35,7 +35,7 @@ def changes_nothing(view: SubscriptionView, since: int) -> bool:
             down_ms += ends - begins
         elif state in _CALM and begins < since:
             return all(
-                terms.outage is None or down_ms <= terms.outage.longer_than_hours * HOUR
+                terms.outage is None or down_ms <= terms.outage.longer_than_ms
                 for version in view.terms.since(first_day)
                 for terms in version.terms.of_all_plans()  # the members of a cohort differ in their plans
             )

@@ -15,16 +15,17 @@ from typing import Any
 from msgspec.structs import replace
 
 from services.sla.projections import credits, quota, subscriptions, timeline
-from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.availability import SubscriptionView, TermsUse
 from services.sla.projections.cohorts import Cohort, Cohorts
 from services.sla.projections.deadlines import TicketHistory
+from services.sla.projections.failed_requests import add_count, check_count
 from services.sla.projections.history import History, InvalidEvent, extend_digest
 from services.sla.projections.quiet_targets import QuietTargets, unaffected_until
 from services.sla.projections.short_outages import changes_nothing
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.tickets import Tickets
 from services.sla.projections.timeline import NEVER, Timeline
-from services.sla.projections.timers import DEADLINE, QUOTA, UPTIME, Timer, Timers
+from services.sla.projections.timers import DEADLINE, QUOTA, RESOLUTION, UPTIME, Timer, Timers
 from shared import calendar, events
 from shared.events import POSITION_PENDING, DecodedEntry, EmittedEvent, JournalEntry, JournalPosition, Source
 from shared.events.codec import Undecodable, decode_entry, decode_entry_with_event, decode_event, encode
@@ -59,7 +60,7 @@ class SlaProjection:
 
     def __init__(self, history: History) -> None:
         self.history = history
-        self._tickets = Tickets(history, self._schedule_deadline)
+        self._tickets = Tickets(history, self._schedule_deadline, self._lateness_changed)
         self._cohorts = Cohorts()
         self._shared: dict[Any, Any] = {}
         """The cache of all views. It must be emptied whenever a timeline or the terms change."""
@@ -78,12 +79,14 @@ class SlaProjection:
             events.DowntimeCorrected: self._downtime_corrected,
             events.MaintenanceAnnounced: self._maintenance_announced,
             events.MaintenanceCancelled: self._maintenance_cancelled,
+            events.RequestsCounted: self._requests_counted,
             events.SubscriptionStarted: self._subscription_started,
             events.SubscriptionStartedV2: self._subscription_started,
             events.SubscriptionChanged: self._subscription_changed,
             events.SubscriptionCancelled: self._subscription_cancelled,
             events.TermsPublished: self._terms_published,
             events.TermsPublishedV2: self._terms_published,
+            events.TermsPublishedV3: self._terms_published,
             events.TargetDeclared: self._wrong_topic,
             events.ProbeResults: self._wrong_topic,
             events.ProbeResult: self._wrong_topic,
@@ -167,7 +170,7 @@ class SlaProjection:
 
     def _observe_targets(self, names: Sequence[str], through: int) -> Sequence[EmittedEvent]:
         """Extends the observation of all these targets, and only then updates what depends on any of them."""
-        self._shared = {}  # the timelines of quiet targets change, too
+        self._forget_timelines()  # the timelines of quiet targets change, too
         now = self.history.recorded_at
         changed_since: dict[Cohort, int] = {}
         for name in self._quiet.observe(names, through, now):
@@ -205,6 +208,12 @@ class SlaProjection:
             ) from None
         return self._timeline_changed(event.target, target, since)
 
+    def _requests_counted(self, event: events.RequestsCounted) -> Sequence[EmittedEvent]:
+        if reason := check_count(event):
+            raise InvalidEvent(reason)
+        target = self._timeline(event.target)
+        return self._timeline_changed(event.target, target, add_count(target, event))
+
     def _timeline(self, target: str) -> Timeline:
         return self.history.targets.get(target) or Timeline()
 
@@ -219,7 +228,10 @@ class SlaProjection:
 
     def _store_timeline(self, name: str, target: Timeline) -> None:
         self.history.targets[name] = target
-        self._shared = {}
+        self._forget_timelines()
+
+    def _forget_timelines(self) -> None:
+        self._shared = {TermsUse: self._shared.get(TermsUse)}
 
     def _update_cohorts(self, changed_since: dict[Cohort, int]) -> Sequence[EmittedEvent]:
         """Updates the credits of cohorts, each from when its availability may have changed (ms)."""
@@ -312,11 +324,19 @@ class SlaProjection:
         history, view = self.history, self._view(subscription)
         self._quiet.remove(all_targets(subscription))
         emitted: list[EmittedEvent] = [
-            *credits.update_credits(view, calendar.day_start(since, view.zone), history.recorded_at),
+            *credits.on_change(view, since, history.recorded_at),
             *quota.update_quota(subscription, history.tickets, history.terms, since, history.recorded_at),
         ]
         self._schedule_uptime(view)
         self._schedule_quota(subscription)
+        return emitted
+
+    def _lateness_changed(
+        self, subscription: SubscriptionHistory, due_at: int, now: int
+    ) -> Sequence[EmittedEvent]:
+        view = self._view(subscription)
+        emitted = credits.update_credits(view, due_at, now)
+        self._schedule_uptime(view)
         return emitted
 
     def _run_due_timers(self) -> list[EmittedEvent]:
@@ -326,7 +346,14 @@ class SlaProjection:
         while (timer := self._timers.first) is not None and timer.at <= history.recorded_at:
             self._timers.pop()
             if timer.kind == DEADLINE:
-                emitted.append(self._tickets.on_due(timer.ticket))
+                emitted.append(event := self._tickets.on_due(timer.ticket))
+                if type(event) is events.ResponseMissed:
+                    emitted += self._tickets.credit_lateness(
+                        timer.ticket, history.tickets[timer.ticket], timer.at
+                    )
+                continue
+            if timer.kind == RESOLUTION:
+                emitted += self._tickets.on_resolution_due(timer.ticket)
                 continue
             subscription = history.subscriptions[timer.subscription]
             if timer.kind == QUOTA:
@@ -359,6 +386,10 @@ class SlaProjection:
             self._timers.cancel(DEADLINE, name)
         elif ticket.timer_at != self._timers.due_at(DEADLINE, name):
             self._timers.set(Timer(ticket.timer_at, ticket.account, ticket.subscription, DEADLINE, name))
+        if ticket.resolution is not None:
+            self._timers.cancel(RESOLUTION, name)
+            if (at := ticket.resolution.timer_at) is not None:
+                self._timers.set(Timer(at, ticket.account, ticket.subscription, RESOLUTION, name))
 
     def _view(self, subscription: SubscriptionHistory) -> SubscriptionView:
         if len(self._shared) > _MAX_SHARED:

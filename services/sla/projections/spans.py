@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from datetime import date, timedelta
 from typing import TypeVar
+
+from shared import calendar
 
 State = TypeVar("State")
 
@@ -45,3 +48,23 @@ def merge_overlaps(spans: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
         else:
             merged.append((start, end))
     return merged
+
+
+def by_date(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
+    """Cuts [start, end) at the ends of local dates."""
+    while start < end:
+        day = calendar.local_date(start, zone)
+        if calendar.next_day_start(day, zone) <= start:  # clocks went back over midnight
+            day += timedelta(days=1)
+        until = min(end, calendar.next_day_start(day, zone))
+        yield day, start, until
+        start = until
+
+
+def by_month(start: int, end: int, zone: str) -> Iterator[tuple[date, int, int]]:
+    """Cuts [start, end) at the ends of months."""
+    while start < end:
+        month = calendar.month_of(calendar.local_date(start, zone))
+        until = min(end, calendar.day_start(calendar.next_month(month), zone))
+        yield month, start, until
+        start = until

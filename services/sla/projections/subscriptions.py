@@ -27,6 +27,7 @@ class MonthFigures(Struct, frozen=True, array_like=True, omit_defaults=True, gc=
     met: bool | None
     terms: str
     quarter: QuarterFigures | None = None
+    may_terminate: bool = False
 
 
 class ClosedMonth(Struct, gc=False):
@@ -43,6 +44,20 @@ class GrantedCredit(Struct, omit_defaults=True, gc=False):
     total: Amount
     claim: Claim | None = None
     is_forfeited: bool = False
+
+
+class LateTicket(Struct, frozen=True, array_like=True, gc=False):
+    """A ticket whose first response was ever missed, under terms with a credit for that."""
+
+    due_at: int
+    terms: int
+    plan: str | None
+    around_the_clock: bool
+    is_missed: bool
+    """False after news of a response or a withdrawal in time."""
+    is_answered: bool
+    late_until: int
+    """When it was answered, closed or withdrawn, whichever was first (ms); else NEVER."""
 
 
 class QuotaYear(Struct, gc=False):
@@ -88,6 +103,9 @@ class SubscriptionHistory(Struct, gc=False):
     plans: PlanHistory = None
     quarter_credits: dict[date, GrantedCredit] | None = None
     """By the quarter's first day; None until there is one."""
+    late_tickets: dict[str, LateTicket] | None = None
+    response_credits: dict[str, GrantedCredit] | None = None
+    """By the ticket, like `late_tickets`; both are None until there is one."""
 
     def plan_on(self, day: date) -> str | None:
         """The plan that the subscription has on `day`, whether the terms know it or not."""

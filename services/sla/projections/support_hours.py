@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import UTC, date, datetime
+from functools import lru_cache
 from itertools import pairwise
 
-from services.sla.projections.spans import merge_overlaps
+from services.sla.projections.spans import by_date, merge_overlaps
 from shared import calendar
-from shared.terms.model import WEEKDAYS, HolidayHours, Interval, SupportTerms, minute_of_day
+from shared.terms.model import WEEKDAYS, HolidayHours, Interval, SupportTerms, Week, minute_of_day
 from shared.time import DAY, MINUTE, SECOND
 
 _EPOCH = date(1970, 1, 1).toordinal()
@@ -16,19 +17,20 @@ _EPOCH = date(1970, 1, 1).toordinal()
 Span = tuple[int, int]
 
 
-class SupportHours:
-    """The support hours of one version of the terms.
+class WeeklyHours:
+    """Hours that repeat every week, except on holidays.
 
-    Support is open at an instant if its local time lies in an opening interval of its local date. A minute
+    An instant is open if its local time lies in an opening interval of its local date. A minute
     that clocks show twice counts twice, one that they skip does not count. The open spans are cached by UTC
     day: a local date can be two separate stretches, where clocks are turned back over midnight.
     """
 
-    def __init__(self, zone_name: str, terms: SupportTerms) -> None:
+    def __init__(self, zone_name: str, week: Week, holidays: tuple[date | HolidayHours, ...] = ()) -> None:
+        self._zone_name = zone_name
         self._zone = calendar.zone(zone_name)
-        self._week = [_merge(getattr(terms.week, name)) for name in WEEKDAYS]
+        self._week = [_merge(getattr(week, name)) for name in WEEKDAYS]
         # Of two holidays for one date the one listed later counts.
-        self._holidays = {day.toordinal(): hours for day, hours in map(_holiday, terms.holidays)}
+        self._holidays = {day.toordinal(): hours for day, hours in map(_holiday, holidays)}
         self._days: dict[int, tuple[list[Span], int]] = {}
 
     def after(self, start: int, open_ms: int) -> int:
@@ -58,6 +60,18 @@ class SupportHours:
             for number in range(start // DAY, -(-end // DAY))
             for span in self._day(number)[0]
         )
+
+    def spans(self, start: int, end: int) -> list[Span]:
+        """The open time in [start, end), ascending. Spans may touch."""
+        days = (self._day(number)[0] for number in range(start // DAY, -(-end // DAY)))
+        return [(max(a, start), min(b, end)) for spans in days for a, b in spans if a < end and b > start]
+
+    def next_closing(self, start: int) -> int:
+        """The closing time (ms) of the first open date after that of `start`."""
+        zone = self._zone_name
+        opened = self.after(calendar.next_day_start(calendar.local_date(start, zone), zone), 1) - 1
+        _, _, day_end = next(by_date(opened, opened + 2 * DAY, zone))
+        return self.spans(opened, day_end)[-1][1]
 
     def _day(self, number: int) -> tuple[list[Span], int]:
         """The open spans of UTC day `number` (days since 1970), and their length."""
@@ -104,6 +118,17 @@ class SupportHours:
     def _offset(self, ms: int) -> int:
         offset = datetime.fromtimestamp(ms // SECOND, tz=UTC).astimezone(self._zone).utcoffset()
         return int(offset.total_seconds()) * SECOND if offset is not None else 0
+
+
+class SupportHours(WeeklyHours):
+    """The support hours of one version of the terms."""
+
+    def __init__(self, zone_name: str, terms: SupportTerms) -> None:
+        super().__init__(zone_name, terms.week, terms.holidays)
+
+
+support_hours = lru_cache(maxsize=128)(SupportHours)
+"""Shares the hours of equal terms, and with them the days that were worked out."""
 
 
 def _holiday(holiday: date | HolidayHours) -> tuple[date, list[Span]]:

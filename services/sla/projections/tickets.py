@@ -1,4 +1,4 @@
-"""Ticket events: each one changes a ticket's first-response deadline, or the quota that its work uses.
+"""Ticket events: each one changes a ticket's deadlines, its late credit, or the quota that its work uses.
 
 A ticket gets its instants as plain integers, which are stored faster than an `Instant`.
 """
@@ -9,28 +9,39 @@ from collections.abc import Callable, Sequence
 from typing import Any, cast
 
 from services.sla.projections import deadlines, quota
-from services.sla.projections.deadlines import ResponseTerms, TicketHistory, WorkEntry
+from services.sla.projections.deadlines import (
+    Resolution,
+    ResponseTerms,
+    TicketEnding,
+    TicketHistory,
+    WorkEntry,
+)
 from services.sla.projections.history import History, InvalidEvent
+from services.sla.projections.late_credits import note_lateness
+from services.sla.projections.resolution import ResolutionClock
 from services.sla.projections.subscriptions import SubscriptionHistory, is_active
-from services.sla.projections.support_hours import SupportHours
+from services.sla.projections.support_hours import support_hours
+from services.sla.projections.timeline import NEVER
 from shared import calendar, events
 from shared.events import POSITION_PENDING, EmittedEvent
-from shared.terms.model import SupportTerms
 
 
 class Tickets:
     """Applies ticket events to the tickets of one journal partition.
 
-    `schedule` is called with a ticket's id and history whenever its `timer_at` may have changed.
+    `schedule` is called with a ticket's id and history whenever a `timer_at` may have changed.
+    `update_credits` is called with a subscription, a deadline whose credit may have, and the time (ms).
     """
 
     def __init__(
-        self, history: History, schedule: Callable[[str, TicketHistory], None] = lambda *_: None
+        self,
+        history: History,
+        schedule: Callable[[str, TicketHistory], None] = lambda *_: None,
+        update_credits: Callable[[SubscriptionHistory, int, int], Sequence[EmittedEvent]] = lambda *_: (),
     ) -> None:
         self._history = history
         self._schedule = schedule
-        self._hours: dict[tuple[str, SupportTerms], SupportHours] = {}
-        """By their zone and the terms that they are from."""
+        self._update_credits = update_credits
         self._response_terms: dict[tuple[int, str | None, str, events.Deployment], ResponseTerms | None] = {}
         """By the number of the terms, the plan, the zone and the deployment."""
         self.handlers: dict[type[Any], Callable[[Any], Sequence[EmittedEvent]]] = {
@@ -58,6 +69,32 @@ class Tickets:
         self._save_deadline(name, ticket)
         return emitted
 
+    def on_resolution_due(self, name: str) -> Sequence[EmittedEvent]:
+        """Returns what happens when the timer of the ticket's resolution is due."""
+        ticket = self._history.tickets[name]
+        emitted = self._resolve(name, ticket, ResolutionClock.on_due)
+        self._save_deadline(name, ticket)
+        return emitted
+
+    def credit_lateness(self, name: str, ticket: TicketHistory, now: int) -> Sequence[EmittedEvent]:
+        """Returns the credits that change with how late the ticket's first response is at `now` (ms)."""
+        if ticket.ending is None or cast(ResponseTerms, self.terms_of(ticket)).terms.late_credit is None:
+            return ()
+        subscription = self._subscription(ticket)
+        is_news = note_lateness(subscription, name, ticket, ticket.ending)
+        return self._update_credits(subscription, ticket.due_at, now) if is_news else ()
+
+    def _resolve(
+        self, name: str, ticket: TicketHistory, step: Callable[[ResolutionClock], list[EmittedEvent]]
+    ) -> list[EmittedEvent]:
+        """Takes a step with the ticket's resolution deadline, if its terms have such."""
+        if ticket.resolution is None:
+            return []
+        clock = ResolutionClock(name, ticket, ticket.resolution, cast(ResponseTerms, self.terms_of(ticket)))
+        emitted = step(clock)
+        clock.set_timer()
+        return emitted
+
     def _open(self, event: events.TicketOpened) -> Sequence[EmittedEvent]:
         history = self._history
         if event.ticket in history.tickets:
@@ -82,35 +119,57 @@ class Tickets:
             plan=subscription.plan_on(day),
             zone=zone,
         )
-        terms = self.terms_of(ticket)
-        emitted = [] if terms is None else [deadlines.set_first_deadline(event.ticket, ticket, terms)]
+        emitted: list[EmittedEvent] = []
+        if (terms := self.terms_of(ticket)) is not None:
+            due = deadlines.set_first_deadline(event.ticket, ticket, terms)
+            emitted = [due] if ticket.revision else []
+            if terms.terms.late_credit or terms.terms.resolution:
+                ticket.ending = TicketEnding()
+                ticket.resolution = Resolution() if terms.terms.resolution else None
+                emitted += self._resolve(event.ticket, ticket, ResolutionClock.start)
         self._save_deadline(event.ticket, ticket)
         return emitted
 
     def _change_severity(self, event: events.SeverityChanged) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
-        emitted = deadlines.change_severity(
-            event.ticket, ticket, self.terms_of(ticket), event.severity, event.at
-        )
+        before, terms = ticket.severity, self.terms_of(ticket)
+        emitted: list[EmittedEvent] = [
+            *deadlines.change_severity(event.ticket, ticket, terms, event.severity, event.at),
+            *self._resolve(event.ticket, ticket, lambda clock: clock.change_severity(before, event.at)),
+        ]
         self._save_deadline(event.ticket, ticket)
         return emitted
 
     def _record_response(self, event: events.FirstResponseSent) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
+        emitted: Sequence[EmittedEvent]
         emitted = deadlines.record_response(event.ticket, ticket, self.terms_of(ticket), int(event.at))
+        if (ending := ticket.ending) is not None:
+            ending.answered_at = min(ending.answered_at, int(event.at))
+            emitted = [*emitted, *self.credit_lateness(event.ticket, ticket, self._history.recorded_at)]
         self._save_deadline(event.ticket, ticket)
         return emitted
 
     def _withdraw(self, event: events.TicketWithdrawn) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
         deadlines.withdraw(ticket)
+        if (ending := ticket.ending) is not None:
+            ending.withdrawn_at = min(ending.withdrawn_at, int(event.at))
+        if ticket.resolution is not None:
+            ticket.resolution.timer_at = None
         self._save_deadline(event.ticket, ticket)
-        return ()
+        return self.credit_lateness(event.ticket, ticket, self._history.recorded_at)
 
     def _close_or_reopen(self, event: events.TicketClosed | events.TicketReopened) -> Sequence[EmittedEvent]:
-        """Closing a ticket is no response, and reopening it starts no new wait."""
-        self._ticket(event)
-        return ()
+        """Closing a ticket is no response, and reopening it starts no new wait for one."""
+        ticket = self._ticket(event)
+        if (ending := ticket.ending) is None or event.at < ending.status_at:
+            return ()
+        ending.status_at = int(event.at)
+        ending.closed_at = ending.status_at if isinstance(event, events.TicketClosed) else NEVER
+        emitted = self._resolve(event.ticket, ticket, lambda clock: clock.close(ending.closed_at))
+        self._save_deadline(event.ticket, ticket)
+        return [*emitted, *self.credit_lateness(event.ticket, ticket, self._history.recorded_at)]
 
     def _classify(self, event: events.TicketClassified) -> Sequence[EmittedEvent]:
         ticket = self._ticket(event)
@@ -167,7 +226,5 @@ class Tickets:
         support = version.terms.for_plan(ticket.plan).support
         if support is None:
             return None
-        key = support.zone or ticket.zone, support
-        if key not in self._hours:
-            self._hours[key] = SupportHours(*key)
-        return ResponseTerms(version.version, support, self._hours[key], ticket.deployment)
+        hours = support_hours(support.zone or ticket.zone, support)
+        return ResponseTerms(version.version, support, hours, ticket.deployment)

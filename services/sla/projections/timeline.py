@@ -35,6 +35,8 @@ class TimelineState(IntEnum):
     NO_DATA_SINCE_DOWN = 3
     """Nothing was reported since the target was down: the outage has not ended."""
     DOWN = 4
+    FAILING = 5
+    """The share of a counted interval that stands for its failed requests."""
 
 
 TimelineSpan = tuple[int, int, TimelineState]
@@ -65,6 +67,15 @@ class PlannedMaintenance(Struct, array_like=True, gc=False):
     cancelled_at: int | None = None
 
 
+class Count(Struct, frozen=True, array_like=True, gc=False):
+    """An interval of counted requests, or a part of one with the numbers of the whole."""
+
+    starts_at: int
+    ends_at: int
+    total: int
+    failed: int
+
+
 class Timeline(Struct, array_like=True, gc=False):
     """Everything reported about one target."""
 
@@ -79,6 +90,8 @@ class Timeline(Struct, array_like=True, gc=False):
     """In ascending order of `ends_at`."""
     corrected_since: int | None = None
     """The first instant that any correction is about."""
+    counts: list[Count] = []
+    """Ascending, without overlaps."""
 
     @property
     def observed_until(self) -> int:

@@ -1,7 +1,7 @@
 """Everything that will happen by time alone, the earliest first.
 
 Of what is due at the same instant, accounts come first in order, then subscriptions; within a subscription
-months and credits, then deadlines by ticket, then the quota.
+months and credits, then first responses by ticket, then the quota, then resolutions by ticket.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import heapq
 from typing import NamedTuple
 
-UPTIME, DEADLINE, QUOTA = 0, 1, 2
+UPTIME, DEADLINE, QUOTA, RESOLUTION = 0, 1, 2, 3
 """The kinds of timers."""
 
 
@@ -34,7 +34,7 @@ class Timers:
     def __init__(self) -> None:
         # A replaced or cancelled timer stays in the heap and is skipped: `_current` says which ones count.
         self._heap: list[Timer] = []
-        self._current: tuple[dict[str, int], ...] = ({}, {}, {})
+        self._current: tuple[dict[str, int], ...] = ({}, {}, {}, {})
 
     def set(self, timer: Timer) -> None:
         """Sets `timer`, in place of an earlier one of the same kind and name."""

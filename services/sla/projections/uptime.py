@@ -6,12 +6,15 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from datetime import date, timedelta
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
 from msgspec import Struct
 
 from services.sla.projections.availability import (
+    DOWN_STATES,
+    EXCLUDED_STATES,
     UNMEASURED_STATES,
     Availability,
     Span,
@@ -22,7 +25,6 @@ from services.sla.projections.credit_amounts import (
     CreditAmount,
     DownSpan,
     by_exact_rule,
-    by_hours,
     clip,
     credit_amount,
     credit_conditions,
@@ -30,11 +32,19 @@ from services.sla.projections.credit_amounts import (
     rate_line,
     total_ms,
 )
-from services.sla.projections.periods import ends_quarter, has_window, period_bounds, period_days, period_of
-from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, daily_rate, twelfth_rate
+from services.sla.projections.fees import by_share
+from services.sla.projections.periods import (
+    ends_quarter,
+    has_window,
+    idle_time,
+    period_bounds,
+    period_days,
+    period_of,
+)
+from services.sla.projections.subscriptions import ClosedMonth, MonthFigures, daily_rate
 from shared import calendar
 from shared.events import QuarterFigures
-from shared.terms.model import Exact, PerDay, Tiers, UptimeTerms
+from shared.terms.model import Exact, PerDay, Tier, Tiers, UptimeTerms
 from shared.terms.rules import (
     excluded_is_up,
     left_out_ms,
@@ -45,6 +55,7 @@ from shared.terms.rules import (
 )
 from shared.time import HOUR, MINUTE
 
+_NO_TIER = Tier(Decimal(0), percent_of_fee=Decimal(0))
 _NO_TIME = dict.fromkeys(Availability, 0)
 
 _Figures = tuple[int, int, int, int, str | None, bool | None]
@@ -61,26 +72,33 @@ def month_figures(view: SubscriptionView, month: date, spans: list[Span], terms:
     uptime = view.terms_of(month).terms.uptime
     if uptime is None:  # it was closed before its promise was taken away
         return MonthFigures(0, 0, 0, 0, None, None, terms)
-    figures = figures_between(spans, *month_bounds(view, month), uptime)
+    month_idle_ms, period_idle_ms = idle_time(view, month, uptime)
+    figures = figures_between(spans, *month_bounds(view, month), uptime, month_idle_ms)
     if view.quarter_terms(month) is None:
         return MonthFigures(*figures, terms)
     is_last = ends_quarter(view, month)
     quarter = (
-        QuarterFigures(*figures_between(spans, *period_bounds(view, month), uptime)) if is_last else None
+        QuarterFigures(*figures_between(spans, *period_bounds(view, month), uptime, period_idle_ms))
+        if is_last
+        else None
     )
     return MonthFigures(*figures[:5], None, terms, quarter)
 
 
-def figures_between(spans: list[Span], start: int, end: int, uptime: UptimeTerms) -> _Figures:
-    """The window, excluded, unmeasured and down time (ms) in [start, end), its uptime, and the verdict."""
+def figures_between(
+    spans: list[Span], start: int, end: int, uptime: UptimeTerms, idle_ms: int = 0
+) -> _Figures:
+    """The window, excluded, unmeasured and down time (ms) in [start, end), its uptime, and the verdict.
+    `idle_ms` out of service are added to a window, as up."""
     totals = _NO_TIME.copy()
     for begins, ends, state in spans:
         if begins < end and ends > start:
             totals[state] += min(ends, end) - max(begins, start)
     window_ms = sum(totals.values()) - totals[Availability.NO_TARGET]
-    excluded_ms = totals[Availability.EXCLUDED] + totals[Availability.EXCLUDED_DOWN]
+    window_ms += idle_ms if window_ms else 0
+    excluded_ms = sum(map(totals.__getitem__, EXCLUDED_STATES))
     unmeasured_ms = sum(totals[state] for state in UNMEASURED_STATES)
-    down_ms = totals[Availability.DOWN]
+    down_ms = totals[Availability.DOWN] + totals[Availability.FAILING]
     measured_ms = window_ms - unmeasured_ms - left_out_ms(excluded_ms, uptime)
     percent, met = None, None
     if measured_ms:
@@ -125,22 +143,27 @@ def month_shortfall(
     long_outages: list[list[DownSpan]],
     outages: Sequence[list[DownSpan]] = (),
 ) -> Shortfall | None:
-    """What the period that ends with a closed month earns a credit for; None where the promise was kept.
+    """What the period that ends with a closed month earns a credit for; None where the promise was kept,
+    unless the rule pays even then.
 
     Downtime of a long outage does not count: it earns a credit of its own. `outages` are all of them, which
     only the rule per-day needs.
     """
     judged, uptime = figures.quarter or figures, view.terms_of(month).terms.uptime
-    if judged.met is not False or uptime is None:
+    if judged.met is None or uptime is None:
+        return None
+    rule = uptime.credit
+    if judged.met and not (isinstance(rule, PerDay) and rule.even_if_met):
         return None
     start, end = period_bounds(view, month)
-    down_spans = clip([(a, b) for a, b, state in spans if state is Availability.DOWN], start, end)
+    down_spans = clip([(a, b) for a, b, state in spans if state in DOWN_STATES], start, end)
     in_long_outages = {span for outage in long_outages for span in clip(outage, start, end)}
-    rule = uptime.credit
     if isinstance(rule, PerDay):
         long_enough = [each for each in outages if total_ms(each) > rule.longer_than_minutes * MINUTE]
         down_spans = [span for outage in long_enough for span in clip(outage, start, end)]
     counted = [span for span in down_spans if span not in in_long_outages]
+    if judged.met and not counted:
+        return None
     calculation: dict[str, Any] = {
         "rule": rule.__struct_config__.tag,
         "measured_ms": measured_time(judged, excluded_is_up(uptime)),
@@ -165,7 +188,10 @@ def shortfall_credit(view: SubscriptionView, month: date, shortfall: Shortfall) 
     elif isinstance(rule, Tiers):
         exact, rates = _by_tier(view, month, rule, calculation["measured_ms"], counted_ms)
     elif isinstance(rule, PerDay):
-        exact, rates = by_hours(view, downtime_by_date(shortfall.counted, view.zone), rule.hours_of_fee)
+        days = [*downtime_by_date(shortfall.counted, view.zone)]
+        exact, rates = by_share(view, rule, version.terms.credits.fee, (first, end_on), days)
+        if rule.hours_of_fee is None:
+            rates |= {"dates": [*map(str, days)], "times": str(len(days))}
         rates = {"longer_than_ms": rule.longer_than_minutes * MINUTE, **rates}
     else:
         count = started_days(counted_ms)
@@ -187,17 +213,9 @@ def _by_tier(
         "uptime_without_longer_cuts_percent": format_percent(up_ms, measured_ms),
         "below_percent": str(lowest.below_percent) if lowest else None,
     }
-    first_day, end_on = period_days(view, month)
-    if lowest and lowest.hours_of_fee is not None:
-        exact, rates = by_hours(view, [first_day], lowest.hours_of_fee)
-        return exact, calculation | rates
-    written = lowest.percent_of_fee if lowest and lowest.percent_of_fee is not None else 0
-    by_twelfth = view.terms_of(month).terms.credits.fee == "twelfth" and view.subscription.term_months > 1
-    rate = twelfth_rate if by_twelfth else daily_rate
-    fee = sum((rate(view.subscription, day) for day in calendar.dates(first_day, end_on)), Fraction(0))
-    calculation |= {"percent_of_fee": str(written), "fee": str(fee / 100)}
-    percent = Fraction(written)
-    return fee * percent / 100, calculation | ({"fee_basis": "twelfth"} if by_twelfth else {})
+    days, basis = period_days(view, month), view.terms_of(month).terms.credits.fee
+    exact, rates = by_share(view, lowest or _NO_TIER, basis, days, [days[0]])
+    return exact, calculation | rates
 
 
 def next_close(view: SubscriptionView) -> tuple[int, date] | None:
