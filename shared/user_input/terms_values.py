@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
 from decimal import Decimal
 
-from shared.terms.model import Interval
+from shared.terms.model import NEXT_BUSINESS_DAY, Interval
 from shared.time import DAY, HOUR, MINUTE
 from shared.user_input.dates import DateOrder, read_date
 from shared.user_input.durations import read_duration
@@ -23,6 +23,10 @@ _AND = re.compile(r" ?[,;/&+] ?| (?:and|und|et|e) ")
 _CLOSED = ("", "-", "closed", "geschlossen", "ferme", "chiuso")
 _ALLOWANCE_MOST = 9_999
 _ALL_DAY = ("24h", "24 h", "24/7")
+_NEXT_BUSINESS_DAY = re.compile(
+    r"nbd|next (?:business|working) day|nachster (?:arbeits|werk)tag|jour ouv(?:re|rable) suivant"
+    r"|giorno lavorativo successivo"
+)
 _BUSINESS_DAYS = re.compile(
     r"(\d{1,4}) ?(?:bd|(?:business|working) days?|(?:arbeits|werk)tage?"
     r"|jours? ouv(?:re|rable)s?|giorn[oi] lavorativ[oi])",
@@ -97,7 +101,10 @@ def _read_units(text: str, unit_ms: int, units: str) -> int:
 
 
 def read_allowance(text: str) -> str:
-    """The time for a first response, "30m", "4h" or "2bd", from "30 min", "4 hours" or "2 business days"."""
+    """The time until a deadline, "30m", "4h", "2bd" or "nbd", from "30 min", "4 hours", "2 business days" or
+    "next business day"."""
+    if _NEXT_BUSINESS_DAY.fullmatch(fold_text(text)):
+        return NEXT_BUSINESS_DAY
     if found := _BUSINESS_DAYS.fullmatch(fold_text(text)):
         return f"{int(found[1])}bd"
     with suppress(UnreadableValue):
@@ -151,13 +158,29 @@ def read_whole_percents(text: str) -> list[int]:
 
 
 def read_price(text: str) -> Decimal:
-    """The price of an hour of support. It counts in each subscription's currency, so any may be named."""
+    """An amount in the terms. It counts in each subscription's currency, so any may be named."""
     try:
         return read_decimal(text)
     except AmbiguousValue:
         raise
     except UnreadableValue:
         return Decimal(read_amount(text, find_currency(text))) / 100
+
+
+def read_prices(text: str) -> dict[str, Decimal]:
+    """The amounts in "CHF 1000, EUR 1100", by currency."""
+    prices = {}
+    for part in re.split(r"[;\n]|,(?![\d-])", text):
+        currency = find_currency(part)
+        if currency is None or currency in prices:
+            raise UnreadableValue("currency", text, "must name each currency once, like CHF 1000, EUR 1100")
+        prices[currency] = read_price(part)
+    return prices
+
+
+def format_prices(prices: Mapping[str, Decimal | str]) -> str:
+    """Amounts by currency as "CHF 1000, EUR 1100"."""
+    return ", ".join(f"{currency} {format_decimal(Decimal(one))}" for currency, one in prices.items())
 
 
 def format_decimal(value: Decimal) -> str:

@@ -65,6 +65,24 @@ def _promise(title: str, if_null: str) -> Description:
     )
 
 
+def _option(kind: kinds.ValueKind, comment: str, example: str, **others: Any) -> Description:
+    """An optional list or mapping. A key without a value is refused with the example."""
+    advice = f"write it like {example}, or remove it"
+    return Description(kind, comment, example, synonyms={None: NOTHING}, if_empty=advice, **others)
+
+
+def _explain_caps(caps: tuple[model.Cap, ...]) -> str:
+    spans = {"term": "billing period", "12-months": "12 months"}
+    return ", ".join(
+        f"{kinds.format_share(one)} of the fee per {spans.get(one.per, one.per)}" for one in caps
+    )
+
+
+def _explain_windows(week: model.Week) -> str:
+    days = {day.title(): getattr(week, day) for day in model.WEEKDAYS}
+    return "; ".join(f"{day} {kinds.BUSINESS_HOURS.format(hours)}" for day, hours in days.items() if hours)
+
+
 def _state_step(locale: TermsLocale, minutes: int) -> Block:
     return locale.paragraph("step", "minute" if minutes == 1 else "", length=locale.minutes(minutes))
 
@@ -138,9 +156,22 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             statement=("downtime", _state_step),
             explanation=("length of an outage", "rounded down to a multiple of {} min".format),
         ),
-        "measure": Description(kinds.CHOICE, "time, or requests: by the share that failed"),
-        "whole_period": Description(kinds.YES_OR_NO, "true: days out of service count as up"),
-        "termination": Description(kinds.TIERS, "customers may terminate after so many missed periods"),
+        "measure": Description(
+            kinds.CHOICE,
+            "time, or requests: down by the share of requests that failed",
+            example="requests",
+            synonyms={"requests": ("error rate",)},
+            explanation=("measured by", lambda _: "the share of failed requests, where they were counted"),
+        ),
+        "whole_period": Description(
+            kinds.YES_OR_NO,
+            "true: days before and after a subscription count as up",
+            example="true",
+            explanation=("days out of service", lambda _: "count as up"),
+        ),
+        "termination": _option(
+            kinds.ROWS, "customers may terminate after so many missed {period}s", "[{missed: 2, of: 3}]"
+        ),
         "close_after_hours": Description(
             kinds.HOURS,
             "how long after its end a month waits for late results",
@@ -165,7 +196,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "notice_hours": Description(kinds.HOURS, "if it was announced this long before"),
         "limit": Description(
             kinds.HOURS_PER_PERIOD,
-            "downtime in maintenance beyond this counts; per month, quarter or year",
+            "downtime in maintenance beyond this counts; per week, month, quarter or year",
             example="{hours: 4, per: month}",
             synonyms={None: NOTHING},
             if_empty="write it like {hours: 4, per: month}, or null for no limit",
@@ -173,7 +204,12 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             words={None: "no_limit"},
             statement=("maintenance", _state_limit),
         ),
-        "windows": Description(kinds.WEEK, "excluded every week, without an announcement"),
+        "windows": _option(
+            kinds.WEEK,
+            "excluded every week, without an announcement",
+            "{sun: 02:00-04:00}",
+            explanation=("maintenance windows", _explain_windows),
+        ),
         "counts_as_up": Description(
             kinds.YES_OR_NO,
             "true: maintenance counts as up; false: it is left out of the period",
@@ -186,7 +222,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "hours": Description(kinds.HOURS, label="limit_hours", hint="limit_hint"),
         "per": Description(
             kinds.CHOICE,
-            synonyms={one: (f"calendar {one}",) for one in ("month", "quarter", "year")},
+            synonyms={one: (f"calendar {one}",) for one in ("week", "month", "quarter", "year")},
             label="limit_per",
         ),
     },
@@ -197,7 +233,9 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "longer_than_minutes": Description(kinds.MINUTES, "each date that a longer outage touches earns"),
         "hours_of_fee": Description(kinds.HOURS_OF_FEE, "the fee for so many hours", label="hours_per_day"),
         "percent_of_fee": Description(kinds.PERCENT, "this much of the period's fee"),
-        "even_if_met": Description(kinds.YES_OR_NO, "true: also in a period that met the commitment"),
+        "even_if_met": Description(
+            kinds.YES_OR_NO, "true: also in a period that met the commitment", example="true"
+        ),
     },
     model.Tiers: {
         "tiers": Description(
@@ -211,23 +249,26 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "below_percent": Description(kinds.PERCENT, label="tier_below"),
         **_SHARE,
     },
-    model.Cap: {"per": Description(kinds.CHOICE), **_SHARE},
+    model.Cap: {
+        "per": Description(kinds.CHOICE, synonyms={"term": ("billing period",), "12-months": ("12 months",)}),
+        **_SHARE,
+    },
     model.LateCredit: {
         **_SHARE,
-        "every_minutes": Description(kinds.MINUTES),
-        "after": Description(kinds.GROUP),
+        "every_minutes": Description(kinds.MINUTES, "for each full span of lateness, instead of once"),
+        "after": _option(kinds.INLINE_GROUP, "only after repeated misses", "{missed: 3, days: 30}"),
     },
-    model.RepeatedMisses: {"missed": Description(kinds.DAYS), "days": Description(kinds.DAYS)},
+    model.RepeatedMisses: {"missed": Description(kinds.COUNT), "days": Description(kinds.DAYS)},
     model.Termination: {
-        "missed": Description(kinds.DAYS),
-        "of": Description(kinds.DAYS),
+        "missed": Description(kinds.COUNT),
+        "of": Description(kinds.COUNT),
         "below_percent": Description(kinds.PERCENT),
     },
     model.OutageTerms: {
         "longer_than_hours": Description(
             kinds.HOURS, "a single longer outage is credited, whatever the uptime"
         ),
-        "longer_than_minutes": Description(kinds.MINUTES, "added to the hours"),
+        "longer_than_minutes": Description(kinds.MINUTES, "added to the hours", example="30"),
         "credit": Description(
             kinds.RULE, "started-day or exact", input_name="outage_rule", prefix="outage_", label="credit"
         ),
@@ -246,11 +287,17 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         ),
         "first_response": Description(
             kinds.ALLOWANCE_TABLE,
-            "in business minutes (30m), hours (4h) or days (2bd)",
+            "in business minutes (30m), hours (4h) or days (2bd), or nbd, or null",
             heading="first_response",
         ),
-        "late_credit": Description(kinds.GROUP, "the credit for a missed first response"),
-        "resolution": Description(kinds.ALLOWANCE_TABLE, "until a ticket is closed"),
+        "late_credit": _option(
+            kinds.INLINE_GROUP, "the credit for each missed first response", "{percent_of_fee: 2}"
+        ),
+        "resolution": _option(
+            kinds.ALLOWANCE_TABLE,
+            "the time until a ticket is closed",
+            "{cloud: &times {down: 8h, serious: 16h, moderate: null, limited: null}, on-premises: *times}",
+        ),
         "always_open": Description(
             kinds.SEVERITY_LIST,
             "these severities run around the clock, on holidays too",
@@ -289,7 +336,13 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         one: Description(kinds.GROUP, prefix=f"{one}-") for one in ("cloud", "on-premises")
     },
     model.Allowances: {
-        one: Description(kinds.ALLOWANCE, label=f"severity_{one}")
+        one: Description(
+            kinds.ALLOWANCE,
+            synonyms={None: ("null", "none", "no deadline", "best effort")},
+            if_empty="write a time like 4h, or null for no deadline",
+            if_null="no deadline",
+            label=f"severity_{one}",
+        )
         for one in model.Allowances.__struct_fields__
     },
     model.QuotaTerms: {
@@ -298,7 +351,11 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "an hour of support a year for each full amount of the annual fee",
             input_name="price_per_hour",
         ),
-        "per_hour": Description(kinds.PLANS, "that amount by currency; others have no quota"),
+        "per_hour": _option(
+            kinds.PRICES,
+            "the annual fee for an hour, by currency; others have no quota",
+            "{CHF: 1000, EUR: 1100}",
+        ),
         "warn_percent": Description(kinds.PERCENTAGES, "customers are warned when they have used this much"),
     },
     model.CreditTerms: {
@@ -313,8 +370,18 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             words={None: "claim_automatic"},
             explanation=("claim", kinds.CLAIM.format),
         ),
-        "caps": Description(kinds.TIERS, "the most that is credited, for all causes together"),
-        "minimum": Description(kinds.PRICE, "a credit that is not above it is 0"),
+        "caps": _option(
+            kinds.ROWS,
+            "the most that is credited per outage, period, term or 12-months",
+            "[{per: period, percent_of_fee: 50}]",
+            explanation=("caps", _explain_caps),
+        ),
+        "minimum": Description(
+            kinds.PRICE,
+            "a credit must be above this amount, in any currency",
+            example="1",
+            explanation=("minimum", "a credit of {} or less is not given".format),
+        ),
         "at_end": Description(
             kinds.CHOICE,
             "credit left when a subscription ends is owed, or forfeited",
@@ -323,8 +390,8 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         ),
         "fee": Description(
             kinds.CHOICE,
-            "twelfth: a month's fee is 1/12 of a yearly price; days: by its days",
-            example="twelfth",
+            "a month's fee: price (the monthly price), twelfth or days",
+            example="price",
             input_name="fee_basis",
         ),
     },

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
-from shared.terms.model import Claim, Exact, Interval, PerDay, StartedDay, Tier, Tiers
+from shared.terms.model import Claim, Exact, Interval, PerDay, Share, StartedDay, Tier, Tiers
 from shared.user_input import terms_values as values
-from shared.user_input.numbers import read_percent
+from shared.user_input.numbers import read_percent, read_whole_number
 from shared.user_input.terms_values import format_decimal, format_hours
 from shared.user_input.words import read_choice
 
@@ -77,7 +77,8 @@ def _format_rule(rule: StartedDay | Exact | Tiers | PerDay) -> str:
         case Tiers():
             return f"tiers: {', '.join(map(_format_tier, rule.tiers))}" if rule.tiers else "none"
         case PerDay():
-            return f"per-day: {rule.hours_of_fee} h of the fee, beyond {rule.longer_than_minutes} min"
+            always = ", even if the commitment is met" if rule.even_if_met else ""
+            return f"per-day: {format_share(rule)} of the fee, beyond {rule.longer_than_minutes} min{always}"
         case Exact() if rule.times != 1:
             return f"exact, {format_decimal(rule.times)} times"
     return str(rule.__struct_config__.tag)
@@ -96,9 +97,13 @@ def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, locale: Locale) ->
     return locale.text(f"rule_{rule.__struct_config__.tag}")
 
 
+def format_share(share: Share) -> str:
+    """A share of the fee as "10 %" or "24 h"."""
+    return f"{share.hours_of_fee} h" if share.percent_of_fee is None else f"{share.percent_of_fee} %"
+
+
 def _format_tier(tier: Tier) -> str:
-    amount = f"{tier.hours_of_fee} h" if tier.percent_of_fee is None else f"{tier.percent_of_fee} %"
-    return f"{amount} below {tier.below_percent} %"
+    return f"{format_share(tier)} below {tier.below_percent} %"
 
 
 def _describe_tier(tier: Tier, locale: Locale) -> str:
@@ -126,6 +131,7 @@ WHOLE_PERCENT = ValueKind(values.read_whole_percent)
 MINUTES = ValueKind(values.read_minutes)
 HOURS = ValueKind(values.read_hours, form_most=8_760)
 DAYS = ValueKind(values.read_days)
+COUNT = ValueKind(read_whole_number)
 GRACE_MINUTES = ValueKind(values.read_minutes, form_most=1_440)
 DAY_LENGTH = ValueKind(
     values.read_minutes, describe=lambda minutes, _: format_decimal(round(Decimal(minutes) / 60, 2))
@@ -138,6 +144,7 @@ ALLOWANCE = ValueKind(
 )
 
 # Lists
+ROWS = ValueKind(is_rows=True)
 TIERS = ValueKind(is_rows=True)
 HOLIDAYS = ValueKind()
 BUSINESS_HOURS = ValueKind(format=lambda hours: format_hours(hours) or "closed", describe=describe_hours)
@@ -148,6 +155,7 @@ SEVERITY_LIST = ValueKind(
 
 # Mappings
 GROUP = ValueKind(is_group=True)
+INLINE_GROUP = ValueKind(is_group=True, is_inline=True)
 SECTION = ValueKind(
     is_group=True,
     format=lambda is_promised: "promised" if is_promised else "no promise",
@@ -156,6 +164,12 @@ SECTION = ValueKind(
 WEEK = ValueKind(is_group=True)
 ALLOWANCE_TABLE = ValueKind(is_group=True, describe=describe_allowance)
 PLANS = ValueKind()
+PRICES = ValueKind(
+    format=lambda prices: values.format_prices(prices) or "none",
+    describe=lambda prices, _: values.format_prices(prices),
+    is_amount=True,
+    is_inline=True,
+)
 RULE = ValueKind(format=_format_rule, describe=_describe_rule)
 HOURS_PER_PERIOD = ValueKind(
     expand=lambda text: found.groupdict() if (found := LIMIT.fullmatch(text[:1_000])) else text,

@@ -68,12 +68,29 @@ class TermsField(Description, frozen=True, kw_only=True):
         limits = (one.max_length for one in unpack_type(self.annotation) if isinstance(one, Meta))
         return [*filter(None, limits)][-1]
 
+    def format(self, value: Any) -> str:
+        """A value in English, for commands."""
+        if value is None:
+            return "none"
+        if self.kind.is_rows:
+            return "; ".join(map(_format_parts, value)) or "none"
+        if self.kind.is_group and isinstance(value, Struct):
+            return _format_parts(value)
+        return self.kind.format(value)
+
     @property
     def read(self) -> Callable[[str], Any] | None:
         """The reader of a single value; None for a list or a mapping."""
         if self.kind is kinds.CHOICE:
             return partial(read_choice, choices={one: self.synonyms.get(one, ()) for one in self.choices})
         return self.kind.read
+
+
+def _format_parts(part: Struct) -> str:
+    return ", ".join(
+        f"{field.key} ({field.format(value)})" if field.parts else f"{field.key} {field.format(value)}"
+        for field, value in values_in(part)
+    )
 
 
 @cache
