@@ -4,18 +4,32 @@ from __future__ import annotations
 
 import json
 from datetime import date
+from decimal import Decimal
 
 import pytest
+from msgspec.structs import replace
 
 from services.sla.figures.account_month import read_account_month
 from shared import events
 from shared.contracts.status.account_month import AccountMonth
 from shared.errors import NotFound, Unavailable
+from shared.terms.model import BUILT_IN, Allowances, Cap, CreditTerms, FirstResponseTerms, Termination
 from shared.time import MINUTE, parse_instant
 from tests.figures.replicas import replica_of
 from tests.oracle.random_plan_histories import plan_history, plan_support_history
 from tests.sla import other_terms, support_story
-from tests.sla.story import HOUR, Story, close_month, corrected, instant, november, observed, started, state
+from tests.sla.story import (
+    HOUR,
+    Story,
+    cancelled,
+    close_month,
+    corrected,
+    instant,
+    november,
+    observed,
+    started,
+    state,
+)
 from tests.sla.support_story import answered, logged, opened, withdrawn
 
 
@@ -96,6 +110,57 @@ def test_a_quarter_is_shown_as_far_as_it_has_come_and_judged_with_its_last_month
         ("2026-Q4", "99.728", False),
     ]
     assert {each.uptime.met for each in months} == {None}
+
+
+def test_only_days_out_of_service_count_as_up_in_a_quarter_so_far():
+    terms = other_terms.promise(other_terms.uptime(period="quarter", whole_period=True))
+    story = other_terms.run_quarter(terms, before=[cancelled("2026-12-22")], starts_on="2026-10-06")
+    months = [read(story, month).subscriptions[0] for month in ("2026-10", "2026-11", "2026-12")]
+    assert [each.quarter.window_ms // (24 * HOUR) for each in months] == [31, 61, 92]
+    assert [each.quarter.out_of_service_ms / 24 / HOUR for each in months] == [5, 5, 15]
+    assert [each.uptime.out_of_service_ms / 24 / HOUR for each in months] == [5, 0, 10]
+
+
+def test_failed_requests_are_downtime_in_no_outage():
+    story = other_terms.run_november(other_terms.promise(other_terms.uptime(measure="requests")))
+    story.record(
+        events.RequestsCounted("app", instant("2026-11-10 10:00"), instant("2026-11-10 14:00"), 8, 2)
+    )
+    (month,) = read(story).subscriptions
+    assert (month.uptime.down_ms, month.uptime.failed_requests_ms, month.outages) == (HOUR, HOUR, [])
+
+
+def test_the_month_that_completes_a_count_has_the_right_to_terminate():
+    terms = other_terms.promise(other_terms.uptime(termination=(Termination(2, 3),)))
+    story = other_terms.run_quarter(terms, *((f"2026-{n}-10 10:00", f"2026-{n}-10 16:00") for n in (10, 12)))
+    *earlier, right = (read(story, f"2026-{n}").subscriptions[0].termination for n in (10, 11, 12))
+    assert (earlier, right.missed, right.of, right.periods) == ([None, None], 2, 3, ["2026-10", "2026-12"])
+
+
+@pytest.mark.parametrize(
+    ("rules", "reasons"),
+    [
+        (CreditTerms(minimum=Decimal(25)), [["minimum"], ["minimum"]]),
+        (CreditTerms(caps=(Cap("term", hours_of_fee=Decimal(1)),)), [[], ["cap"]]),
+    ],
+)
+def test_a_missed_month_says_why_it_earned_nothing(rules, reasons):
+    outages = ((f"2026-{n}-10 10:00", f"2026-{n}-10 16:00") for n in (10, 12))
+    story = other_terms.run_quarter(other_terms.promise(credits=rules), *outages)
+    months = [read(story, f"2026-{n}").subscriptions[0] for n in (10, 12)]
+    assert [[each.reason for each in month.zero_credits] for month in months] == reasons
+
+
+def test_a_ticket_has_its_resolution_and_no_deadline_where_it_was_lifted():
+    table, at = FirstResponseTerms(*[Allowances("1h", "1h", "8h", None)] * 2), "2026-11-02 09:00"
+    support = replace(BUILT_IN.support, first_response=table, resolution=table)
+    story = other_terms.subscribed(other_terms.promise(support=support)).at(at)
+    story.record(*(opened(at, ticket=f"T-{number}") for number in range(1, 5)))
+    story.record(events.TicketClosed("A-1", "T-1", instant(at)), support_story.severity("limited", at, "T-4"))
+    story.at("2026-11-02 12:00").record(events.TicketClosed("A-1", "T-2", instant("2026-11-02 12:00")))
+    *others, lifted = read(story).responses
+    assert [each.resolution.outcome for each in others] == ["met", "late", "missed"]
+    assert (lifted.due_at, lifted.outcome, lifted.resolution) == (None, "no-deadline", None)
 
 
 def test_the_quota_lists_the_work_that_counts_up_to_the_end_of_the_month():

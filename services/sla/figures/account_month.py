@@ -7,11 +7,14 @@ from datetime import date
 
 from msgspec.structs import replace
 
+from services.sla.figures.consequences import termination_right, zero_credits
 from services.sla.figures.present_timelines import PresentTimelines
 from services.sla.figures.replica import JournalReplica
-from services.sla.figures.responses import promised_due_at, response_outcome
+from services.sla.figures.responses import promised_due_at, resolution_of, response_outcome
 from services.sla.figures.target_states import present_states
 from services.sla.projections.availability import (
+    Availability,
+    Span,
     SubscriptionView,
     availability_between,
     month_bounds,
@@ -21,11 +24,11 @@ from services.sla.projections.credit_amounts import DownSpan, clip, total_ms
 from services.sla.projections.findings import count_outages, findings_since
 from services.sla.projections.history import History
 from services.sla.projections.outages import find_outages
-from services.sla.projections.periods import has_window, month_name
+from services.sla.projections.periods import has_window, idle_time, month_name, period_bounds
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import MonthFigures, SubscriptionHistory
 from services.sla.projections.timeline import Timeline, TimelineState, spans_between
-from services.sla.projections.uptime import closes_at, month_figures
+from services.sla.projections.uptime import closes_at, figures_between
 from shared import calendar
 from shared.contracts.status.account_month import (
     AccountMonth,
@@ -114,20 +117,16 @@ def _subscription_month(
     promise = version.terms.uptime if has_window(view, month) else None
     uptime = quarter = None
     if promise is not None:
-        # As if it ended with this month, so that a quarter has its figures as far as it has come.
-        so_far = replace(
-            subscription, ends_on=min(calendar.next_month(month), subscription.ends_on or date.max)
-        )
-        until_end = [
-            (begins, min(ends, end), state) for begins, ends, state in findings.spans if begins < end
-        ]
-        computed = month_figures(
-            replace(view, subscription=so_far, cache={}), month, until_end, version.version
-        )
-        uptime = _uptime(month_name(month), closed.figures if closed else computed, promise, bool(closed))
-        judged = closed.figures.quarter if closed else None
-        if figures := judged or computed.quarter:
-            quarter = _uptime(calendar.quarter_name(month), figures, promise, judged is not None)
+        # The days after the service count as up only once the figures have come that far.
+        is_over = (closed and closed.figures.quarter) or min(now, end) >= view.window_end
+        so_far = view if is_over else replace(view, subscription=replace(subscription, ends_on=None))
+        month_idle_ms, quarter_idle_ms = idle_time(so_far, month, promise)
+        judged = closed.figures if closed else None
+        uptime = _uptime(month_name(month), findings.spans, (start, end), month_idle_ms, promise, judged)
+        if view.quarter_terms(month):
+            name, bounds = calendar.quarter_name(month), (period_bounds(view, month)[0], end)
+            verdict = judged.quarter if judged else None
+            quarter = _uptime(name, findings.spans, bounds, quarter_idle_ms, promise, verdict)
     return SubscriptionMonth(
         subscription=subscription.subscription,
         plan=version.plan,
@@ -145,12 +144,22 @@ def _subscription_month(
         ],
         corrections=_corrections(view, start, min(end, now)),
         quotas=list(_quotas(history, subscription, month)),
+        termination=termination_right(view, month),
+        zero_credits=zero_credits(SubscriptionView(subscription, history.targets, history.terms), month),
     )
 
 
 def _uptime(
-    period: str, figures: MonthFigures | QuarterFigures, promise: UptimeTerms, is_closed: bool
+    period: str,
+    spans: list[Span],
+    bounds: tuple[int, int],
+    idle_ms: int,
+    promise: UptimeTerms,
+    closed: MonthFigures | QuarterFigures | None,
 ) -> Uptime:
+    """The figures with which a period was `closed`, or else those of `spans` within `bounds`."""
+    figures = closed or QuarterFigures(*figures_between(spans, *bounds, promise, idle_ms))
+    failing = [(begins, ends) for begins, ends, state in spans if state is Availability.FAILING]
     return Uptime(
         period=period,
         window_ms=figures.window_ms,
@@ -160,7 +169,9 @@ def _uptime(
         down_ms=figures.down_ms,
         uptime_percent=figures.uptime_percent,
         target_percent=str(promise.target_percent),
-        met=figures.met if is_closed else None,
+        met=figures.met if closed else None,
+        failed_requests_ms=total_ms(clip(failing, *bounds)),
+        out_of_service_ms=idle_ms if figures.window_ms else 0,
     )
 
 
@@ -240,4 +251,5 @@ def _responses(history: History, tickets: list[str], month: date) -> Iterator[Fi
                 due_at=promised_due_at(ticket, history.terms),
                 responded_at=ticket.response_at,
                 outcome=response_outcome(ticket, history.terms),
+                resolution=resolution_of(ticket),
             )

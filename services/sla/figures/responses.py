@@ -1,25 +1,39 @@
-"""What became of a ticket's first response, in one word."""
+"""What became of a ticket's first response and of its resolution."""
 
 from __future__ import annotations
 
 from services.sla.projections.deadlines import TicketHistory
-from shared.contracts.status.account_month import ResponseOutcome
+from services.sla.projections.timeline import NEVER
+from shared.contracts.status.account_month import Resolution, ResponseOutcome
 from shared.terms.versions import TermsVersions
 
 
 def promised_due_at(ticket: TicketHistory, terms: TermsVersions) -> int | None:
     """When the first response is due (ms); None where none was promised."""
-    is_promised = ticket.revision and terms.is_promised(terms.numbered(ticket.terms).version)
+    is_promised = ticket.has_deadline and terms.is_promised(terms.numbered(ticket.terms).version)
     return ticket.due_at if is_promised else None
 
 
 def response_outcome(ticket: TicketHistory, terms: TermsVersions | None = None) -> ResponseOutcome:
     """The verdict of the last event that the projection emitted about the ticket's deadline. With
     `terms`, a deadline that was never promised is none."""
-    if not ticket.revision or (terms is not None and promised_due_at(ticket, terms) is None):
+    if not ticket.has_deadline or (terms is not None and promised_due_at(ticket, terms) is None):
         return "no-deadline"
-    if ticket.response_at is not None:
-        return "met" if ticket.response_at <= ticket.due_at else "late"
-    if ticket.missed:
+    return _outcome(ticket.due_at, ticket.response_at, ticket.missed, ticket.withdrawn)
+
+
+def resolution_of(ticket: TicketHistory) -> Resolution | None:
+    """The ticket's resolution deadline with its verdict; None without one."""
+    if (state := ticket.resolution) is None or state.due_at == NEVER:
+        return None
+    at = None if state.resolved_at == NEVER else state.resolved_at
+    outcome = _outcome(state.due_at, at, state.missed, ticket.withdrawn)
+    return Resolution(due_at=state.due_at, resolved_at=at, outcome=outcome)
+
+
+def _outcome(due_at: int, done_at: int | None, is_missed: bool, is_withdrawn: bool) -> ResponseOutcome:
+    if done_at is not None:
+        return "met" if done_at <= due_at else "late"
+    if is_missed:
         return "missed"
-    return "withdrawn" if ticket.withdrawn else "waiting"
+    return "withdrawn" if is_withdrawn else "waiting"

@@ -32,6 +32,8 @@ class Uptime(Figures):
     uptime_percent: str | None = Field(description="Null where nothing was measured")
     target_percent: str
     met: bool | None = Field(description="Null while the period is open, and in a month of a judged quarter")
+    failed_requests_ms: int = Field(default=0, description="The part of down_ms that is in no outage")
+    out_of_service_ms: int = Field(default=0, description="The part of window_ms that whole_period adds")
 
 
 class Outage(Figures):
@@ -74,6 +76,23 @@ class Quota(Figures):
     work: list[Work]
 
 
+class TerminationRight(Figures):
+    """The customer may terminate: at least `missed` of the last `of` periods were below a percentage."""
+
+    missed: int
+    of: int
+    below_percent: str | None = Field(description="Null: each period's own target")
+    periods: list[str] = Field(description="Those that were below it, the oldest first")
+
+
+class ZeroCredit(Figures):
+    """A credit of which a cap or the minimum has left nothing."""
+
+    cause: str = Field(description="uptime, outage or response")
+    name: str = Field(description="The period, the instant at which the outage began, or the ticket")
+    reason: Literal["cap", "minimum"]
+
+
 class SubscriptionMonth(Figures):
     subscription: str
     plan: str | None
@@ -87,6 +106,16 @@ class SubscriptionMonth(Figures):
     outages: list[Outage]
     corrections: list[CorrectedTime]
     quotas: list[Quota] = Field(description="Two where a subscription year ends in the month")
+    termination: TerminationRight | None = Field(default=None, description="In the month with the verdict")
+    zero_credits: list[ZeroCredit] = []
+
+
+class Resolution(Figures):
+    """By when a ticket had to be closed, and whether it was. `missed`: it is overdue and still open."""
+
+    due_at: Time
+    resolved_at: Time | None
+    outcome: ResponseOutcome
 
 
 class FirstResponse(Figures):
@@ -99,6 +128,7 @@ class FirstResponse(Figures):
     due_at: Time | None
     responded_at: Time | None
     outcome: ResponseOutcome
+    resolution: Resolution | None = Field(default=None, description="Null without such a deadline")
 
 
 class AccountMonth(Figures):
