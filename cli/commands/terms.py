@@ -63,7 +63,7 @@ def print_template(
 
     \b
     built-in   the default: a day's fee for each started day of downtime, and support hours
-    tiers      a percentage of the month's fee by its uptime, which customers claim
+    tiers      the usual SaaS page: a percentage of the fee by uptime, a claim and a cap
     plans      tiers and support, a plan without uptime, and one with support around the clock
     quarterly  ten times the fee for a quarter's downtime, and a limit on maintenance
 

@@ -12,6 +12,7 @@ from shared.terms.model import (
     BUILT_IN_SUPPORT,
     BUILT_IN_UPTIME,
     Allowances,
+    Cap,
     Claim,
     CreditTerms,
     Exact,
@@ -41,7 +42,7 @@ def _everywhere(*allowances: str) -> FirstResponseTerms:
     return FirstResponseTerms(Allowances(*allowances), Allowances(*allowances))
 
 
-_ON_CLAIM = CreditTerms(claim=Claim(within_days=30))
+_ON_CLAIM = CreditTerms("price", Claim(within_days=30), caps=(Cap("period", percent_of_fee=Decimal(50)),))
 _OFFICE_SUPPORT = replace(BUILT_IN_SUPPORT, first_response=_everywhere("2h", "4h", "1bd", "2bd"))
 _SUPPORT_AROUND_THE_CLOCK = replace(
     BUILT_IN_SUPPORT, first_response=_everywhere("30m", "2h", "4h", "1bd"), always_open=("down", "serious")
@@ -62,7 +63,7 @@ SHAPES = {
     "built-in": BUILT_IN,
     "tiers": Terms(BUILT_IN.zone, _tiered("99.9"), None, None, None, _ON_CLAIM),
     "plans": Terms(BUILT_IN.zone, _tiered("99.9"), None, _OFFICE_SUPPORT, None, _ON_CLAIM, _PLANS),
-    "quarterly": Terms(BUILT_IN.zone, _QUARTERLY, None, None, None),
+    "quarterly": Terms(BUILT_IN.zone, _QUARTERLY, None, None, None, CreditTerms("price")),
 }
 
 
