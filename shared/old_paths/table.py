@@ -468,7 +468,10 @@ NAMES: dict[str, dict[str, str]] = {
         "services.sla.journal_routing": "GLOBAL_TOPICS",
     },
     "services.sla.projections.credit_amounts": {"shared.terms.rules": "started_days"},
-    "services.sla.projections.subscriptions": {"shared.terms.plans": "T"},
+    "services.sla.projections.subscriptions": {
+        "shared.terms.plans": "T",
+        "services.sla.deprecated": "twelfth_rate",
+    },
     "services.sla.projections.support_hours": {"shared.terms.model": "weekly_minutes"},
     "services.sla.uptime_worker": {"services.sla.uptime_publisher": "SOURCE"},
     "services.status.alerts.alert_store": {

@@ -57,7 +57,8 @@ class TermsVersions(Struct):
     """Every accepted version by number: the version of a ticket applies to it for ever."""
     built_in_applied: bool | UnsetType = UNSET
     """False where the first terms say so; else unset, which keeps the bytes of saved states. The projections
-    ignore it. Whoever shows or pays their results asks `is_promised`, or reads `as_promised`."""
+    conclude under the built-in terms all the same. Whoever shows or pays their results asks
+    `is_promised`, or reads `as_promised`."""
 
     def is_promised(self, version: str) -> bool:
         """Whether the vendor stands by what was concluded under the terms with this name."""

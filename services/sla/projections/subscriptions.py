@@ -165,13 +165,6 @@ def daily_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
     return Fraction(subscription.prices.on(day), term_days(subscription, day))
 
 
-def twelfth_rate(subscription: SubscriptionHistory, day: date) -> Fraction:
-    """A twelfth of the yearly price on `day`, divided by the days of its calendar month."""
-    month = calendar.month_of(day)
-    days = (calendar.next_month(month) - month).days
-    return Fraction(subscription.prices.on(day), subscription.term_months * days)
-
-
 def all_targets(subscription: SubscriptionHistory) -> set[str]:
     """Every target that the subscription depends on at any time."""
     return {target for names in subscription.targets.values for target in names}

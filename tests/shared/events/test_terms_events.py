@@ -1,17 +1,22 @@
-"""`TermsPublished` means what it always has, and `TermsPublishedV2` loses nothing."""
+"""Each form of the terms means what it always has, and the later ones lose nothing."""
 
 from __future__ import annotations
 
 import json
+import re
 from datetime import date
 from decimal import Decimal
+from functools import reduce
+from hashlib import sha256
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
-from shared.events import TermsPublished, TermsPublishedV2, terms_event
+from shared.events import TermsPublished, TermsPublishedV2, TermsPublishedV3, terms_event
 from shared.events.codec import Undecodable, decode_event, encode
-from shared.terms.model import BUILT_IN, CreditTerms, Exact, OutageTerms, Plan
+from shared.events.terms_forms import LATEST_FORM, in_form
+from shared.terms.model import BUILT_IN, CreditTerms, Exact, OutageTerms, Plan, Terms
 from tests.sla.story import changed, started
 
 DAY = date(2027, 1, 1)
@@ -99,3 +104,68 @@ def test_no_value_of_plan_makes_a_subscription_event_invalid(written, plan):
     for event in (started(), changed("2027-01-01")):
         assert b"plan" not in encode(event)
         assert decode_event(json.dumps(json.loads(encode(event)) | {"plan": written}).encode()).plan == plan
+
+
+def set_at(path, value):
+    def change(terms):
+        *sections, key = path.split(".")
+        reduce(lambda part, name: part.setdefault(name, {}), sections, terms)[key] = value
+
+    return change
+
+
+@pytest.mark.parametrize(
+    ("path", "value", "reason"),
+    [
+        ("quota.per_hour", {"EUR": "900"}, "Object contains unknown field `per_hour` - at `$.terms.quota`"),
+        ("credits.fee", "price", "Invalid enum value 'price' - at `$.terms.credits.fee`"),
+        (
+            "plans.a.credits.minimum",
+            "1",
+            "Object contains unknown field `minimum` - at `$.terms.plans[...].credits`",
+        ),
+    ],
+)
+def test_the_second_form_refuses_the_third_in_the_words_that_histories_have(path, value, reason):
+    with pytest.raises(Undecodable) as refusal:
+        decode_event(record(TermsPublishedV2, set_at(path, value)))
+    assert str(refusal.value) == reason
+    event = decode_event(record(TermsPublishedV3, set_at(path, value)))
+    assert decode_event(encode(terms_event("v", DAY, False, event.terms))) == event
+    with pytest.raises(ValueError, match="use TermsPublishedV3"):
+        TermsPublishedV2("v", DAY, False, event.terms)
+
+
+@pytest.mark.parametrize(
+    ("path", "value", "reason"),
+    [
+        ("refunds", True, r"unknown field `refunds` - at `\$.terms`"),
+        (
+            "credits.caps",
+            [{"per": "term"}],
+            r"either percent_of_fee or hours_of_fee - at `\$.terms.credits.caps",
+        ),
+        ("credits.caps", [{"per": "term", "hours_of_fee": "1"}] * 2, "same `per`"),
+        ("uptime.termination", [{"missed": 3, "of": 2}], "can never be missed"),
+        ("uptime.maintenance.windows", {}, "need excluded: true"),
+        ("uptime.measure", "requests", "needs the rule tiers or exact"),
+        ("quota.per_hour", {"EUR": "0"}, "must be between 1 and"),
+    ],
+)
+def test_the_third_form_refuses_what_it_could_not_keep(path, value, reason):
+    with pytest.raises(Undecodable, match=reason):
+        decode_event(record(TermsPublishedV3, set_at(path, value)))
+
+
+def test_a_later_form_is_refused():
+    with pytest.raises(ValueError, match="need a later release"):
+        TermsPublishedV3("v", DAY, False, BUILT_IN, form=LATEST_FORM + 1)
+
+
+@pytest.mark.parametrize(("form", "digest"), [(2, "feefb6a2321b"), (3, "acd36a03164e")])
+def test_a_released_form_never_changes(form, digest):
+    schema = re.sub(rf"V{form}\b", "", json.dumps(msgspec.json.schema(in_form(Terms, form))))
+    rules = json.loads(
+        schema, object_hook=lambda one: {key: one[key] for key in sorted(one.keys() - {"description"})}
+    )
+    assert sha256(json.dumps(rules).encode()).hexdigest()[:12] == digest, "mark what is new with `Since`"
