@@ -21,6 +21,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from shared.activity.actions import ACTIONS, id_field
 from shared.activity.store import activity_row
 from shared.database import Clock, insert_missing, write_transaction
+from shared.terms.credit_periods import split_credit_id
 from shared.web.api import PORTAL_PREFIX
 from shared.web.author import CONTACT_PREFIX
 
@@ -150,7 +151,7 @@ def _was_changed(item: Mapping[str, Any]) -> bool:
 
 def _find_account(connection: Connection, owners: tuple[Table, ...], fields: Mapping[str, Any]) -> str | None:
     if credit := fields.get("credit"):
-        fields = {"subscription": credit.rsplit("/", 2)[0]}
+        fields = {"subscription": split_credit_id(credit)[0]}
     for table in owners:
         [key] = table.primary_key
         if (id := fields.get(key.name)) and (

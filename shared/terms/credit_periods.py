@@ -1,5 +1,5 @@
-"""The period in a credit's id: a month ("2027-05"), a quarter ("2027-Q2"), or the instant at which an outage
-began."""
+"""A credit's id and its period: a month ("2027-05"), a quarter ("2027-Q2"), or the instant at which an outage
+began or a first response was due."""
 
 from __future__ import annotations
 
@@ -13,6 +13,16 @@ from shared.time import parse_instant
 _MONTH_OR_QUARTER = re.compile(r"([2-8][0-9]{3}|19[0-9]{2})-(?:(0[1-9]|1[0-2])|Q([1-4]))")
 
 
+def split_credit_id(credit: str) -> tuple[str, str, str]:
+    """The subscription, the cause, and the period or ticket in `SUBSCRIPTION/CAUSE/PERIOD` or
+    `SUBSCRIPTION/response/TICKET`. Ids from other systems may contain slashes."""
+    subscription, cause, name = [*credit.rsplit("/", 2), "", ""][:3]
+    before, found, ticket = credit.partition("/response/")
+    if found and cause not in ("uptime", "outage", "price"):
+        return before, "response", ticket
+    return subscription, cause, name
+
+
 def period_dates(period: str) -> tuple[date, date] | None:
     """The first date of a month or quarter, and the first one after it; None for any other period."""
     if (match := _MONTH_OR_QUARTER.fullmatch(period)) is None:
@@ -23,7 +33,7 @@ def period_dates(period: str) -> tuple[date, date] | None:
 
 
 def credit_day(period: str, zone: str) -> date | None:
-    """The local date on which the period of a credit begins: an outage, a month ("2026-11") or a quarter
+    """The local date on which the period of a credit begins: an instant, a month ("2026-11") or a quarter
     ("2026-Q4"). None where it is none of these."""
     if (dates := period_dates(period)) is not None:
         return dates[0]
@@ -34,7 +44,7 @@ def credit_day(period: str, zone: str) -> date | None:
 
 
 def is_for_month(period: str, month: date, zone: str) -> bool:
-    """Whether a credit is for the month, for its quarter, or for an outage that began in it."""
+    """Whether a credit is for the month, for its quarter, or for an outage or a deadline in it."""
     if (dates := period_dates(period)) is not None:
         return dates[0] <= month < dates[1]
     return (day := credit_day(period, zone)) is not None and month_of(day) == month
