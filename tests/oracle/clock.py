@@ -71,9 +71,14 @@ def later(origin: date, months: int) -> date:
     return date(year, month + 1, min(origin.day, calendar.monthrange(year, month + 1)[1]))
 
 
-def term_days(starts_on: date, months: int, day: date) -> int:
-    """Days of the term of `months` months, counted from `starts_on`, that contains `day`."""
+def dates(first: date, after: date) -> list[date]:
+    return [first + timedelta(days=number) for number in range((after - first).days)]
+
+
+@cache
+def term_dates(starts_on: date, months: int, day: date) -> tuple[date, date]:
+    """The first dates of the term of `months` months that contains `day`, and of the next one."""
     number = 0
     while later(starts_on, (number + 1) * months) <= day:
         number += 1
-    return (later(starts_on, (number + 1) * months) - later(starts_on, number * months)).days
+    return later(starts_on, number * months), later(starts_on, (number + 1) * months)

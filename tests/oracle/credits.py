@@ -5,27 +5,16 @@ from datetime import date, timedelta
 from fractions import Fraction
 from typing import Any
 
-from tests.oracle.clock import DAY, HOUR, month_first, next_day, next_month, parse, show, term_days
-from tests.oracle.history import MONTHS_BILLED, History, in_force, starts_on, terms_of, window
-from tests.oracle.periods import Period, days_in_service, days_with_targets, first_day, month_terms, period_of
+from tests.oracle.clock import DAY, HOUR, month_first, next_day, next_month, parse, show
+from tests.oracle.fees import daily_rate, fee_of, rounded, share
+from tests.oracle.history import History, starts_on, terms_of, window
+from tests.oracle.periods import Period, days_with_targets, first_day, month_terms, period_of
+from tests.oracle.support import ResponsePlan
 from tests.oracle.support_hours import MINUTE
 from tests.oracle.terms import Terms
-from tests.oracle.timeline import LONG_AGO, Outage, Stretch, find_outages, subscription_stretches
+from tests.oracle.timeline import FAR_AHEAD, LONG_AGO, Outage, Stretch, find_outages, subscription_stretches
 
 Parts = list[tuple[int, int]]
-
-
-def daily_rate(history: History, subscription: str, day: date) -> Fraction:
-    """Price in force that day / days of the term that contains it; exact."""
-    start = history.starts[subscription]
-    months = MONTHS_BILLED[start["term"]]
-    days = term_days(starts_on(history, subscription), months, day)
-    return Fraction(in_force(history, subscription, "price", day)) / days
-
-
-def rounded(exact: Fraction) -> int:
-    """Hundredths, half up."""
-    return int((exact * 100 + Fraction(1, 2)) // 1) if exact else 0
 
 
 def money(hundredths: int) -> str:
@@ -40,6 +29,7 @@ class Credit:
     total: int
     terms: Terms
     last_day: date  # of its period or outage
+    at: int  # the instant to which it belongs under caps
 
     def rules(self) -> tuple[Any, str]:
         """Whether, and within how many days, it has to be claimed, and what becomes of it at the end."""
@@ -70,7 +60,12 @@ class CountedOutage:
 
     def has_own_credit(self) -> bool:
         rule = self.terms.body["outage"]
-        return rule is not None and _length(self.parts) > rule["longer_than_hours"] * HOUR
+        if rule is None:
+            return False
+        return (
+            _length(self.parts)
+            > rule["longer_than_hours"] * HOUR + rule.get("longer_than_minutes", 0) * MINUTE
+        )
 
 
 class SubscriptionView:
@@ -82,6 +77,7 @@ class SubscriptionView:
         ends = window(history, subscription)[1]
         outages = map(self._counted, find_outages(self.stretches, ends is not None and ends <= now))
         self.outages = [outage for outage in outages if outage is not None]
+        self.failing = [(one.start, one.end) for one in self.stretches if one.state == "failing"]
 
     def _counted(self, outage: Outage) -> CountedOutage | None:
         parts = list(outage.parts)
@@ -124,11 +120,11 @@ class SubscriptionView:
         figures = {**self._figures(Period(first, 1), terms), "terms": terms.version}
         if period.months > 1:
             figures["met"] = None
-            if self._is_judged_with(period, first):
+            if self.is_judged_with(period, first):
                 figures["quarter"] = self._figures(period, terms)
         return figures
 
-    def _is_judged_with(self, period: Period, first: date) -> bool:
+    def is_judged_with(self, period: Period, first: date) -> bool:
         """A quarter is judged with the last of its months that has a window."""
         if period.months == 1:
             return True
@@ -147,10 +143,15 @@ class SubscriptionView:
             "unmeasured_ms": time(
                 [(one.start, one.end) for one in self.stretches if one.state == "unmeasured"]
             ),
-            "down_ms": time([part for outage in self.outages for part in outage.parts]),
+            "down_ms": time([part for outage in self.outages for part in outage.parts] + self.failing),
             "uptime_percent": None,
             "met": None,
         }
+        if figures["window_ms"] and uptime.get("whole_period"):
+            opens, ends = window(self.history, self.subscription)
+            if out_of_service := time([(LONG_AGO, opens), (ends or FAR_AHEAD, FAR_AHEAD)]):
+                self.history.reached.add("whole period")
+                figures["window_ms"] += out_of_service
         if uptime is not None and (measured := _measured(figures, uptime)) > 0:
             reached = Fraction(measured - figures["down_ms"], measured)
             thousandths = reached * 100_000 // 1
@@ -158,8 +159,15 @@ class SubscriptionView:
             figures["met"] = reached >= Fraction(uptime["target_percent"]) / 100
         return figures
 
+    def uptime(self, period: Period, terms: Terms) -> Fraction | None:
+        """In percent; None where nothing was measured."""
+        figures = self._figures(period, terms)
+        if figures["met"] is None:
+            return None
+        return 100 - Fraction(100 * figures["down_ms"], _measured(figures, terms.body["uptime"]))
+
     def expected_credits(self) -> dict[str, Credit]:
-        """Every credit that may not be zero, by its id."""
+        """Every credit for downtime that may not be zero, by its id, before the minimum and the caps."""
         credits: dict[str, Credit] = {}
         for outage in filter(CountedOutage.has_own_credit, self.outages):
             rule = outage.terms.body["outage"]["credit"]
@@ -168,33 +176,43 @@ class SubscriptionView:
             else:
                 exact = sum(map(self._rate, self._started_days(outage.parts)), Fraction(0))
             credits[f"{self.subscription}/outage/{show(outage.parts[0][0])}"] = Credit(
-                rounded(exact), outage.terms, self.history.local_date(outage.ended_at)
+                rounded(exact), outage.terms, self.history.local_date(outage.ended_at), outage.parts[0][0]
             )
         for first in self.closed:
             terms = month_terms(self.history, self.subscription, first)
             period = period_of(self.history, self.subscription, first)
-            if self._is_judged_with(period, first) and self._figures(period, terms)["met"] is False:
-                last_day = period.after - timedelta(days=1)
+            met = self._figures(period, terms)["met"] if self.is_judged_with(period, first) else None
+            if met is False or (met and terms.body["uptime"]["credit"].get("even_if_met")):
+                total, last_day = rounded(self._uptime_credit(period, terms)), period.days()[-1]
                 credits[f"{self.subscription}/uptime/{period.name}"] = Credit(
-                    rounded(self._uptime_credit(period, terms)), terms, last_day
+                    total, terms, last_day, self._last_instant(period)
                 )
+                if met and total:
+                    self.history.reached.add("even if met")
         return credits
 
-    def terms_of_credit(self, cause: str, period: str) -> Terms:
-        """The terms that apply to a credit, also to one that is none any more."""
+    def _last_instant(self, period: Period) -> int:
+        ends = window(self.history, self.subscription)[1]
+        return min(self.history.day_start(period.after), ends or FAR_AHEAD) - 1
+
+    def locate_credit(self, cause: str, name: str) -> tuple[Terms, int]:
+        """The terms and the instant of a credit, also of one that is none any more. `name` ends its id."""
         if cause == "outage":
-            return self._terms_at(parse(period))
-        year, part = period.split("-")
-        month = 3 * int(part[1]) - 2 if part.startswith("Q") else int(part)
-        first = max(date(int(year), month, 1), month_first(starts_on(self.history, self.subscription)))
-        return month_terms(self.history, self.subscription, first)
+            return self._terms_at(parse(name)), parse(name)
+        if cause == "response":
+            return self.history.tickets[name].terms, ResponsePlan(self.history.tickets[name]).due
+        year, part = name.split("-")
+        month, months = (3 * int(part[1]) - 2, 3) if part.startswith("Q") else (int(part), 1)
+        period = Period(date(int(year), month, 1), months)
+        first = month_first(first_day(self.history, self.subscription, period))
+        return month_terms(self.history, self.subscription, first), self._last_instant(period)
 
     def _uptime_credit(self, period: Period, terms: Terms) -> Fraction:
-        """Of a period that missed its promise."""
+        """Of a period that missed its promise, or whose rule pays all the same."""
         uptime = terms.body["uptime"]
         rule = uptime["credit"]
         outages = [outage for outage in self.outages if not outage.has_own_credit()]
-        counted = self._inside(period, [part for outage in outages for part in outage.parts])
+        counted = self._inside(period, [part for outage in outages for part in outage.parts] + self.failing)
         first_rate = self._rate(first_day(self.history, self.subscription, period))
         if rule["rule"] == "exact":
             return self._to_the_millisecond(counted, rule)
@@ -202,7 +220,8 @@ class SubscriptionView:
             longer = [one for one in outages if _length(one.parts) > rule["longer_than_minutes"] * MINUTE]
             parts = self._inside(period, [part for outage in longer for part in outage.parts])
             days = {day for day, _ in self._by_date(parts)}
-            return sum(map(self._rate, days), Fraction(0)) * Fraction(rule["hours_of_fee"]) / 24
+            fee = self._fee(period, terms)
+            return sum((share(rule, fee, self._rate(day)) for day in days), Fraction(0))
         if rule["rule"] == "tiers":
             measured = _measured(self._figures(period, terms), uptime)
             reached = Fraction(100 * (measured - _length(counted)), measured)
@@ -210,21 +229,11 @@ class SubscriptionView:
             if not tiers:
                 return Fraction(0)
             tier = min(tiers, key=lambda one: Fraction(one["below_percent"]))
-            if tier.get("hours_of_fee") is not None:
-                return Fraction(tier["hours_of_fee"]) * first_rate / 24
-            return Fraction(tier["percent_of_fee"]) / 100 * self._fee(period, terms)
+            return share(tier, self._fee(period, terms), first_rate)
         return -(-_length(counted) // DAY) * first_rate
 
     def _fee(self, period: Period, terms: Terms) -> Fraction:
-        months = MONTHS_BILLED[self.history.starts[self.subscription]["term"]]
-        fee = Fraction(0)
-        for day in days_in_service(self.history, self.subscription, period):
-            if months != 1 and terms.body.get("credits", {}).get("fee") == "twelfth":
-                price = Fraction(in_force(self.history, self.subscription, "price", day))
-                fee += price / months / (next_month(month_first(day)) - month_first(day)).days
-            else:
-                fee += self._rate(day)
-        return fee
+        return fee_of(self.history, self.subscription, period.days(), terms.fee_basis)
 
     def _rate(self, day: date) -> Fraction:
         return daily_rate(self.history, self.subscription, day)

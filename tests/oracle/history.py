@@ -39,6 +39,13 @@ class Ticket:
         """account, bug, global or unclassified: the one recorded last counts, whatever its `at`."""
         return str([event["kind"] for _, event in self.events if "kind" in event][-1])
 
+    def support(self) -> dict[str, Any]:
+        """The section `support` of its terms; empty where nothing is promised."""
+        return (self.terms and self.terms.body["support"]) or {}
+
+    def instants(self, kind: str) -> list[int]:
+        return [parse(event["at"]) for _, event in self.events if event["type"] == kind]
+
     def entries(self) -> dict[str, tuple[int, int]]:
         """(minutes, at) of each entry of work, as corrected last."""
         return {
@@ -59,9 +66,12 @@ class History:
     observations: dict[str, list[Event]] = field(default_factory=dict)
     corrections: dict[str, list[Event]] = field(default_factory=dict)
     maintenance: dict[str, list[Event]] = field(default_factory=dict)
+    counts: dict[str, list[Event]] = field(default_factory=dict)
+    built_in_applied: bool = True
     published_terms: list[Terms] = field(default_factory=list)
     tickets: dict[str, Ticket] = field(default_factory=dict)
     highest_prices: dict[Any, list[str]] = field(default_factory=dict)  # cached by `support`
+    reached: set[str] = field(default_factory=set)  # rules that had an effect: random histories need them all
 
     @property
     def zone(self) -> str:
@@ -76,11 +86,19 @@ class History:
 
     def terms_on(self, day: date) -> Terms:
         """The terms in force on a local date: the latest effective ones, of those the one recorded last."""
-        current = Terms("2023-02-02", date.min, {**BUILT_IN_TERMS, "zone": self.zone})
+        current = Terms("2023-02-02", date.min, {**BUILT_IN_TERMS, "zone": self.zone}, is_built_in=True)
         for terms in self.published_terms:
             if current.effective_on <= terms.effective_on <= day:
                 current = terms
         return current
+
+    def has_applied(self, terms: Terms) -> bool:
+        return self.built_in_applied or not terms.is_built_in
+
+    def has_caps(self) -> bool:
+        bodies = [terms.body for terms in self.published_terms]
+        plans = [plan for body in bodies for plan in body.get("plans", {}).values()]
+        return any(one.get("credits", {}).get("caps") for one in bodies + plans)
 
 
 MONTHS_BILLED = {"year": 12, "half-year": 6, "quarter": 3, "month": 1}
@@ -106,6 +124,8 @@ def is_valid(history: History, event: Event, recorded_at: int) -> bool:
         return Fraction(event.get("price") or "0") >= 0
     if kind in ("MaintenanceAnnounced", "DowntimeCorrected"):
         return parse(event["starts_at"]) <= parse(event["ends_at"])
+    if kind == "RequestsCounted":
+        return parse(event["from"]) <= parse(event["until"]) and 0 <= event["failed"] <= event["total"]
     if kind == "MaintenanceCancelled":
         return any(
             announced["type"] == "MaintenanceAnnounced" and announced["maintenance"] == event["maintenance"]
@@ -143,6 +163,8 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
         history.tickets[event["ticket"]].events.append((recorded_at, event))
     elif kind in TERMS_EVENTS and (body := read_terms(event)):
         effective_on = date.fromisoformat(event["effective_on"])
+        if not history.published_terms:
+            history.built_in_applied = event.get("built_in_applied") is not False
         history.published_terms.append(Terms(event["version"], effective_on, body))
     elif kind == "TargetsObserved":
         for target in event["targets"]:
@@ -152,6 +174,7 @@ def record_event(history: History, event: Event, recorded_at: int) -> None:
         (("SubscriptionCancelled",), history.cancellations, "subscription"),
         (("TargetStateChanged",), history.states, "target"),
         (("TargetObserved",), history.observations, "target"),
+        (("RequestsCounted",), history.counts, "target"),
         (("DowntimeCorrected",), history.corrections, "target"),
         (("MaintenanceAnnounced", "MaintenanceCancelled"), history.maintenance, "target"),
     ):

@@ -118,15 +118,20 @@ from datetime import date
 from itertools import takewhile
 from typing import Any
 
-from tests.oracle.clock import DAY, parse
+from tests.oracle.caps import apply_caps
+from tests.oracle.clock import DAY, parse, show
 from tests.oracle.credits import SubscriptionView, money
 from tests.oracle.history import TICKET_EVENTS, Event, History, active, is_valid, record_event, window
+from tests.oracle.late_credits import creditable_tickets, late_credits, month_closes
 from tests.oracle.periods import months_due
+from tests.oracle.resolution import plan_resolution
 from tests.oracle.support import PlannedEvent, Year, plan_events, price_days, recompute_year, years_due
 from tests.oracle.target_states import uptime_events
+from tests.oracle.termination import may_terminate
 from tests.oracle.terms import TERMS_EVENTS
 
 Line = dict[str, Any]
+Deadline = tuple[str, str]  # a ticket, and "response" or "resolution"
 
 
 def journal_entries(lines: list[Line]) -> list[Line]:
@@ -150,8 +155,8 @@ class DueItems:
     """What is due for one subscription at one instant."""
 
     months: list[date] = field(default_factory=list)
-    ends: bool = False  # its service window
-    planned: list[PlannedEvent] = field(default_factory=list)
+    concludes: bool = False  # its service window ends, or a month closes for its unanswered tickets
+    planned: list[tuple[Deadline, Event]] = field(default_factory=list)
     years: list[date] = field(default_factory=list)
 
 
@@ -163,8 +168,9 @@ class Oracle:
         self.end = end  # an instant after everything in the history
         self.closed: dict[str, dict[date, list[Any]]] = {}  # subscription -> month -> [revision, figures]
         self.granted: dict[str, dict[str, list[Any]]] = {}  # subscription -> credit -> its last revision
-        self.planned: dict[str, list[PlannedEvent]] = {}  # ticket -> all its events
-        self.emitted_count: dict[str, int] = {}  # ticket -> how many of them were emitted
+        self.planned: dict[Deadline, list[PlannedEvent]] = {}  # all its events
+        self.emitted_count: dict[Deadline, int] = {}  # how many of them were emitted
+        self.missed: set[str] = set()  # the tickets for which ResponseMissed was emitted
         self.years: dict[str, dict[date, Year]] = {}  # subscription -> first day -> year
         self.notified: set[tuple[str, str]] = set()  # version and account
         self.now = 0
@@ -183,7 +189,7 @@ class Oracle:
         if event["type"] in TICKET_EVENTS:
             emitted += self._apply_ticket_event(event["ticket"])
         for subscription in self._affected_subscriptions(event):
-            if event["type"] not in TICKET_EVENTS:
+            if event["type"] not in TICKET_EVENTS or creditable_tickets(self.history, subscription):
                 emitted += self._restate_uptime(subscription, now)
             emitted += self._restate_years(subscription, now)
         return emitted + self._pass_time(now, computed_at=now)
@@ -201,38 +207,57 @@ class Oracle:
                 at(instant, subscription).months.append(first)
             end = window(self.history, subscription)[1]
             if end is not None and self.now < end <= until:
-                at(end, subscription).ends = True
+                at(end, subscription).concludes = True
             for instant, first in years_due(self.history, subscription, until):
                 if first not in self.years.get(subscription, {}):
                     at(instant, subscription).years.append(first)
             for instant in price_days(self.history, subscription):
                 if self.now < instant <= until:
                     at(instant, subscription)
-        for ticket in sorted(self.planned):
-            for planned_event in self.planned[ticket][self.emitted_count[ticket] :]:
-                if planned_event.due <= until:
-                    at(planned_event.due, planned_event.event["subscription"]).planned.append(planned_event)
+            if creditable_tickets(self.history, subscription):
+                for instant, _ in month_closes(self.history, subscription, until):
+                    if self.now < instant:
+                        at(instant, subscription).concludes = True
+        for deadline in sorted(self.planned):
+            for instant, _, event in self.planned[deadline][self.emitted_count[deadline] :]:
+                if instant <= until:
+                    at(instant, event["subscription"]).planned.append((deadline, event))
         emitted: list[dict[str, Any]] = []
         for instant in sorted(due):
             for subscription in sorted(due[instant], key=self._sort_key):
                 items, now = due[instant][subscription], instant if computed_at is None else computed_at
-                if items.months or items.ends:
+                if items.months or items.concludes:
                     emitted += self._restate_uptime(subscription, now, items.months)
-                for planned_event in items.planned:
-                    self.emitted_count[planned_event.event["ticket"]] += 1
-                    emitted.append(planned_event.event)
+                emitted += self._run_timers(items, "response", now)
                 emitted += self._restate_years(subscription, now, items.years)
+                emitted += self._run_timers(items, "resolution", now)
+        return emitted
+
+    def _run_timers(self, items: DueItems, kind: str, now: int) -> list[dict[str, Any]]:
+        emitted = []
+        for deadline, event in items.planned:
+            if deadline[1] == kind:
+                self.emitted_count[deadline] += 1
+                emitted.append(event)
+                if event["type"] == "ResponseMissed":
+                    self.missed.add(event["ticket"])
+                    if event["ticket"] in creditable_tickets(self.history, event["subscription"]):
+                        emitted += self._restate_uptime(event["subscription"], now)
         return emitted
 
     def _apply_ticket_event(self, ticket: str) -> list[dict[str, Any]]:
         """What the last event of a ticket causes at once."""
-        already = self.emitted_count.get(ticket, 0)
-        self.planned[ticket] = plan_events(self.history.tickets[ticket])
-        immediate = list(
-            takewhile(lambda planned_event: planned_event.immediate, self.planned[ticket][already:])
-        )
-        self.emitted_count[ticket] = already + len(immediate)
-        return [planned_event.event for planned_event in immediate]
+        emitted = []
+        for deadline, plan in (
+            ((ticket, "response"), plan_events),
+            ((ticket, "resolution"), plan_resolution),
+        ):
+            already = self.emitted_count.get(deadline, 0)
+            self.planned[deadline] = plan(self.history.tickets[ticket])
+            immediate = list(takewhile(lambda one: one.immediate, self.planned[deadline][already:]))
+            self.emitted_count[deadline] = already + len(immediate)
+            emitted += [planned_event.event for planned_event in immediate]
+        return emitted
 
     def _restate_years(
         self, subscription: str, now: int, opening: Iterable[date] = ()
@@ -276,10 +301,12 @@ class Oracle:
         closed = {*self.closed.get(subscription, {}), *closing}
         view = SubscriptionView(self.history, subscription, now, self.end, closed)
         months = [event for first in view.closed for event in self._restate_month(view, first)]
-        return months + self._restate_credits(view)
+        return months + self._restate_credits(view, now)
 
     def _restate_month(self, view: SubscriptionView, first: date) -> list[dict[str, Any]]:
         months, figures = self.closed.setdefault(view.subscription, {}), view.month_figures(first)
+        if may_terminate(view, first):
+            figures["may_terminate"] = True
         revision, last = months.get(first, [0, None])
         if figures == last:
             return []
@@ -287,10 +314,11 @@ class Oracle:
         name = {"month": f"{first:%Y-%m}", "revision": revision + 1}
         return [{"type": "MonthClosed", **self._ids(view.subscription), **name, **figures}]
 
-    def _restate_credits(self, view: SubscriptionView) -> list[dict[str, Any]]:
+    def _restate_credits(self, view: SubscriptionView, now: int) -> list[dict[str, Any]]:
         granted = self.granted.setdefault(view.subscription, {})
-        expected_credits = view.expected_credits()
-        emitted = []
+        late = late_credits(self.history, view.subscription, now, self.missed)
+        expected_credits = apply_caps(self.history, view.subscription, view.expected_credits() | late)
+        emitted, order = [], {}
         for credit in sorted(expected_credits.keys() | granted.keys()):
             revision, before, rules_before = granted.get(credit, [0, 0, None])
             total = expected_credits[credit].total if credit in expected_credits else 0
@@ -299,6 +327,8 @@ class Oracle:
                 continue
             granted[credit] = [revision + 1, total, rules]
             _, cause, period = credit.removeprefix(view.subscription).split("/", 2)
+            terms, at = view.locate_credit(cause, period)
+            order[credit] = (total >= before, at) if self.history.has_caps() else cause == "response"
             conditions = expected_credits[credit].conditions() if total else {}
             emitted.append(
                 {
@@ -307,15 +337,15 @@ class Oracle:
                     "credit": credit,
                     "revision": revision + 1,
                     "cause": cause,
-                    "period": period,
+                    "period": show(at) if cause == "response" else period,
                     "amount": money(total - before),
                     "total": money(total),
                     "currency": self.history.starts[view.subscription]["currency"],
-                    "terms": view.terms_of_credit(cause, period).version,
+                    "terms": terms.version,
                     **({"calculation": conditions} if conditions else {}),
                 }
             )
-        return emitted
+        return sorted(emitted, key=lambda event: order[event["credit"]])
 
     def _ids(self, subscription: str) -> dict[str, Any]:
         return {"account": self.history.starts[subscription]["account"], "subscription": subscription}
@@ -345,7 +375,7 @@ def end_of_history(entries: list[Line]) -> int:
     """An instant some time after everything in the history."""
     instants = [parse(entry["recorded_at"]) for entry in entries]
     for entry in entries:
-        for name in ("at", "through", "ends_at", "starts_at"):
+        for name in ("at", "through", "ends_at", "starts_at", "until"):
             if name in entry["event"]:
                 instants.append(parse(entry["event"][name]))
         for name in ("starts_on", "ends_on", "effective_on"):

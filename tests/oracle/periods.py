@@ -1,9 +1,9 @@
 """The months and quarters for which uptime is promised: their terms, their dates, and when they close."""
 
 from dataclasses import dataclass
-from datetime import date, timedelta
+from datetime import date
 
-from tests.oracle.clock import HOUR, later, month_first, next_month, quarter_first
+from tests.oracle.clock import HOUR, dates, later, month_first, next_month, quarter_first
 from tests.oracle.history import History, active, in_force, starts_on, terms_of
 from tests.oracle.terms import Terms
 
@@ -25,7 +25,7 @@ class Period:
         return later(self.first, self.months)
 
     def days(self) -> list[date]:
-        return [self.first + timedelta(days=number) for number in range((self.after - self.first).days)]
+        return dates(self.first, self.after)
 
 
 def first_day(history: History, subscription: str, period: Period) -> date:

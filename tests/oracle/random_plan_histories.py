@@ -37,6 +37,12 @@ def plan_history(seed: int) -> list[Line]:
     zone = rng.choice(list(ZONES))
     builder = HistoryBuilder(rng, zone, ZONES[zone], months=(2, 3, 4, 5, 7))
     _terms(builder)
+    add_plans_and_outages(builder)
+    return builder.lines(ALL_LINES)
+
+
+def add_plans_and_outages(builder: HistoryBuilder) -> None:
+    rng = builder.rng
     for number in range(rng.choice((1, 1, 2))):
         add_subscription(builder, f"S-{number + 1}", rng.choice(ACCOUNTS))
     for number in range(rng.choice((0, 0, 1, 2))):
@@ -54,7 +60,6 @@ def plan_history(seed: int) -> list[Line]:
         add_maintenance(builder, f"M-{rng.randrange(2)}")
     for _ in range(rng.choice((0, 0, 1, 2))):
         add_correction(builder)
-    return builder.lines(ALL_LINES)
 
 
 def plan_support_history(seed: int) -> list[Line]:

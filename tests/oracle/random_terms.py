@@ -1,4 +1,4 @@
-"""Random terms with any zone, plans, and every other field that only TermsPublishedV2 has."""
+"""Random terms with any zone, plans, and every other field that only TermsPublishedV2 or V3 has."""
 
 from collections.abc import Callable
 from datetime import date
@@ -25,6 +25,12 @@ ZONES: dict[str, tuple[date, ...]] = {
     "UTC": (date(2024, 2, 29), *_NEW_YEAR),
 }
 PLANS = ("gold", "team", "free/trial")
+# At the hours at which clocks change, across the turn of the week, and overlapping.
+WINDOWS = (
+    {"sun": [["00:00", "02:30"]], "sat": [["23:00", "24:00"]]},
+    {"sun": [["20:00", "24:00"]], "mon": [["00:00", "06:00"]]},
+    {"wed": [["00:00", "24:00"]], "thu": [["00:00", "03:00"], ["02:00", "12:00"]]},
+)
 IN_MINUTES = (
     {"down": "15m", "serious": "90m", "moderate": "12h", "limited": "24h"},
     {"down": "30m", "serious": "4h", "moderate": "1bd", "limited": "2bd"},
@@ -49,6 +55,25 @@ def random_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
         if {**body, **plan}["uptime"] is None:
             plan["outage"] = None
         body.setdefault("plans", {})[name] = plan
+    return body
+
+
+def random_v3_terms(rng: Random, zone: str, day: Callable[[], date]) -> Body:
+    """Valid terms in which the base and each plan have some of the fields of TermsPublishedV3."""
+    body = random_terms(rng, zone, day)
+    fields = {
+        "uptime": lambda uptime: _v3_uptime(rng, uptime),
+        "outage": lambda _: _some_of(rng, longer_than_minutes=(5, 30, 60)),
+        "support": lambda support: _v3_support(rng, support),
+        "quota": lambda _: _some_of(rng, per_hour=({"CHF": "400", "EUR": "1100.50"}, {"EUR": "300"})),
+        "credits": lambda _: _v3_credits(rng),
+    }
+    for sections in (body, *body.get("plans", {}).values()):
+        for name, make in fields.items():
+            if sections.get(name) is not None:
+                sections[name] |= make(sections[name])
+        if ({**body, **sections}["uptime"] or {}).get("measure") == "requests":
+            sections["outage"] = None
     return body
 
 
@@ -141,3 +166,47 @@ def _credits(rng: Random) -> Body:
     claims = (None, *({"within_days": days} for days in (None, 0, 30, 30)))
     fee = rng.choice(({"fee": "twelfth"}, {"fee": "twelfth"}, {"fee": "twelfth"}, {"fee": "days"}, {}))
     return {**fee, **_some_of(rng, claim=claims, at_end=("forfeited", "owed"))}
+
+
+def _share(rng: Random) -> Body:
+    return {rng.choice(("percent_of_fee", "hours_of_fee")): rng.choice(("0.5", "3", "10", "30", "100"))}
+
+
+def _v3_uptime(rng: Random, uptime: Body) -> Body:
+    counts = [
+        {"missed": missed, "of": of, **_some_of(rng, below_percent=("100", "99.9", "97"))}
+        for missed, of in rng.sample(((1, 1), (2, 2), (2, 3), (2, 24), (3, 6)), rng.choice((1, 2)))
+    ]
+    fields = _some_of(rng, termination=(counts,), whole_period=(True,))
+    if uptime["maintenance"]["excluded"]:
+        weekly = {"hours": rng.choice((0, 1, 4)), "per": "week"}
+        fields["maintenance"] = uptime["maintenance"] | _some_of(rng, windows=WINDOWS, limit=(weekly,))
+    if uptime["credit"]["rule"] in ("tiers", "exact") and rng.random() < 0.5:
+        fields |= {"measure": "requests", "min_outage_minutes": 0, "step_minutes": 0}
+    elif rng.random() < 0.3:
+        rule = {"rule": "per-day", "longer_than_minutes": rng.choice((0, 30)), **_share(rng)}
+        fields["credit"] = {**rule, "even_if_met": rng.random() < 0.7}
+        fields |= _some_of(rng, target_percent=("90",))
+    return fields
+
+
+def _v3_support(rng: Random, support: Body) -> Body:
+    def table(*more: str) -> Body:
+        return {
+            deployment: {
+                name: rng.choice((text, text, None, text if name in support["always_open"] else "nbd", *more))
+                for name, text in row.items()
+            }
+            for deployment, row in support["first_response"].items()
+        }
+
+    after = {"missed": rng.choice((2, 2, 3)), "days": rng.choice((1, 2, 30, 90))}
+    late = _share(rng) | rng.choice(({}, {"every_minutes": rng.choice((1, 60, 600))}, {"after": after}))
+    fields = _some_of(rng, first_response=(table(),), resolution=(table("8h", "40h"),))
+    return {**fields, "late_credit": late} if rng.random() < 0.8 else fields
+
+
+def _v3_credits(rng: Random) -> Body:
+    scopes = rng.sample(("outage", "period", "term", "12-months"), rng.choice((0, 1, 1, 2, 4)))
+    caps = [{"per": per, **_share(rng)} for per in scopes]
+    return {"caps": caps, **_some_of(rng, fee=("price",), minimum=("0.01", "1", "10.00"))}

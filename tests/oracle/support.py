@@ -15,6 +15,7 @@ from tests.oracle.history import History, Ticket, ends_on, in_force, starts_on, 
 from tests.oracle.support_hours import MINUTE, OpenMinutes, hours_of_terms
 
 HOUR_MINUTES = 60
+NO_DEADLINE = 10**15
 SEVERITIES = ("limited", "moderate", "serious", "down")
 
 
@@ -26,9 +27,9 @@ class PlannedEvent(NamedTuple):
     event: dict[str, Any]
 
 
-def allowance(body: dict[str, Any], deployment: str, severity: str) -> int:
+def allowance(body: dict[str, Any], deployment: str, severity: str, table: str = "first_response") -> int:
     """Milliseconds of open time: `30m`, `4h`, or `2bd` of the terms' business day."""
-    text = body["support"]["first_response"][deployment][severity]
+    text = body["support"][table][deployment][severity]
     if text.endswith("bd"):
         return int(text[:-2]) * int(body["support"]["business_day_minutes"]) * MINUTE
     return int(text[:-1]) * {"h": HOUR_MINUTES, "m": 1}[text[-1]] * MINUTE
@@ -46,13 +47,16 @@ def plan_events(ticket: Ticket) -> list[PlannedEvent]:
     if ticket.subscription is None or ticket.terms is None:
         about = {"account": opened["account"], "ticket": opened["ticket"]}
         return [PlannedEvent(ticket.events[0][0], True, {"type": "TicketUncovered", **about})]
-    return [] if ticket.terms.body["support"] is None else _TicketPlan(ticket, ticket.terms.body).plan()
+    return ResponsePlan(ticket).planned if ticket.support() else []
 
 
-class _TicketPlan:
+class ResponsePlan:
     """Goes through the events of a covered ticket once, from its opening on."""
 
-    def __init__(self, ticket: Ticket, body: dict[str, Any]) -> None:
+    name, table = "Response", "first_response"
+
+    def __init__(self, ticket: Ticket) -> None:
+        body = ticket.terms.body
         self.ticket, self.body = ticket, body
         self.grace = body["support"]["news_grace_minutes"] * MINUTE
         opened = ticket.events[0][1]
@@ -66,20 +70,24 @@ class _TicketPlan:
         self.planned_risks: set[int] = set()  # each due instant that has a ResponseAtRisk
         self.missed = self.withdrawn = False
         self.response_at: int | None = None  # the earliest response
-
-    def plan(self) -> list[PlannedEvent]:
         (recorded_at, _), *later_events = self.ticket.events
         self._plan_due(recorded_at)
         for at, event in later_events:
             self._pass_time(until=at)
             self._apply(at, event)
         self._pass_time(until=None)
-        return self.planned
 
     def _due_and_at_risk(self, since: int) -> tuple[int, int]:
         percent = Fraction(self.body["support"]["at_risk_percent"])
-        length = allowance(self.body, self.ticket.deployment, self.severity)
-        return _instants(hours_of_terms(self.body, self.severity), since, length, percent)
+        hours = hours_of_terms(self.body, self.severity)
+        text = self.body["support"][self.table][self.ticket.deployment][self.severity]
+        if text is None:
+            return NO_DEADLINE, NO_DEADLINE
+        if text == "nbd":
+            length = hours.between(since, hours.next_closing(since))
+        else:
+            length = allowance(self.body, self.ticket.deployment, self.severity, self.table)
+        return _instants(hours, since, length, percent)
 
     def _plan(self, due: int, kind: str, immediate: bool = True, **more: Any) -> None:
         self.planned.append(PlannedEvent(due, immediate, {"type": kind, **self.about, **more}))
@@ -89,15 +97,15 @@ class _TicketPlan:
 
     def _pass_time(self, until: int | None) -> None:
         """Plans what becomes due by `until` if nothing is recorded before."""
-        if self._is_settled():
+        if self._is_settled() or self.due == NO_DEADLINE:
             return
         missed_at = self.due + self.grace + 1
         if self.due not in self.planned_risks and self.at_risk <= min(missed_at, until or missed_at):
             self.planned_risks.add(self.due)
-            self._plan(self.at_risk, "ResponseAtRisk", immediate=False, due_at=show(self.due))
+            self._plan(self.at_risk, f"{self.name}AtRisk", immediate=False, due_at=show(self.due))
         if until is None or missed_at <= until:
             self.missed = True
-            self._plan(missed_at, "ResponseMissed", immediate=False, due_at=show(self.due))
+            self._plan(missed_at, f"{self.name}Missed", immediate=False, due_at=show(self.due))
 
     def _apply(self, now: int, event: dict[str, Any]) -> None:
         kind = event["type"]
@@ -111,11 +119,16 @@ class _TicketPlan:
                 if (new[0] < self.due) if raised else (new[0] > self.due):
                     self.due, self.at_risk = new
                     self.support_hours = hours_of_terms(self.body, self.severity)
+                    if self.due == NO_DEADLINE:
+                        self.revision += 1
+                        self._plan(now, "DeadlineLifted", revision=self.revision, deadline=self.name.lower())
             self._plan_due(now)
         elif kind == "FirstResponseSent" and not self.withdrawn:
             at = parse(event["at"])
             if self.response_at is None or at < self.response_at:
                 self.response_at = at
+                if self.due == NO_DEADLINE:
+                    return
                 about = {"due_at": show(self.due), "at": event["at"]}
                 if at <= self.due:
                     self._plan(now, "ResponseMet", **about)
@@ -125,10 +138,12 @@ class _TicketPlan:
                     )
 
     def _plan_due(self, now: int) -> None:
+        if self.due == NO_DEADLINE:
+            return
         self.revision += 1
         self._plan(
             now,
-            "ResponseDue",
+            f"{self.name}Due",
             revision=self.revision,
             severity=self.severity,
             due_at=show(self.due),
@@ -150,12 +165,22 @@ class Year:
     warned: set[Any] = field(default_factory=set)
 
 
+def _quota_rule(history: History, subscription: str, first: date) -> dict[str, Any] | None:
+    """A year's section `quota`, with `chf_per_hour` in the subscription's currency; None: it has no quota."""
+    rule = terms_of(history, subscription, first).body["quota"]
+    if rule is None or not rule.get("per_hour"):
+        return rule
+    price = rule["per_hour"].get(history.starts[subscription]["currency"])
+    history.reached.add("quota by currency" if price else "currency without quota")
+    return {**rule, "chf_per_hour": price} if price else None
+
+
 def years_due(history: History, subscription: str, until: int) -> list[tuple[int, date]]:
     """(due, first day) of the years with a quota that begin by `until` and before the window's end."""
     origin, ends = starts_on(history, subscription), ends_on(history, subscription)
     due, number = [], 0
     while history.day_start(first := later(origin, 12 * number)) <= until and (ends is None or first < ends):
-        if terms_of(history, subscription, first).body["quota"] is not None:
+        if _quota_rule(history, subscription, first) is not None:
             due.append((history.day_start(first), first))
         number += 1
     return due
@@ -181,7 +206,7 @@ def year_after(history: History, subscription: str, first: date) -> date:
 
 def quota_minutes(history: History, subscription: str, first: date, today: date) -> int:
     """An hour for each full `chf_per_hour` of the highest annual price of the year's dates up to today."""
-    quota = terms_of(history, subscription, first).body["quota"]
+    quota = _quota_rule(history, subscription, first)
     if quota is None:
         return 0
     highest_prices = _highest(history, subscription, first)
@@ -231,7 +256,7 @@ def recompute_year(
     """The new state of a year, and the events that lead to it; `year` is None when it opens."""
     terms = terms_of(history, subscription, first)
     quota = quota_minutes(history, subscription, first, today)
-    rule, emitted = terms.body["quota"], []
+    rule, emitted = _quota_rule(history, subscription, first), []
     used = {} if rule is None else work(history, subscription, first)
     account = history.starts[subscription]["account"]
     about = {"account": account, "subscription": subscription, "year_starts_on": first.isoformat()}

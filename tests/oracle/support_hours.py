@@ -16,7 +16,7 @@ from fractions import Fraction
 from functools import cache
 from typing import Any
 
-from tests.oracle.clock import zone_named
+from tests.oracle.clock import day_start, local_date, next_day, zone_named
 
 MINUTE = 60_000
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
@@ -138,6 +138,12 @@ class OpenMinutes:
                 return start - (-left // 1)
             left -= end - start
         raise AssertionError("stretches go on for ever")
+
+    def next_closing(self, since: int) -> int:
+        """The closing time of the first open date after the date of `since`."""
+        opens, _ = next(self.stretches(day_start(next_day(local_date(since, self.zone)), self.zone)))
+        midnight = day_start(next_day(local_date(opens, self.zone)), self.zone)
+        return self.after(opens, self.between(opens, midnight))
 
     def between(self, since: int, until: int) -> int:
         """Milliseconds of open time from one instant to a later one."""

@@ -32,7 +32,7 @@ BUILT_IN_TERMS: Body = {
     "quota": {"chf_per_hour": "1000", "warn_percent": [75, 90, 100]},
 }
 PROMISES = ("uptime", "outage", "support", "quota")
-TERMS_EVENTS = ("TermsPublished", "TermsPublishedV2")
+TERMS_EVENTS = ("TermsPublished", "TermsPublishedV2", "TermsPublishedV3")
 
 
 @dataclass(frozen=True)
@@ -41,6 +41,11 @@ class Terms:
     effective_on: date
     body: Body
     plan: str | None = None
+    is_built_in: bool = False
+
+    @property
+    def fee_basis(self) -> str:
+        return str(self.body.get("credits", {}).get("fee", "days"))
 
     def of_plan(self, plan: str | None) -> "Terms":
         """Each section of the plan replaces that of the base; an unknown plan is the base."""
@@ -84,13 +89,16 @@ def _holds_together(body: Body) -> bool:
         return False
     if body["outage"] is not None and body["uptime"] is None:
         return False
+    if body["outage"] is not None and body["uptime"].get("measure") == "requests":
+        return False
     if (support := body["support"]) is None:
         return True
-    rows, always_open = support["first_response"].values(), support.get("always_open", [])
+    rows = [*support["first_response"].values(), *(support.get("resolution") or {}).values()]
+    always_open = support.get("always_open", [])
     return (
         (any(support["week"].values()) or len(set(always_open)) == 4)
         and (support.get("zone") is None or is_zone(support["zone"]))
-        and not any(row[severity].endswith("bd") for row in rows for severity in always_open)
+        and not any((row[severity] or "").endswith("bd") for row in rows for severity in always_open)
     )
 
 

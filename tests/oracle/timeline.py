@@ -6,13 +6,15 @@ state of a stretch is that of its first millisecond.
 
 from bisect import bisect_right
 from dataclasses import dataclass, replace
-from datetime import date
+from datetime import date, timedelta
 from itertools import pairwise
 from typing import Any
 
 from tests.oracle.clock import HOUR, month_first, next_month, parse, quarter_first
 from tests.oracle.history import History, in_force, window
-from tests.oracle.periods import month_terms
+from tests.oracle.maintenance_windows import standing_windows
+from tests.oracle.periods import Period, month_terms
+from tests.oracle.requests import Piece, TargetStatus, count_at, spread_failures
 
 LONG_AGO = -(10**15)
 FAR_AHEAD = 10**15
@@ -32,10 +34,11 @@ class TargetStretch:
 class Stretch:
     start: int
     end: int
-    state: str  # down, excluded, unmeasured, up, or none: no target
+    state: str  # down, failing (by requests), excluded, unmeasured, up, or none: no target
     continues_outage: bool  # excluded, and a target in maintenance is down: does not end an outage
     outage_may_continue: bool  # a target is down in maintenance, or without reports since it was down
     reported: bool  # something is reported about a target here
+    uses_limit: bool  # excluded, and a target in maintenance is down or failing
 
 
 def target_stretches(history: History, target: str) -> list[TargetStretch]:
@@ -135,68 +138,83 @@ def subscription_stretches(history: History, subscription: str, until: int) -> l
     }
     edges |= {edge for timeline in timelines.values() for part in timeline for edge in (part.start, part.end)}
     edges |= {edge for windows in maintenance.values() for start, end, _ in windows for edge in (start, end)}
+    counts = [count for target in targets for count in history.counts.get(target, [])]
+    edges |= {parse(count[edge]) for count in counts for edge in ("from", "until")}
+    rules, standing, by_requests = {}, {}, {}  # of each month
     first = month_first(history.local_date(opens))
     while history.day_start(first) < until:
-        edges.add(history.day_start(first))
+        uptime = month_terms(history, subscription, first).body["uptime"] or {}
+        rules[first] = uptime.get("maintenance", NOTHING_EXCLUDED)
+        standing[first] = standing_windows(rules[first], history.zone, first)
+        by_requests[first] = uptime.get("measure") == "requests"
+        edges.update([history.day_start(first)], *standing[first])
+        if by_requests[first] or (rules[first].get("limit") or {}).get("per") == "week":
+            edges.update(map(history.day_start, Period(first, 1).days()))
         first = next_month(first)
 
-    result = []
-    rules = {}  # of each month
-    inside = sorted(edge for edge in edges if opens <= edge <= until)
-    for start, end in pairwise(inside):
+    pieces: list[Piece] = []
+    for start, end in pairwise(sorted(edge for edge in edges if opens <= edge <= until)):
         day = history.local_date(start)
         month = month_first(day)
-        if month not in rules:
-            uptime = month_terms(history, subscription, month).body["uptime"]
-            rules[month] = NOTHING_EXCLUDED if uptime is None else uptime["maintenance"]
-        rule = rules[month]
-        down = excluded_down = any_excluded = unmeasured = reported = outage_may_continue = False
-        current = in_force(history, subscription, "targets", day)
-        for target in current:
+        rule, statuses = rules[month], []
+        in_window = any(begin <= start < close for begin, close in standing[month])
+        for target in in_force(history, subscription, "targets", day):
             part = timelines[target][bisect_right(starts[target], start) - 1]
-            excluded = rule["excluded"] and any(
-                begin <= start < close and notice >= rule["notice_hours"] * HOUR
+            excluded = in_window or any(
+                rule["excluded"] and begin <= start < close and notice >= rule["notice_hours"] * HOUR
                 for begin, close, notice in maintenance[target]
             )
-            down |= part.state == "down" and not excluded
-            excluded_down |= part.state == "down" and excluded
-            any_excluded |= excluded
-            unmeasured |= part.state == "unmeasured"
-            reported |= part.reported
-            outage_may_continue |= part.outage_may_continue
-        state = "down" if down else "excluded" if any_excluded else "unmeasured" if unmeasured else "up"
-        if not current:
-            state = "none"
-        result.append(
-            Stretch(
-                start,
-                end,
-                state,
-                excluded_down and state == "excluded",
-                outage_may_continue or excluded_down,
-                reported,
-            )
-        )
-    return _within_limit(history, result, rules)
+            if by_requests[month] and (counted := count_at(history, target, start)):
+                statuses.append(TargetStatus("up", excluded, counted=counted))
+            else:
+                statuses.append(TargetStatus(part.state, excluded, part.reported, part.outage_may_continue))
+            if in_window and part.state == "down":
+                history.reached.add("down in a window")
+        pieces.append((start, end, statuses))
+    if any(by_requests.values()):
+        pieces = spread_failures(history, pieces)
+    return _within_limit(history, [_combine(*piece) for piece in pieces], rules)
+
+
+def _combine(start: int, end: int, statuses: list[TargetStatus]) -> Stretch:
+    """The worst state among the targets is that of the subscription."""
+    states = ["excluded" if one.excluded else one.state for one in statuses]
+    state = min(states, key=("down", "failing", "excluded", "unmeasured", "up").index, default="none")
+    excused = {one.state for one in statuses if one.excluded}
+    return Stretch(
+        start,
+        end,
+        state,
+        continues_outage=state == "excluded" and "down" in excused,
+        outage_may_continue="down" in excused or any(one.outage_may_continue for one in statuses),
+        reported=any(one.reported for one in statuses),
+        uses_limit=state == "excluded" and bool(excused & {"down", "failing"}),
+    )
 
 
 def _within_limit(history: History, stretches: list[Stretch], rules: dict[date, Any]) -> list[Stretch]:
     """Downtime in maintenance is down once the limit of its month's rule is used up."""
     result: list[Stretch] = []
     for part in stretches:
-        month = month_first(history.local_date(part.start))
+        day = history.local_date(part.start)
+        month = month_first(day)
         limit = rules[month].get("limit")
-        if limit is None or not part.continues_outage:
+        if limit is None or not part.uses_limit:
             result.append(part)
             continue
         firsts = {"month": month, "quarter": quarter_first(month), "year": month.replace(month=1)}
+        firsts["week"] = day - timedelta(days=day.weekday())
         since = history.day_start(firsts[limit["per"]])
-        used = sum(one.end - one.start for one in result if one.continues_outage and one.start >= since)
+        used = sum(one.end - one.start for one in result if one.uses_limit and one.start >= since)
         used_up_at = min(part.end, part.start + max(0, limit["hours"] * HOUR - used))
         if part.start < used_up_at:
             result.append(replace(part, end=used_up_at))
         if used_up_at < part.end:
-            result.append(replace(part, start=used_up_at, state="down", continues_outage=False))
+            state = "down" if part.continues_outage else "failing"
+            history.reached |= {f"limit per {limit['per']}", f"{state} beyond the limit"}
+            result.append(
+                replace(part, start=used_up_at, state=state, continues_outage=False, uses_limit=False)
+            )
     return result
 
 

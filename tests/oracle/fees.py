@@ -1,0 +1,42 @@
+"""The fee of some dates, and shares of it; exact."""
+
+from datetime import date
+from fractions import Fraction
+
+from tests.oracle.clock import month_first, next_month, term_dates
+from tests.oracle.history import MONTHS_BILLED, History, active, in_force, starts_on
+from tests.oracle.terms import Body
+
+
+def billing_period(history: History, subscription: str, day: date) -> tuple[date, date]:
+    """The first date of the billing period that contains `day`, and that of the next."""
+    months = MONTHS_BILLED[history.starts[subscription]["term"]]
+    return term_dates(starts_on(history, subscription), months, day)
+
+
+def daily_rate(history: History, subscription: str, day: date, basis: str = "days") -> Fraction:
+    """The fee of one date, on a basis of `credits.fee`."""
+    price = Fraction(in_force(history, subscription, "price", day))
+    months = MONTHS_BILLED[history.starts[subscription]["term"]]
+    if basis == "price" or (basis == "twelfth" and months != 1):
+        return price / months / (next_month(month_first(day)) - month_first(day)).days
+    first, after = billing_period(history, subscription, day)
+    return price / (after - first).days
+
+
+def fee_of(history: History, subscription: str, days: list[date], basis: str) -> Fraction:
+    """The fee of those of `days` that are in service."""
+    in_service = [day for day in days if active(history, subscription, day)]
+    return sum((daily_rate(history, subscription, day, basis) for day in in_service), Fraction(0))
+
+
+def share(rule: Body, fee: Fraction, rate: Fraction) -> Fraction:
+    """The rule's percentage of `fee`, or its hours of the daily `rate`."""
+    if rule.get("hours_of_fee") is not None:
+        return Fraction(rule["hours_of_fee"]) * rate / 24
+    return Fraction(rule["percent_of_fee"]) * fee / 100
+
+
+def rounded(exact: Fraction) -> int:
+    """Hundredths, half up."""
+    return int((exact * 100 + Fraction(1, 2)) // 1) if exact else 0
