@@ -27,6 +27,7 @@ PURE_SHARED = (
         "shared/events/codec.py",
         "shared/money.py",
         "shared/events/target_lists.py",
+        "shared/terms/credit_periods.py",
     ),
     *("shared/terms/rules.py", "shared/terms/model.py", "shared/terms/plans.py", "shared/terms/versions.py"),
 )

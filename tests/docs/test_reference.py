@@ -38,7 +38,7 @@ def section(page: Path, title: str) -> str:
 @pytest.mark.parametrize("record", RECORDS, ids=lambda record: record.__name__)
 def test_each_event_is_documented_with_its_fields_in_their_order(record: type[Any]) -> None:
     documented = re.findall(r"^\| `(\w+)`", section(REFERENCE / "events.md", record.__name__), re.M)
-    assert documented == list(record.__struct_fields__)
+    assert documented == list(record.__struct_encode_fields__)
 
 
 def test_the_built_in_terms_are_documented_as_they_are() -> None:

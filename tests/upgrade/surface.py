@@ -239,6 +239,8 @@ def _topics() -> Things:
         yield f"topic {topic.name}", [f"key={topic.key}", *(record.__name__ for record in topic.records)]
         for record in topic.records:
             yield from fields(msgspec.inspect.type_info(record))
+    # `TermsPublishedV3` decodes its terms itself, so its type does not lead to them.
+    yield from fields(msgspec.inspect.type_info(import_module("shared.terms").Terms))
 
 
 def _parts(info: Any) -> list[Any]:
