@@ -380,6 +380,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.PRICE,
             "a credit must be above this amount, in any currency",
             example="1",
+            statement=("caps", lambda locale, n: locale.paragraph("credit_minimum", amount=locale.number(n))),
             explanation=("minimum", "a credit of {} or less is not given".format),
         ),
         "at_end": Description(

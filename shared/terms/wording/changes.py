@@ -29,7 +29,7 @@ def compare_sections(before: Sequence[Section], after: Sequence[Section], colon:
     changes = []
     for key in get_args(SectionKey):
         was, now = old.get(key, ()), new.get(key, ())
-        if was != now and (now or key not in _DETAILS):
+        if set(was) != set(now) and (now or key not in _DETAILS):
             changes.append(SectionChange(titles[key], _only_in(was, now, colon), _only_in(now, was, colon)))
     return changes
 
@@ -38,12 +38,12 @@ def _only_in(blocks: Sequence[Block], others: Sequence[Block], colon: str) -> li
     counterparts = {block.key: block for block in others}
     statements = []
     for block in blocks:
-        if (other := counterparts.get(block.key)) == block:
+        if block in others:
             continue
         if isinstance(block, Paragraph):
             statements.append(block.text)
             continue
-        rows = block.labelled_rows()
+        rows, other = block.labelled_rows(), counterparts.get(block.key)
         if isinstance(other, Table) and [row[0] for row in other.rows] == [row[0] for row in block.rows]:
             # Only where no row came or went does a row make sense without the others.
             rows = [row for row in rows if row not in other.labelled_rows()]

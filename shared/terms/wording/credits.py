@@ -1,18 +1,35 @@
-"""Credits in words: what a missed promise and a long outage earn, and how the customer gets it."""
+"""Credits in words: what each missed promise earns, up to which caps, and how the customer gets it."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from shared.terms.model import CreditTerms, Exact, OutageTerms, PerDay, StartedDay, Tier, Tiers, UptimeTerms
+from shared.terms.model import (
+    Cap,
+    CreditTerms,
+    Exact,
+    LateCredit,
+    OutageTerms,
+    PerDay,
+    Share,
+    StartedDay,
+    Tier,
+    Tiers,
+    UptimeTerms,
+)
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
-from shared.terms.wording.sections import Block, Table
+from shared.terms.wording.sections import Block, Paragraph, Table
+from shared.time import MINUTE
 
 
 def has_credit(uptime: UptimeTerms) -> bool:
     """Whether missing the promise can earn anything."""
     return uptime.credit != Tiers(())
+
+
+def pays_even_if_met(uptime: UptimeTerms) -> bool:
+    return isinstance(uptime.credit, PerDay) and uptime.credit.even_if_met
 
 
 def describe_uptime_credit(
@@ -30,7 +47,8 @@ def describe_uptime_credit(
         case Exact():
             yield locale.paragraph("uptime_credit", "exact", missed=missed, fee=_exact_fee(locale, rule))
         case PerDay():
-            fee = locale.text("fee_of_hours", hours=locale.quantity("hours", rule.hours_of_fee))
+            fee = _share(locale, rule, uptime.period)
+            missed = locale.text("even_if_met") if rule.even_if_met else missed
             longer = _longer_than(locale, rule.longer_than_minutes)
             yield locale.paragraph("uptime_credit", "per_day", missed=missed, fee=fee, longer=longer)
         case Tiers():
@@ -41,14 +59,14 @@ def describe_uptime_credit(
                 tuple(_tier_row(locale, tier, uptime.period) for tier in _falling_tiers(rule)),
             )
     if outage is not None:
-        longer = _longer_than(locale, outage.longer_than_hours * 60)
+        longer = _longer_than(locale, outage.longer_than_ms // MINUTE)
         yield locale.paragraph("once", "tiers" if isinstance(rule, Tiers) else "", longer=longer)
     yield from state_options(locale, "uptime_credit", uptime)
 
 
 def describe_outage_credit(locale: TermsLocale, outage: OutageTerms) -> Iterator[Block]:
     """What a long outage earns, whatever the uptime."""
-    longer = _longer_than(locale, outage.longer_than_hours * 60)
+    longer = _longer_than(locale, outage.longer_than_ms // MINUTE)
     if isinstance(outage.credit, Exact):
         yield locale.paragraph("outage_credit", "exact", longer=longer, fee=_exact_fee(locale, outage.credit))
     else:
@@ -56,30 +74,93 @@ def describe_outage_credit(locale: TermsLocale, outage: OutageTerms) -> Iterator
     yield from state_options(locale, "outage_credit", outage)
 
 
+def describe_late_credit(locale: TermsLocale, rule: LateCredit) -> Iterator[Block]:
+    """What a late first response earns."""
+    fee = _share(locale, rule, "month")
+    if rule.every_minutes is not None:
+        yield locale.paragraph("response_credit", "every", fee=fee, length=locale.minutes(rule.every_minutes))
+        yield locale.paragraph("lateness")
+    elif rule.after is not None and rule.after.missed > 1:
+        days = locale.quantity("within_days", rule.after.days)
+        yield locale.paragraph("response_credit", "after", fee=fee, missed=rule.after.missed, within=days)
+    else:
+        yield locale.paragraph("response_credit", fee=fee)
+    yield locale.paragraph("late_fee", "" if rule.hours_of_fee is None else "hourly")
+
+
+def describe_caps(
+    locale: TermsLocale, credits: CreditTerms, uptime: UptimeTerms | None, outage: OutageTerms | None
+) -> Iterator[Block]:
+    """The least and the most that is credited; nothing where there is no such limit."""
+    yield from state_options(locale, "caps", credits)
+    caps = _caps_by_span(credits, uptime, outage)
+    for span, cap in caps.items():
+        text = locale.text(f"cap_{span}", fee=_share(locale, cap, span))
+        if cap.hours_of_fee is not None:
+            text += " " + locale.text("cap_hourly", day=locale.text(f"rate_day_{span}"))
+        yield Paragraph(f"cap_{cap.per}", text)
+    if caps.keys() - {"outage"}:
+        yield locale.paragraph("cap_order")
+        if credits.claim is not None:
+            yield locale.paragraph("cap_unclaimed")
+
+
 def describe_settlement(
-    locale: TermsLocale, credits: CreditTerms, uptime: UptimeTerms, outage: OutageTerms | None
+    locale: TermsLocale,
+    credits: CreditTerms,
+    uptime: UptimeTerms | None,
+    outage: OutageTerms | None,
+    late_credit: LateCredit | None = None,
 ) -> Iterator[Block]:
     """How credits are given or claimed, what is left of them at the end, and the fees they are counted in."""
-    period = locale.text(f"of_{uptime.period}")
+    period = locale.text(f"of_{_period(uptime)}")
     if credits.claim is None:
         yield locale.paragraph("claim", "automatic")
     elif (days := credits.claim.within_days) is None:
         yield locale.paragraph("claim", "any_time")
     else:
         causes = period if outage is None else locale.text("or_outage", period=period)
+        causes = causes if late_credit is None else locale.text("or_response", period=causes)
         variant = "within" if days else "same_day"
         yield locale.paragraph("claim", variant, days=locale.quantity("days", days), period=causes)
     yield locale.paragraph("carried_over")
     yield locale.paragraph("at_end", credits.at_end)
-    yield locale.paragraph("daily_fee")
-    tiers = uptime.credit.tiers if isinstance(uptime.credit, Tiers) else ()
-    if any(tier.percent_of_fee is not None for tier in tiers):
-        yield locale.paragraph("period_fee", f"{credits.fee}_{uptime.period}")
-    if any(tier.hours_of_fee is not None for tier in tiers):
-        yield locale.paragraph("hourly_fee", "first_day", period=period)
-    if isinstance(uptime.credit, PerDay):
-        yield locale.paragraph("hourly_fee")
+
+    rule = uptime and uptime.credit
+    of_uptime = rule.tiers if isinstance(rule, Tiers) else (rule,) if isinstance(rule, PerDay) else ()
+    shares: list[tuple[str, Share]] = [(_period(uptime), one) for one in of_uptime]
+    shares += [("month", late_credit)] if late_credit else []
+    shares += _caps_by_span(credits, uptime, outage).items()
+    has_hours = any(one.hours_of_fee is not None for _, one in shares)
+    if credits.fee != "price" or has_hours or outage or isinstance(rule, StartedDay | Exact):
+        yield locale.paragraph("daily_fee")
+    spans = {span for span, one in shares if one.percent_of_fee is not None}
+    if spans - {"quarter", "term"}:
+        yield locale.paragraph("period_fee", f"{credits.fee}_month")
+    if "quarter" in spans:
+        yield locale.paragraph("period_fee", f"{credits.fee}_quarter")
+    if any(one.hours_of_fee is not None for one in of_uptime):
+        yield locale.paragraph("hourly_fee", "first_day" if isinstance(rule, Tiers) else "", period=period)
     yield from state_options(locale, "credits", credits)
+
+
+def _period(uptime: UptimeTerms | None) -> str:
+    return "month" if uptime is None else uptime.period
+
+
+def _caps_by_span(
+    credits: CreditTerms, uptime: UptimeTerms | None, outage: OutageTerms | None
+) -> dict[str, Cap]:
+    """The caps that have an effect, by "outage", "month", "quarter", "term" or "12-months"."""
+    caps = (cap for cap in credits.caps if outage or cap.per != "outage")
+    return {_period(uptime) if cap.per == "period" else cap.per: cap for cap in caps}
+
+
+def _share(locale: TermsLocale, share: Share, span: str) -> str:
+    """What follows "we credit you": "10% of the monthly fee", "the fee for 12 hours"."""
+    if share.percent_of_fee is not None:
+        return locale.text(f"fee_of_{span}", percent=locale.share(share.percent_of_fee))
+    return locale.text("fee_of_hours", hours=locale.quantity("hours", share.hours_of_fee or 0))
 
 
 def _falling_tiers(rule: Tiers) -> list[Tier]:

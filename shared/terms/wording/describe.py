@@ -31,17 +31,34 @@ def describe_terms(
     if own.uptime is not None:
         blocks["uptime"] = uptime.describe_promise(locale, own.uptime, own.zone)
         blocks["downtime"] = uptime.describe_downtime(locale, own.uptime, terms.bridge_hours)
-        blocks["maintenance"] = uptime.describe_maintenance(locale, own.uptime.maintenance)
+        blocks["maintenance"] = uptime.describe_maintenance(locale, own.uptime.maintenance, own.zone)
         blocks["uptime_credit"] = credits.describe_uptime_credit(locale, own.uptime, own.outage)
         if own.outage is not None:
             blocks["outage_credit"] = credits.describe_outage_credit(locale, own.outage)
-        if own.outage is not None or credits.has_credit(own.uptime):
-            blocks["credits"] = credits.describe_settlement(locale, own.credits, own.uptime, own.outage)
+    late_credit = own.support and own.support.late_credit
+    of_support: dict[SectionKey, Iterable[Block]] = {}
     if own.support is not None:
-        blocks["support"] = support.describe_support(locale, own.support, own.support.zone or own.zone, since)
+        of_support["support"] = support.describe_support(
+            locale, own.support, own.support.zone or own.zone, since
+        )
+    if late_credit:  # all credits come before what holds for all of them
+        blocks |= of_support
+        blocks["response_credit"] = credits.describe_late_credit(locale, late_credit)
+    if late_credit or own.outage or (own.uptime and credits.has_credit(own.uptime)):
+        blocks["caps"] = credits.describe_caps(locale, own.credits, own.uptime, own.outage)
+        blocks["credits"] = credits.describe_settlement(
+            locale, own.credits, own.uptime, own.outage, late_credit
+        )
+    if own.uptime is not None:
+        blocks["termination"] = uptime.describe_termination(locale, own.uptime)
+    blocks |= of_support
     if own.quota is not None:
         blocks["quota"] = support.describe_quota(locale, own.quota)
-    return [Section(key, locale.text(f"title_{key}"), tuple(its)) for key, its in blocks.items()]
+    titles = {key: locale.text(f"title_{key}") for key in blocks}
+    if own.uptime and credits.pays_even_if_met(own.uptime):
+        titles["uptime_credit"] = locale.text("title_downtime_credit")
+    sections = (Section(key, titles[key], tuple(its)) for key, its in blocks.items())
+    return [one for one in sections if one.blocks]
 
 
 def shown_version(version: str, private_plans: Iterable[str]) -> str:

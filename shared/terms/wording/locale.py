@@ -9,8 +9,8 @@ from itertools import groupby
 
 from shared.locales.durations import nowrap
 from shared.locales.locale import Language, Locale, plural_form, read_translations
-from shared.terms.model import WEEKDAYS, Allowance, Interval, Week
-from shared.terms.wording.sections import Paragraph
+from shared.terms.model import NEXT_BUSINESS_DAY, WEEKDAYS, AnyAllowance, Interval, Week
+from shared.terms.wording.sections import Paragraph, Table
 
 
 class TermsLocale(Locale):
@@ -44,8 +44,10 @@ class TermsLocale(Locale):
             [self.quantity("hours", hours), *([self.quantity("minutes", rest)] if rest else [])]
         )
 
-    def allowance(self, value: Allowance) -> str:
-        """ "30 minutes", "4 hours", "2 business days"."""
+    def allowance(self, value: AnyAllowance) -> str:
+        """ "30 minutes", "4 hours", "2 business days", "Next business day", "No deadline"."""
+        if value is None or value == NEXT_BUSINESS_DAY:
+            return self.text("allowance_nbd" if value else "allowance_none")
         if value.endswith("bd"):
             return self.quantity("business_days", int(value[:-2]))
         return self.minutes(int(value[:-1]) * (60 if value.endswith("h") else 1))
@@ -64,6 +66,13 @@ class TermsLocale(Locale):
             name, *others = [self.translations["weekdays"][day] for day in days]
             if text:
                 yield self.text("through").format(name, others[-1]) if others else name, text
+
+    def week_table(self, key: str, week: Week, **values: object) -> Iterator[Table]:
+        """The hours of a week under the caption `key`; nothing where it has none."""
+        if days := tuple((name[0].upper() + name[1:], hours) for name, hours in self.week(week)):
+            yield Table(
+                key, self.text(key, **values), (self.text("head_days"), self.text("head_hours")), days
+            )
 
 
 @cache

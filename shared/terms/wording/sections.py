@@ -7,7 +7,17 @@ from typing import Literal
 from msgspec import Struct
 
 SectionKey = Literal[
-    "uptime", "downtime", "maintenance", "uptime_credit", "outage_credit", "credits", "support", "quota"
+    "uptime",
+    "downtime",
+    "maintenance",
+    "uptime_credit",
+    "outage_credit",
+    "caps",
+    "credits",
+    "termination",
+    "support",
+    "response_credit",
+    "quota",
 ]
 
 

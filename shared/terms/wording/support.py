@@ -1,4 +1,4 @@
-"""Support in words: its hours, the times for a first response, and the hours that are included."""
+"""Support in words: its hours, the times to respond and to resolve, and the hours that are included."""
 
 from __future__ import annotations
 
@@ -6,18 +6,19 @@ from collections.abc import Iterator
 from datetime import date
 from itertools import groupby
 
-from msgspec.structs import astuple
-
-from shared.terms.model import HolidayHours, QuotaTerms, SupportTerms
+from shared.terms.model import NEXT_BUSINESS_DAY, FirstResponseTerms, HolidayHours, QuotaTerms, SupportTerms
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block, Table
 
 
 def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, since: date) -> Iterator[Block]:
-    """The times for a first response, and the hours in which they run, in the time zone `zone`."""
-    yield _response_times(locale, support)
+    """The times to respond and to resolve, and the hours in which they run, in the time zone `zone`."""
+    yield _deadlines(locale, "response", support.first_response)
     yield locale.paragraph("acknowledgement")
+    if support.resolution is not None:
+        yield _deadlines(locale, "resolution", support.resolution)
+        yield locale.paragraph("resolved")
     yield from state_options(locale, "support", support)
     always = [name for severity, name in locale.severity_names.items() if severity in support.always_open]
     if len(always) == len(locale.severity_names):
@@ -25,18 +26,23 @@ def describe_support(locale: TermsLocale, support: SupportTerms, zone: str, sinc
         return
     severities = locale.listing([locale.text("quoted", name=name) for name in always])
     yield locale.paragraph("clock", "mixed" if always else "open", severities=severities)
-    rows = support.first_response
-    if any(allowance.endswith("bd") for allowance in (*astuple(rows.cloud), *astuple(rows.on_premises))):
+    allowances = {one for severity in locale.severity_names for one in support.allowances(severity)}
+    if any(one.endswith("bd") for one in allowances - {NEXT_BUSINESS_DAY}):
         yield locale.paragraph("business_day", length=locale.minutes(support.business_day_minutes))
-    if days := tuple((name[0].upper() + name[1:], hours) for name, hours in locale.week(support.week)):
-        head = locale.text("head_days"), locale.text("head_hours")
-        yield Table("week", locale.text("week", zone=zone), head, days)
+    if NEXT_BUSINESS_DAY in allowances:
+        yield locale.paragraph("next_business_day")
+    yield from locale.week_table("week", support.week, zone=zone)
     yield from _holidays(locale, support, since)
 
 
 def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:
     """The hours of support that a subscription includes."""
-    yield locale.paragraph("quota", amount=locale.number(quota.chf_per_hour))
+    if quota.per_hour:
+        rows = tuple((currency, locale.number(amount)) for currency, amount in sorted(quota.per_hour.items()))
+        head = locale.text("head_currency"), locale.text("head_amount")
+        yield Table("quota", locale.text("quota_by_currency"), head, rows)
+    else:
+        yield locale.paragraph("quota", amount=locale.number(quota.chf_per_hour))
     yield locale.paragraph("quota_price")
     yield locale.paragraph("quota_work")
     if quota.warn_percent:
@@ -45,16 +51,15 @@ def describe_quota(locale: TermsLocale, quota: QuotaTerms) -> Iterator[Block]:
     yield from state_options(locale, "quota", quota)
 
 
-def _response_times(locale: TermsLocale, support: SupportTerms) -> Table:
-    rows = support.first_response
+def _deadlines(locale: TermsLocale, kind: str, rows: FirstResponseTerms) -> Table:
     cloud, on_premises = (
         [locale.allowance(getattr(row, severity)) for severity in locale.severity_names]
         for row in (rows.cloud, rows.on_premises)
     )
-    columns = {"response": cloud} if cloud == on_premises else {"cloud": cloud, "on_premises": on_premises}
+    columns = {kind: cloud} if cloud == on_premises else {"cloud": cloud, "on_premises": on_premises}
     return Table(
-        "responses",
-        locale.text("responses"),
+        f"{kind}s",
+        locale.text(f"{kind}s"),
         tuple(locale.text(f"head_{name}") for name in ("severity", *columns)),
         tuple(zip(locale.severity_names.values(), *columns.values(), strict=True)),
     )

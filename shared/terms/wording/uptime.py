@@ -1,10 +1,10 @@
-"""The uptime promise in words: its target, what counts as downtime, and maintenance."""
+"""The uptime promise in words: its target, downtime, maintenance, and the right to terminate."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from shared.terms.model import Maintenance, UptimeTerms
+from shared.terms.model import BUILT_IN, Maintenance, UptimeTerms
 from shared.terms.wording.locale import TermsLocale
 from shared.terms.wording.options import state_options
 from shared.terms.wording.sections import Block
@@ -12,10 +12,10 @@ from shared.terms.wording.sections import Block
 
 def describe_promise(locale: TermsLocale, uptime: UptimeTerms, zone: str) -> Iterator[Block]:
     """The target, the period in which it holds, and when that is judged."""
-    yield locale.paragraph("target", uptime.period, percent=locale.share(uptime.target_percent))
-    yield locale.paragraph("definition")
-    yield locale.paragraph("zone", zone=zone)
     period, hours = locale.text(f"of_{uptime.period}"), uptime.close_after_hours
+    yield locale.paragraph("target", uptime.period, percent=locale.share(uptime.target_percent))
+    yield locale.paragraph("definition", "whole" if uptime.whole_period else "", period=period)
+    yield locale.paragraph("zone", zone=zone)
     yield locale.paragraph(
         "close", "" if hours else "at_once", hours=locale.minutes(hours * 60), period=period
     )
@@ -24,18 +24,33 @@ def describe_promise(locale: TermsLocale, uptime: UptimeTerms, zone: str) -> Ite
 
 def describe_downtime(locale: TermsLocale, uptime: UptimeTerms, bridge_hours: int) -> Iterator[Block]:
     """What an outage is, and how much of it counts."""
-    yield locale.paragraph("outage")
+    yield locale.paragraph("outage", "requests" if uptime.measure == "requests" else "")
     bridge = locale.minutes(bridge_hours * 60)
     yield locale.paragraph("unmeasured", "bridged" if bridge_hours else "", hours=bridge)
     yield from state_options(locale, "downtime", uptime)
 
 
-def describe_maintenance(locale: TermsLocale, maintenance: Maintenance) -> Iterator[Block]:
+def describe_maintenance(
+    locale: TermsLocale, maintenance: Maintenance, zone: str = BUILT_IN.zone
+) -> Iterator[Block]:
     """Whether, and how far, downtime during maintenance is excluded."""
     if not maintenance.excluded:
         yield locale.paragraph("maintenance", "counts")
         return
     notice = locale.minutes(maintenance.notice_hours * 60)
     yield locale.paragraph("maintenance", "notice" if maintenance.notice_hours else "announced", hours=notice)
+    if maintenance.windows is not None:
+        yield from locale.week_table("windows", maintenance.windows, zone=zone)
     yield locale.paragraph("excluded", "as_up" if maintenance.counts_as_up else "left_out")
     yield from state_options(locale, "maintenance", maintenance)
+
+
+def describe_termination(locale: TermsLocale, uptime: UptimeTerms) -> Iterator[Block]:
+    """After how many failing periods the customer may terminate; nothing where there is no such right."""
+    for rule in uptime.termination:
+        count = "one" if rule.missed == 1 else "all" if rule.missed == rule.of else "some"
+        periods = locale.text(f"in_{count}_{uptime.period}", missed=rule.missed, of=rule.of)
+        percent = uptime.target_percent if rule.below_percent is None else rule.below_percent
+        yield locale.paragraph("termination", percent=locale.share(percent), periods=periods)
+    if uptime.termination:
+        yield locale.paragraph("termination_notice")

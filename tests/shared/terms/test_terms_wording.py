@@ -15,8 +15,11 @@ from shared.terms.wording.changes import compare_sections
 from shared.terms.wording.describe import describe_terms
 
 TIERS = [{"below_percent": "99.5", "percent_of_fee": "10"}, {"below_percent": "95", "hours_of_fee": "1.5"}]
-PER_DAY = {"rule": "per-day", "longer_than_minutes": 5, "hours_of_fee": "10"}
+PER_DAY = {"rule": "per-day", "longer_than_minutes": 5, "hours_of_fee": "10", "even_if_met": False}
+RESOLUTION = {"down": "8h", "serious": "nbd", "moderate": None, "limited": None}
 EVERYTHING = {
+    "uptime.termination": [{"missed": 2, "of": 3}],
+    "support.late_credit": {"percent_of_fee": "2", "after": {"missed": 3, "days": 30}},
     "uptime.maintenance": {"excluded": True, "notice_hours": 48, "limit": {"hours": 10, "per": "year"}},
     "uptime.credit": {"rule": "tiers", "tiers": TIERS},
     "outage.credit": {"rule": "exact"},
@@ -37,7 +40,12 @@ CHANGES = {
     "uptime.maintenance.counts_as_up": [True],
     "uptime.maintenance.limit": [None],
     "uptime.maintenance.limit.hours": [0, 1],
-    "uptime.maintenance.limit.per": ["month", "quarter"],
+    "uptime.maintenance.limit.per": ["week", "month", "quarter"],
+    "uptime.maintenance.windows": [{"sun": [["02:00", "04:00"]]}, {"sat": [["02:00", "04:00"]]}],
+    "uptime.whole_period": [True],
+    "uptime.termination.0.missed": [1, 3],
+    "uptime.termination.0.of": [12],
+    "uptime.termination.0.below_percent": ["0", "95"],
     "uptime.credit": [
         {"rule": "started-day"},
         {"rule": "exact"},
@@ -45,6 +53,8 @@ CHANGES = {
         PER_DAY,
         PER_DAY | {"longer_than_minutes": 0},
         PER_DAY | {"hours_of_fee": "1"},
+        PER_DAY | {"even_if_met": True},
+        PER_DAY | {"hours_of_fee": None, "percent_of_fee": "10"},
     ],
     "uptime.credit.tiers": [[], TIERS[:1], TIERS[1:]],
     "uptime.credit.tiers.0.below_percent": ["99"],
@@ -52,6 +62,7 @@ CHANGES = {
     "uptime.credit.tiers.1.hours_of_fee": ["2"],
     "outage": [None],
     "outage.longer_than_hours": [0, 1],
+    "outage.longer_than_minutes": [30],
     "outage.credit": [{"rule": "started-day"}],
     "outage.credit.times": ["2.5"],
     "support": [None],
@@ -66,14 +77,25 @@ CHANGES = {
         for day in ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
     },
     **{
-        f"support.first_response.{deployment}.{severity}": ["30m", "9h", "9bd"]
+        f"support.first_response.{deployment}.{severity}": ["30m", "9h", "9bd", "nbd", None]
         for deployment in ("cloud", "on-premises")
         for severity in ("down", "serious", "moderate", "limited")
     },
+    "support.resolution": [{"cloud": RESOLUTION, "on-premises": RESOLUTION}],
+    "support.late_credit": [None, {"hours_of_fee": "2"}, {"hours_of_fee": "2", "every_minutes": 30}],
+    "support.late_credit.after.missed": [1, 2],
+    "support.late_credit.after.days": [1, 2],
     "quota": [None],
+    "quota.per_hour": [{"EUR": "1000"}, {"EUR": "1000", "JPY": "150000"}],
     "quota.chf_per_hour": ["1000.5"],
     "quota.warn_percent": [[], [80]],
-    "credits.fee": ["twelfth"],
+    "credits.fee": ["twelfth", "price"],
+    "credits.minimum": ["1"],
+    "credits.caps": [
+        [{"per": per, share: "50"}]
+        for per in ("outage", "period", "term", "12-months")
+        for share in ("percent_of_fee", "hours_of_fee")
+    ],
     "credits.claim": [None],
     "credits.claim.within_days": [None, 0, 1],
     "credits.at_end": ["forfeited"],
@@ -117,6 +139,7 @@ def test_a_change_of_any_field_changes_the_words(language):
 
 def test_no_field_is_forgotten():
     changed = {name for path in CHANGES for name in path.split(".")} | PER_DAY.keys()
+    changed |= {"measure", "every_minutes"}  # they exclude other fields: see test_sentences
     changed |= {field.key for field in all_fields() if field.statement}  # their examples are tested
     assert field_names(msgspec.inspect.type_info(Terms)) - changed == FOR_STAFF | {"plans"}
 
@@ -139,6 +162,11 @@ def test_every_language_has_the_same_texts_with_the_same_values_in_them(language
     ("change", "keys"),
     [
         ({"uptime": None, "outage": None}, "support quota"),
+        (
+            {"uptime": None, "outage": None, "support.late_credit": {"percent_of_fee": "2"}}
+            | {"credits": {"caps": [{"per": "outage", "percent_of_fee": "50"}]}},
+            "support response_credit credits quota",
+        ),
         ({"uptime": None, "outage": None, "support": None, "quota": None}, ""),
         (
             {"uptime.credit": {"rule": "tiers", "tiers": []}, "outage": None, "support": None, "quota": None},
@@ -158,6 +186,16 @@ def test_nothing_is_said_of_what_is_not_promised(change, keys):
         ("fr", EVERYTHING, "Inférieure à 95 %: Le prix de 1,5 heure\n"),
         ("it", EVERYTHING, "Inferiore al 95 %: Il prezzo di 1,5 ore\n"),
         ("en", {"outage.longer_than_hours": 0}, "For each outage, we"),
+        ("en", {"outage.longer_than_minutes": 30}, "Any outage of more than 24 hours and 30 minutes earns"),
+        ("en", EVERYTHING | {"outage": None, "uptime.measure": "requests"}, "requests that failed"),
+        ("en", {"uptime.credit": PER_DAY | {"even_if_met": True}}, "Even if we meet the promised uptime, we"),
+        ("en", EVERYTHING, "below 99.5% in any 2 of 3 consecutive months"),
+        ("en", EVERYTHING | {"uptime.period": "quarter"}, "per month.\nThe quarterly fee is"),
+        (
+            "it",
+            {"support.late_credit": {"percent_of_fee": "8", "every_minutes": 30}},
+            "l’8 % del prezzo del mese per ogni periodo intero di 30 minuti",
+        ),
         (
             "en",
             {"support.week.sun": [["08:00", "17:00"]], "support.week.fri": []},
@@ -201,3 +239,11 @@ def test_details_of_a_promise_that_is_dropped_are_not_told_as_changes():
     after = replace(BUILT_IN, uptime=None, outage=None)
     changes = compare_sections(describe_terms(BUILT_IN, "en"), describe_terms(after, "en"), ": ")
     assert [one.title for one in changes] == ["Uptime", "Credit for missed uptime", "Credit for an outage"]
+
+
+def test_of_several_rights_to_terminate_only_the_new_one_is_told_as_a_change():
+    rules = [{"missed": 2, "of": 2}, {"missed": 1, "of": 1, "below_percent": "90"}]
+    before, after = (describe_terms(terms_with({"uptime.termination": rules[:n]}), "en") for n in (1, 2))
+    (change,) = compare_sections(before, after, ": ")
+    assert change.before == []
+    assert change.after == ["You may terminate your subscription if the uptime is below 90% in any month."]
