@@ -11,10 +11,14 @@ from msgspec.structs import replace
 from services.sla.figures.budget_book import BudgetBook
 from services.sla.figures.budgets import budget_of
 from services.sla.figures.replica import JournalReplica
+from services.sla.projections.standing_windows import time_in_windows
 from shared import events
 from shared.terms.model import (
+    BUILT_IN,
+    Cap,
     CreditTerms,
     Exact,
+    LateCredit,
     Maintenance,
     MaintenanceLimit,
     OutageTerms,
@@ -23,48 +27,73 @@ from shared.terms.model import (
     StartedDay,
     Tier,
     Tiers,
+    Week,
 )
 from shared.time import DAY, HOUR, MINUTE, parse_instant
 from tests.effort import tries
 from tests.sla.other_terms import promise, publish, tiers, uptime
 from tests.sla.story import Story, announced, cancelled, changed, corrected, instant, observed, started, state
+from tests.sla.support_story import answered, opened
 
 BEGINNING = instant("2026-09-20 00:00")
 NOVEMBER = instant("2026-11-01 00:00")
-ALL_CLOSED = instant("2027-01-03 00:00")
+ALL_CLOSED = instant("2027-01-23 00:00")
 TARGETS = ("app", "db", "mail")
+WINDOWS = Week(*[()] * 6, (("00:00", "20:00"),))
 
 
-def random_promise(rng):
+def random_promise(rng, by_requests):
     limit = rng.choice(
-        [None, MaintenanceLimit(rng.choice([0, 1, 3]), rng.choice(["month", "quarter", "year"]))]
+        [None, MaintenanceLimit(rng.choice([0, 1, 3]), rng.choice(["week", "month", "quarter", "year"]))]
     )
-    return uptime(
+    is_excluded = rng.random() < 0.7
+    windows = WINDOWS if is_excluded and rng.random() < 0.3 else None
+    by_time = uptime(
+        whole_period=rng.random() < 0.3,
         target_percent=Decimal(rng.choice(["98", "99", "99.5", "99.9", "99.99", "100"])),
         period=rng.choice(["month", "month", "quarter"]),
         min_outage_minutes=rng.choice([0, 0, 5, 30]),
         step_minutes=rng.choice([0, 0, 1, 7]),
-        maintenance=Maintenance(rng.random() < 0.7, 0, rng.random() < 0.5, limit),
+        maintenance=Maintenance(is_excluded, 0, rng.random() < 0.5, limit, windows),
         credit=rng.choice(
             [
                 StartedDay(),
                 Exact(Decimal(10)),
                 PerDay(rng.choice([5, 600]), Decimal(10)),
                 tiers(("99.99", "5"), ("99", "10"), ("95", "50")),
+                PerDay(rng.choice([2, 600]), percent_of_fee=Decimal(3), even_if_met=True),
                 tiers(("97", "25")),
                 Tiers((Tier(Decimal(100), hours_of_fee=Decimal(36)),)),
                 Tiers(()),
             ]
         ),
     )
+    if by_requests and isinstance(by_time.credit, Tiers | Exact):
+        return replace(by_time, measure="requests", min_outage_minutes=0, step_minutes=0)
+    return by_time
 
 
 def random_terms(rng):
-    outage = rng.choice([None, OutageTerms(rng.choice([1, 24]), rng.choice([StartedDay(), Exact()]))])
-    credits = CreditTerms(rng.choice(["days", "twelfth"]))
-    return promise(
-        random_promise(rng), outage=outage, credits=credits, plans={"gold": Plan(random_promise(rng))}
+    outage = rng.choice(
+        [None, OutageTerms(rng.choice([1, 24]), rng.choice([StartedDay(), Exact()]), rng.choice([0, 20]))]
     )
+    credits = CreditTerms(rng.choice(["days", "twelfth", "price"]))
+    if rng.random() < 0.5:
+        scopes = rng.sample(["outage", "period", "term", "12-months"], rng.randrange(3))
+        caps = tuple(Cap(per, Decimal(rng.choice([1, 4, 12]))) for per in scopes)
+        credits = replace(credits, caps=caps, minimum=Decimal(rng.choice([0, 0, 200])))
+    base, gold = (random_promise(rng, outage is None and rng.random() < 0.6) for _ in range(2))
+    base = replace(base, close_after_hours=rng.choice([6, 6, 480]))
+    support = replace(
+        BUILT_IN.support, late_credit=LateCredit(Decimal(1), every_minutes=rng.choice([None, 480]))
+    )
+    return promise(base, outage=outage, support=support, credits=credits, plans={"gold": Plan(gold)})
+
+
+def random_count(rng, now):
+    until = now - rng.choice([0, rng.randrange(10 * DAY)])
+    since = until - rng.randrange(1, DAY)
+    return events.RequestsCounted(rng.choice(TARGETS), instant(since), instant(until), 999, rng.randrange(99))
 
 
 def random_subscription(rng, name):
@@ -106,6 +135,9 @@ def random_story(rng, subscriptions=1):
         what = rng.choice(["down", "down", "unmeasured"])
         story.at(ends).record(state(begins, what, target), state(ends, "up", target))
     if rng.random() < 0.4:
+        story.record(opened(now - 3 * DAY))
+    story.record(*(random_count(rng, now) for _ in range(3)))
+    if rng.random() < 0.4:
         begins = now + rng.choice([-HOUR, 10 * MINUTE, 2 * DAY])
         story.record(*(announced(begins, begins + 2 * HOUR, BEGINNING, "soon", each) for each in TARGETS))
     if rng.random() < 0.4:
@@ -123,7 +155,7 @@ def close_after(story, budget, until):
     for offset, entry in enumerate(story.entries):
         future.emitted += [event for event, _ in future.projection.apply(offset, entry)]
     future.entries = list(story.entries)
-    future.at(story.now)
+    future.at(story.now).record(answered(story.now))
     for target in budget.down_targets or [each for each in budget.targets if each in TARGETS]:
         future.record(state(story.now, "down", target), state(until, "up", target))
     future.at(ALL_CLOSED - 2 * DAY).record(events.TargetsObserved(TARGETS, instant(ALL_CLOSED)))
@@ -152,6 +184,11 @@ def first_instant(story, budget, further_ms):
     """When so much more has been down outside of maintenance; None where maintenance comes between."""
     planned = story.projection.history.targets["app"].maintenance.get("soon")
     until = story.now + further_ms
+    if any(
+        each.uptime.maintenance.windows
+        for each in story.projection.history.terms.accepted[0].terms.of_all_plans()
+    ) and time_in_windows([WINDOWS], story.now, until + 1, BUILT_IN.zone):
+        return None
     return None if planned and planned.starts_at < until + 1 else until
 
 
@@ -204,6 +241,8 @@ def test_the_book_has_what_each_subscription_has_by_itself_whatever_happens(seed
             [state(now - MINUTE, rng.choice(["up", "up", "down", "unmeasured"]), target)],
             [corrected(NOVEMBER - HOUR, NOVEMBER + MINUTE, rng.choice(["up", "down"]), now, target)],
             [observed(now, target)],
+            [random_count(rng, now)],
+            [opened(now - 3 * DAY, ticket=f"L-{step}", subscription=name), answered(now, f"L-{step}")],
             [changed("2026-11-10", name, price="4321.00")],
             [changed("2026-11-12", name, targets=(target,))],
             [cancelled("2026-12-15", name)],

@@ -9,11 +9,13 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from datetime import date
 from typing import Any
 
-from services.sla.figures.budget_prices import Payer, payer_between
+from services.sla.figures.budget_prices import Payer, payer_under
 from services.sla.figures.budgets import BudgetGroup, TimeBudget, compute_budgets, dates_that_matter
 from services.sla.figures.present_timelines import measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
+from services.sla.projections.availability import SubscriptionView
 from services.sla.projections.history import History
+from services.sla.projections.late_credits import growing_since
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.timeline import NEVER, TimelineState
 from shared import calendar, events
@@ -24,13 +26,17 @@ from shared.time import MINUTE
 _SLICE_S = 0.01
 _WHILE_UNMEASURED_MS = 10 * MINUTE
 """Unmeasured time takes from a budget only the share that the terms allow of it: seconds in so long."""
+_WHILE_GROWING_MS = 5 * MINUTE
+"""How often to follow an overdue ticket that uses a cap, or a count of requests that ends in the future."""
 _ABOUT_A_TARGET = (
     events.TargetStateChanged,
     events.DowntimeCorrected,
+    events.RequestsCounted,
     events.MaintenanceAnnounced,
     events.MaintenanceCancelled,
 )
 _ABOUT_A_SUBSCRIPTION = (events.SubscriptionStarted, events.SubscriptionChanged, events.SubscriptionCancelled)
+_USING_CAPS = (events.CreditGranted, events.ResponseMissed, events.ResponseMet)
 
 
 class _Cohort:
@@ -118,8 +124,15 @@ class BudgetBook:
         self._unplaced: set[tuple[int, str]] = set()
         self._next_due = 0
 
-    def _note_entry(self, history: History, entry: events.DecodedEntry | None, _: object) -> None:
-        if entry is None or self._generation != self._replica.generation:
+    def _note_entry(
+        self, history: History, entry: events.DecodedEntry | None, emitted: Sequence[events.EmittedEvent]
+    ) -> None:
+        if self._generation != self._replica.generation:
+            return
+        for name in (each.subscription for each in emitted if isinstance(each, _USING_CAPS)):
+            if (cohort := self._cohort_of.get((history.partition, name))) and cohort.members[name].is_limited:
+                self._unplaced.add((history.partition, name))
+        if entry is None:
             return
         event, partition = entry.event, history.partition
         if isinstance(event, _ABOUT_A_TARGET):
@@ -155,7 +168,7 @@ class BudgetBook:
             while self._unplaced:
                 partition, name = self._unplaced.pop()
                 subscription = histories[partition].subscriptions[name]
-                self._place(partition, subscription, dates_of(histories[partition], subscription))
+                self._place(histories[partition], subscription, dates_of(histories[partition], subscription))
                 yield
             for cohort in [each for each in self._cohorts.values() if each.due_at <= now]:
                 history = histories[cohort.partition]
@@ -170,8 +183,8 @@ class BudgetBook:
                 break
         self._next_due = min((each.due_at for each in self._cohorts.values()), default=NEVER)
 
-    def _place(self, partition: int, subscription: SubscriptionHistory, dates: tuple[date, date]) -> None:
-        name = subscription.subscription
+    def _place(self, history: History, subscription: SubscriptionHistory, dates: tuple[date, date]) -> None:
+        partition, name = history.partition, subscription.subscription
         if (before := self._cohort_of.get((partition, name))) is not None:
             del before.members[name]
             before.payers, before.until = [], 0
@@ -185,7 +198,7 @@ class BudgetBook:
             cohort = self._cohorts[key] = _Cohort(key, partition, dates, all_targets(subscription))
             for target in cohort.targets:
                 self._by_target[partition, target].add(cohort)
-        cohort.members[name] = payer_between(subscription, *dates)
+        cohort.members[name] = payer_under(history.terms, subscription, *dates)
         cohort.payers, cohort.until = [], 0
         self._cohort_of[partition, name] = cohort
 
@@ -199,11 +212,12 @@ class BudgetBook:
         cohort.watched = cohort.targets if group else ()
         cohort.until = _holds_until(group, history, now)
         self._watch_reports(cohort, history, now)
+        cache: dict[Any, Any] = {}
         for payer in cohort.payers:
             if group is not None and payer.rates not in group.time_budget.credits:
                 if (cohort.partition, payer.subscription) in self._unplaced:
                     return
-                group.time_budget.add_rates(history, payer)
+                group.time_budget.add_rates(history, payer, cache)
                 yield
         cohort.group = group
 
@@ -237,11 +251,16 @@ def _holds_until(group: BudgetGroup | None, history: History, now: int) -> int:
     instants, time_budget = [midnight], group.time_budget
     if any(state is not TimelineState.UP for state in group.states.values()):
         instants.append(now + _WHILE_UNMEASURED_MS)
+    late = (each.source for each in group.payers if each.is_limited and each.source.late_tickets)
+    if any(growing_since(SubscriptionView(each, {}, history.terms)) < now for each in late):
+        instants.append(now + _WHILE_GROWING_MS)
     # From then on, an outage that begins would not be over in time to cost the same.
     limit = midnight if isinstance(time_budget.promise.credit, PerDay) else time_budget.ends_at
     instants += [now + limit - each.until + 1 for each in (time_budget.breach, time_budget.next_step) if each]
     for timeline in filter(None, map(history.targets.get, group.states)):
         instants += [at + 1 for at in timeline.changed_at[-2:]]
+        if timeline.counts and timeline.counts[-1].ends_at > now:
+            instants.append(now + _WHILE_GROWING_MS)
         if timeline.corrected_until >= now:
             instants += [at + 1 for each in timeline.corrections for at in (each.starts_at, each.ends_at)]
     return min(at for at in instants if at > now)

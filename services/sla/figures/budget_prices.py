@@ -1,5 +1,6 @@
 """The money in a budget. A credit is proportional to the price until it is rounded, so the projection's
-functions compute it once for all subscriptions whose daily rates differ by a factor."""
+functions compute it once for all subscriptions whose daily rates differ by a factor. Under a cap or a
+minimum it is not, and each subscription is computed by itself."""
 
 from __future__ import annotations
 
@@ -10,11 +11,18 @@ from fractions import Fraction
 from msgspec import Struct
 from msgspec.structs import replace
 
+from services.sla.figures.consequences import has_credit_limits, period_credit
+from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.caps import apply_caps
 from services.sla.projections.credit_amounts import CreditAmount
+from services.sla.projections.credit_keys import CreditKey
+from services.sla.projections.late_credits import growing_since, late_credits
 from services.sla.projections.subscriptions import SubscriptionHistory
+from services.sla.projections.uptime import next_close
 from shared import calendar
 from shared.money import Amount, round_half_up
 from shared.terms.plans import ByDate
+from shared.terms.versions import TermsVersions
 
 UnitCredits = tuple[Fraction, ...]
 """Credits at the prices of a `Payer.unit`: hundredths, exact."""
@@ -30,6 +38,8 @@ class Payer(Struct, frozen=True, gc=False):
     rates: tuple[Hashable, ...]
     """Equal for payers whose units have the same daily rates. It begins with the prices if they change."""
     source: SubscriptionHistory
+    is_limited: bool = False
+    """Whether a cap or a minimum can lower its credits. It then shares its `rates` with nobody."""
 
     @property
     def unit(self) -> SubscriptionHistory:
@@ -41,8 +51,16 @@ class Payer(Struct, frozen=True, gc=False):
         return sum(round_half_up(each * self.factor) for each in credits)
 
 
+def payer_under(terms: TermsVersions, subscription: SubscriptionHistory, first: date, end: date) -> Payer:
+    """The subscription as a payer of the dates in [first, end), under these terms."""
+    if not has_credit_limits(terms, subscription):
+        return payer_between(subscription, first, end)
+    ids = subscription.account, subscription.subscription, subscription.currency
+    return Payer(*ids, 1, (object(),), subscription, is_limited=True)
+
+
 def payer_between(subscription: SubscriptionHistory, first: date, end: date) -> Payer:
-    """The subscription as a payer of the dates in [first, end)."""
+    """The subscription as a payer of the dates in [first, end), without a cap or a minimum."""
     day = first = max(first, subscription.starts_on)
     lengths: list[tuple[date, int]] = []
     while day < end:
@@ -60,3 +78,30 @@ def payer_between(subscription: SubscriptionHistory, first: date, end: date) -> 
 
 def before_rounding(credits: Iterable[CreditAmount]) -> UnitCredits:
     return tuple(Fraction(each.calculation["exact"]) * 100 for each in credits)
+
+
+def within_caps(
+    view: SubscriptionView, earned: dict[CreditKey, CreditAmount], pending: dict[CreditKey, CreditAmount]
+) -> UnitCredits:
+    """What the caps leave of the `earned` credits, beside those that are granted or `pending`."""
+    capped = apply_caps(view, pending | earned) if earned else {}
+    return tuple(Fraction(capped[key].total) for key in earned)
+
+
+def pending_credits(view: SubscriptionView, now: int) -> dict[CreditKey, CreditAmount]:
+    """Credits that will use the caps although they may not be granted yet: those of months that have ended
+    and are still open, and of overdue tickets, as if they were answered at `now` (ms)."""
+    pending: dict[CreditKey, CreditAmount] = {}
+    present = calendar.month_of(calendar.local_date(now, view.zone))
+    month = closing[1] if (closing := next_close(view)) else present
+    while month < present:
+        pending |= period_credit(view, month, now)
+        month = calendar.next_month(month)
+    if view.subscription.late_tickets and (since := growing_since(view)) < now:
+        answered = {
+            name: replace(one, is_answered=True, late_until=min(one.late_until, now))
+            for name, one in view.subscription.late_tickets.items()
+        }
+        subscription = replace(view.subscription, late_tickets=answered)
+        pending |= late_credits(replace(view, subscription=subscription), since, now)
+    return pending

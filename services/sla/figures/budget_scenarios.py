@@ -8,8 +8,10 @@ from decimal import Decimal
 
 from msgspec import Struct
 
-from services.sla.projections.availability import Availability, Span, SubscriptionView
+from services.sla.figures.consequences import period_key
+from services.sla.projections.availability import DOWN_STATES, Span, SubscriptionView
 from services.sla.projections.credit_amounts import CreditAmount, DownSpan, clip, total_ms
+from services.sla.projections.credit_keys import CreditKey, outage_key
 from services.sla.projections.findings import count_outages
 from services.sla.projections.outages import counted_downtime, find_outages, outage_credit, terms_of_outage
 from services.sla.projections.periods import period_bounds
@@ -32,7 +34,7 @@ class Closing(Struct, frozen=True):
     down_spans: list[DownSpan]
     """What counts in the period."""
     shortfall: Shortfall | None
-    """None where the promise is kept."""
+    """None where the promise is kept, unless the rule pays even then."""
     long_outages: list[list[DownSpan]]
     """Those that touch the period and earn a credit of their own."""
     spans: list[Span] = []
@@ -44,8 +46,14 @@ class Closing(Struct, frozen=True):
 
     def credits(self, view: SubscriptionView) -> list[CreditAmount]:
         """What the period's downtime earns at the prices of a subscription."""
-        earned = [outage_credit(view, each) for each in self.long_outages]
-        return [*earned, shortfall_credit(view, self.month, self.shortfall)] if self.shortfall else earned
+        return [*self.credits_by_key(view).values()]
+
+    def credits_by_key(self, view: SubscriptionView) -> dict[CreditKey, CreditAmount]:
+        """The `credits` in the form that `apply_caps` takes."""
+        earned = {outage_key(each[0][0]): outage_credit(view, each) for each in self.long_outages}
+        if self.shortfall:
+            earned[period_key(view, self.month)] = shortfall_credit(view, self.month, self.shortfall)
+        return earned
 
 
 class Scenarios:
@@ -74,7 +82,7 @@ class Scenarios:
         findings = count_outages(view, spans, [each.down_spans for each in find_outages(spans, True)])
         figures, shortfall = findings.of_month(view, self._month)
         judged = figures.quarter or figures
-        down = [(begins, ends) for begins, ends, state in findings.spans if state is Availability.DOWN]
+        down = [(begins, ends) for begins, ends, state in findings.spans if state in DOWN_STATES]
         return Closing(
             until,
             self._month,

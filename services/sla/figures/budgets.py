@@ -5,14 +5,22 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from datetime import date
+from fractions import Fraction
 from functools import cached_property
 from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from services.sla.figures.budget_prices import Payer, UnitCredits, before_rounding, payer_between
-from services.sla.figures.budget_scenarios import Closing, Scenarios
+from services.sla.figures.budget_prices import (
+    Payer,
+    UnitCredits,
+    before_rounding,
+    payer_under,
+    pending_credits,
+    within_caps,
+)
+from services.sla.figures.budget_scenarios import Scenarios
 from services.sla.figures.present_timelines import forecast_timeline, lasting_until, measurement_overdue_at
 from services.sla.figures.replica import JournalReplica
 from services.sla.projections.availability import (
@@ -21,11 +29,13 @@ from services.sla.projections.availability import (
     availability_between,
     target_periods,
 )
-from services.sla.projections.credit_amounts import DownSpan, total_ms
+from services.sla.projections.credit_amounts import DownSpan, clip, total_ms
+from services.sla.projections.credit_keys import outage_key
+from services.sla.projections.failed_requests import counts_between
 from services.sla.projections.findings import findings_since
 from services.sla.projections.history import History
 from services.sla.projections.outages import counted_downtime, outage_credit, terms_of_outage
-from services.sla.projections.periods import has_window, month_name, period_bounds, period_of
+from services.sla.projections.periods import has_window, idle_time, month_name, period_bounds, period_of
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets, is_active
 from services.sla.projections.timeline import NEVER, Timeline, TimelineState, add_correction, spans_between
 from services.sla.projections.uptime import figures_between
@@ -34,7 +44,8 @@ from shared.contracts.answer import pydantic_model
 from shared.contracts.status.budgets import Budget, CurrentUptime, NextCredit, OngoingOutage, TargetDowntime
 from shared.errors import NotFound
 from shared.events import DowntimeCorrected
-from shared.time import HOUR, Instant
+from shared.terms.model import PerDay
+from shared.time import Instant
 
 # A page has up to a thousand budgets, so these skip the lookup of their models.
 _Budget: type[Budget] = pydantic_model(Budget)
@@ -67,12 +78,20 @@ class TimeBudget:
         self.allowed_ms = present.allowed_ms(self.promise.target_percent)
         self.used_ms = total_ms(present.down_spans)
         self.left_ms = max(self.allowed_ms - self.used_ms, 0)
-        self.is_missed = present.shortfall is not None
+        self.is_missed = self.used_ms > self.allowed_ms
+        failing = ((begins, ends) for begins, ends, state in present.spans if state is Availability.FAILING)
+        self.failing = clip(failing, self.starts_at, self.ends_at)
+        """The downtime that stands for failed requests."""
+        self.failed_requests_ms = total_ms(self.failing)
+        # The days after the service lie ahead, so they are no part of the uptime so far.
+        endless = replace(view, subscription=replace(view.subscription, ends_on=None))
+        _, self._idle_ms = idle_time(endless, month, self.promise)
         self.used_percent = self.used_ms * 100 // self.allowed_ms if self.allowed_ms else 100 * self.is_missed
         self.breach = None if self.is_missed else scenarios.first_below(self.promise.target_percent)
         self.longest_outage_ms = scenarios.further_ms(self.breach) - 1 if self.breach else None
-        missed = present if self.is_missed else self.breach
-        self.next_step = missed and scenarios.next_step(missed)
+        pays_if_met = isinstance(self.promise.credit, PerDay) and self.promise.credit.even_if_met
+        earning = present if self.is_missed or pays_if_met else self.breach
+        self.next_step = earning and scenarios.next_step(earning)
         self.next_step_ms = scenarios.further_ms(self.next_step) if self.next_step else 0
         self.last_down_at = present.down_spans[-1][1] if present.down_spans else None
         """When the last downtime that counts ended (ms)."""
@@ -83,7 +102,7 @@ class TimeBudget:
         self._credited: list[DownSpan] = []
         version = terms_of_outage(view, self.outage[0][0]) if self.outage else None
         if version and view.terms.is_promised(version.version) and (rule := version.terms.outage):
-            self.threshold_ms = rule.longer_than_hours * HOUR
+            self.threshold_ms = rule.longer_than_ms
             self.earns_credit_at = scenarios.counts_more_at(self.threshold_ms)
             if self.earns_credit_at is not None:
                 self._credited = counted_downtime(
@@ -95,7 +114,7 @@ class TimeBudget:
     def uptime_until(self, now: int, accounts: list[str]) -> CurrentUptime | None:
         """The period's uptime until `now` (ms); None while nothing is measured."""
         *_, percent, met = figures_between(
-            self.present.spans, self.starts_at, min(now, self.ends_at), self.promise
+            self.present.spans, self.starts_at, min(now, self.ends_at), self.promise, self._idle_ms
         )
         if percent is None:
             return None
@@ -108,18 +127,22 @@ class TimeBudget:
             is_missed=self.is_missed,
         )
 
-    def add_rates(self, history: History, payer: Payer) -> None:
-        """Computes the credits for the payer and all with its rates."""
-        if payer.rates not in self.credits:
-            view = SubscriptionView(payer.unit, {}, history.terms)
-
-            def earned(closing: Closing | None) -> UnitCredits:
-                return before_rounding(closing.credits(view)) if closing else ()
-
-            own = before_rounding([outage_credit(view, self._credited)] if self._credited else [])
-            self.credits[payer.rates] = Credits(
-                earned(self.present), earned(self.breach), earned(self.next_step), own
-            )
+    def add_rates(self, history: History, payer: Payer, cache: dict[Any, Any] | None = None) -> None:
+        """Computes the credits for the payer and all with its rates. The payers of a group can share a
+        `cache`."""
+        if payer.rates in self.credits:
+            return
+        view = SubscriptionView(payer.unit, history.targets, history.terms, {} if cache is None else cache)
+        earned = [
+            each.credits_by_key(view) if each else {} for each in (self.present, self.breach, self.next_step)
+        ]
+        own = self._credited
+        earned.append({outage_key(own[0][0]): outage_credit(view, own)} if own else {})
+        if payer.is_limited:
+            pending = pending_credits(view, self.as_of)
+            self.credits[payer.rates] = Credits(*(within_caps(view, each, pending) for each in earned))
+        else:
+            self.credits[payer.rates] = Credits(*(before_rounding(each.values()) for each in earned))
 
 
 class BudgetGroup:
@@ -133,9 +156,12 @@ class BudgetGroup:
         used_by: Counter[str],
         is_in_maintenance: bool,
         unmeasured_targets: Sequence[str] = (),
+        failed_at: Mapping[str, int] | None = None,
     ) -> None:
         self.time_budget, self.payers, self.is_in_maintenance = time_budget, payers, is_in_maintenance
         self.unmeasured_targets = unmeasured_targets
+        self.failed_at = failed_at
+        """By target, when its failed requests last used the budget (ms)."""
         self.states = states
         """Those of the targets that the subscriptions have now."""
         self.used_by = sorted((+used_by).items(), key=lambda each: (-each[1], each[0]))
@@ -153,6 +179,7 @@ class BudgetGroup:
     def budget(self, payer: Payer) -> Budget:
         time_budget = self.time_budget
         expected, breach, further = self._amounts(payer)
+        is_before_breach = time_budget.next_step_ms <= (time_budget.longest_outage_ms or 0)
         outage = None
         if time_budget.outage and self.down_targets:
             own = time_budget.credits[payer.rates].outage
@@ -187,9 +214,10 @@ class BudgetGroup:
             expected_credit=expected,
             breach_credit=breach if time_budget.breach else None,
             next_credit=_NextCredit(after_ms=time_budget.next_step_ms, credit=further)
-            if further > breach
+            if further > (0 if is_before_breach else breach)
             else None,
             outage=outage,
+            failed_requests_ms=time_budget.failed_requests_ms,
         )
 
     @cached_property
@@ -220,9 +248,23 @@ def dates_that_matter(history: History, subscription: SubscriptionHistory, now: 
     first, count = (calendar.quarter_of(month), 3) if view.uses.quarters else (month, 1)
     # An outage can have begun in an earlier period, and can last into the next one.
     since = min(first, findings_since(view, calendar.day_start(first, view.zone), now)[0])
-    if view.uses.maintenance_limit and any(each.maintenance for each in timelines.values()):
-        since = since.replace(month=1)
+    if view.uses.maintenance_limit and (
+        view.uses.windows or any(each.maintenance for each in timelines.values())
+    ):
+        since = _limit_counts_from(history, since)
     return calendar.quarter_of(since) if view.uses.quarters else since, calendar.add_months(first, count + 1)
+
+
+def _limit_counts_from(history: History, month: date) -> date:
+    """The first month whose maintenance can have used a limit that still holds in `month`."""
+    firsts = {
+        "week": calendar.add_months(month, -1),
+        "month": month,
+        "quarter": calendar.quarter_of(month),
+        "year": month.replace(month=1),
+    }
+    promises = (terms.uptime for each in history.terms.accepted for terms in each.terms.of_all_plans())
+    return min(firsts[one.maintenance.limit.per] for one in promises if one and one.maintenance.limit)
 
 
 def compute_budgets(
@@ -263,9 +305,13 @@ def compute_budgets(
     is_excluded = any(
         begins < now <= ends for begins, ends, state in up if state is Availability.EXCLUDED_DOWN
     )
-    return BudgetGroup(
-        time_budget, payers, states, _used_by(view, time_budget.present.down_spans), is_excluded, unmeasured
-    )
+    used_by = _used_by(view, {*time_budget.present.down_spans}.difference(time_budget.failing))
+    failed_at = {}
+    for begins, ends in time_budget.failing:
+        worst = _worst_target(view, begins)
+        used_by[worst] += ends - begins
+        failed_at[worst] = ends
+    return BudgetGroup(time_budget, payers, states, used_by, is_excluded, unmeasured, failed_at or None)
 
 
 def read_account_budgets(replica: JournalReplica, account: str, now: int) -> list[Budget]:
@@ -286,7 +332,7 @@ def budget_of(history: History, subscription: SubscriptionHistory, now: int) -> 
     """None for a subscription that is not in service at `now`, or has no uptime promise or no target in the
     period."""
     dates = dates_that_matter(history, subscription, now)
-    payer = payer_between(subscription, *dates)
+    payer = payer_under(history.terms, subscription, *dates)
     if (group := compute_budgets(history, [payer], dates, now, {})) is None:
         return None
     group.time_budget.add_rates(history, payer)
@@ -315,7 +361,7 @@ def _staying_down(timeline: Timeline, now: int, end: int) -> Timeline:
     return future
 
 
-def _used_by(view: SubscriptionView, counted: list[DownSpan]) -> Counter[str]:
+def _used_by(view: SubscriptionView, counted: set[DownSpan]) -> Counter[str]:
     used: Counter[str] = Counter()
     for start, end in counted:
         for since, until, names in target_periods(view, start, end):
@@ -323,3 +369,14 @@ def _used_by(view: SubscriptionView, counted: list[DownSpan]) -> Counter[str]:
                 spans = spans_between(view.timeline(name), since, until, view.bridge_ms)
                 used[name] += total_ms((a, b) for a, b, state in spans if state is TimelineState.DOWN)
     return used
+
+
+def _worst_target(view: SubscriptionView, at: int) -> str:
+    """The target with the highest share of failed requests at an instant (ms)."""
+
+    def failed_share(name: str) -> list[Fraction]:
+        counts = counts_between(view.timeline(name), at, at + 1, view.zone, view.terms_of)
+        return [Fraction(each.failed, each.total) for each in counts]
+
+    ((*_, names),) = target_periods(view, at, at + 1)
+    return max(names, key=failed_share) if names[1:] else names[0]

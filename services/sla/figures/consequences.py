@@ -6,14 +6,24 @@ from datetime import date
 
 from services.sla.projections.availability import SubscriptionView, month_bounds
 from services.sla.projections.caps import apply_caps
-from services.sla.projections.credit_keys import CreditKey, month_key, outage_key, quarter_key
+from services.sla.projections.credit_amounts import CreditAmount
+from services.sla.projections.credit_keys import (
+    CreditKey,
+    granted_credits,
+    month_key,
+    outage_key,
+    quarter_key,
+)
 from services.sla.projections.findings import findings_since
 from services.sla.projections.late_credits import late_credits
 from services.sla.projections.outages import outage_credit
+from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.termination import right_to_terminate
 from services.sla.projections.uptime import shortfall_credit
 from shared import calendar
 from shared.contracts.status.account_month import TerminationRight, ZeroCredit
+from shared.terms.model import PerDay
+from shared.terms.versions import TermsVersions
 
 
 def period_key(view: SubscriptionView, month: date) -> CreditKey:
@@ -21,6 +31,19 @@ def period_key(view: SubscriptionView, month: date) -> CreditKey:
     if view.quarter_terms(month) is None:
         return month_key(view, month)
     return quarter_key(view, calendar.quarter_of(month))
+
+
+def period_credit(view: SubscriptionView, month: date, now: int) -> dict[CreditKey, CreditAmount]:
+    """The credit, if any, for the period that ends with `month`, before caps and as of `now` (ms)."""
+    _, shortfall = findings_since(view, month_bounds(view, month)[0], now)[2].of_month(view, month)
+    return {period_key(view, month): shortfall_credit(view, month, shortfall)} if shortfall else {}
+
+
+def has_credit_limits(terms: TermsVersions, subscription: SubscriptionHistory) -> bool:
+    """Whether any version of the terms has a cap or a minimum for any plan of the subscription."""
+    plans = subscription.plans.values if subscription.plans else [None]
+    rules = (version.terms.for_plan(plan).credits for version in terms.accepted for plan in plans)
+    return any(each.caps or each.minimum for each in rules)
 
 
 def termination_right(view: SubscriptionView, month: date) -> TerminationRight | None:
@@ -39,13 +62,24 @@ def termination_right(view: SubscriptionView, month: date) -> TerminationRight |
 
 def zero_credits(view: SubscriptionView, month: date) -> list[ZeroCredit]:
     """The month's credits of which a cap or the minimum has left nothing. No event tells of those."""
-    (start, end), now = month_bounds(view, month), view.subscription.evaluated_at
-    *_, findings = findings_since(view, start, now)
-    earned = {outage_key(each[0][0]): outage_credit(view, each) for each in findings.long_outages}
-    earned |= late_credits(view, start, now) if view.subscription.late_tickets else {}
+    subscription, promise = view.subscription, view.terms_of(month).terms.uptime
+    if not has_credit_limits(view.terms, subscription):
+        return []
+    (start, end), now = month_bounds(view, month), subscription.evaluated_at
+    earned = late_credits(view, start, now) if subscription.late_tickets else {}
+    # Findings are slow with thousands of counts of requests, so they are read only where they can matter.
+    if promise and promise.measure == "time":
+        outages = findings_since(view, start, now)[2].long_outages
+        earned |= {outage_key(each[0][0]): outage_credit(view, each) for each in outages}
     earned = {key: amount for key, amount in earned.items() if start <= key.at < end}
-    if month in view.subscription.months and (shortfall := findings.of_month(view, month)[1]):
-        earned[period_key(view, month)] = shortfall_credit(view, month, shortfall)
+    if promise and (closed := subscription.months.get(month)):
+        can_earn = (closed.figures.quarter or closed.figures).met is False or isinstance(
+            promise.credit, PerDay
+        )
+        if can_earn and period_key(view, month) not in (
+            key for key, one in granted_credits(view) if one.total
+        ):
+            earned |= period_credit(view, month, now)
     return [
         ZeroCredit(cause=key.cause, name=key.name, reason="cap" if "cap" in amount.calculation else "minimum")
         for key, amount in apply_caps(view, earned).items()

@@ -107,7 +107,7 @@ class SubscriptionMonth(Figures):
     corrections: list[CorrectedTime]
     quotas: list[Quota] = Field(description="Two where a subscription year ends in the month")
     termination: TerminationRight | None = Field(default=None, description="In the month with the verdict")
-    zero_credits: list[ZeroCredit] = []
+    zero_credits: list[ZeroCredit] = Field(default=[])
 
 
 class Resolution(Figures):

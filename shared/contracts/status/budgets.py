@@ -19,7 +19,8 @@ class TargetDowntime(Figures):
 
 class NextCredit(Figures):
     """The next point at which more downtime costs more: beyond the smallest breach, or beyond the present
-    one. Where every millisecond earns a credit, an hour further."""
+    one. Where every millisecond earns a credit, an hour further. Under `even_if_met` it can come before
+    the breach."""
 
     after_ms: int = Field(description="Further downtime, in one stretch")
     credit: Money = Field(description="What it adds to the expected credit")
@@ -70,6 +71,7 @@ class Budget(Figures):
     unmeasured_targets: list[str] = Field(
         default=[], description="Targets that nobody measures. While there is one, no time counts as up"
     )
+    failed_requests_ms: int = Field(default=0, description="The part of used_ms that is in no outage")
 
     @property
     def is_down(self) -> bool:
