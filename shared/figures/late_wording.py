@@ -37,6 +37,10 @@ def word_late_fact(fact: LateFact, language: Language, zone: str) -> WordedFact:
     if fact.missed_before != fact.missed_after:
         promise = "response" if fact.ticket else "uptime"
         effects.append(locale.text(f"{promise}_{'missed' if fact.missed_after else 'not_missed'}"))
+    if fact.resolution_missed_before != fact.resolution_missed_after:
+        effects.append(
+            locale.text(f"resolution_{'missed' if fact.resolution_missed_after else 'not_missed'}")
+        )
     if fact.credits:
         old, new = (
             locale.money(format_amount(one), fact.currency) for one in (fact.credit_before, fact.credit_after)

@@ -22,9 +22,10 @@ from shared import events
 from shared.calendar import local_date
 from shared.events.codec import decode_entry_with_event, encode_state, state_decoder
 from shared.events.terms import terms_event
+from shared.figures.late_wording import word_late_fact
 from shared.kafka.blocking_reader import Record
 from shared.money import format_amount
-from shared.terms.model import BUILT_IN_UPTIME, Plan
+from shared.terms.model import BUILT_IN_UPTIME, Exact, LateCredit, Plan, RepeatedMisses
 from shared.time import HOUR, MINUTE, parse_instant
 from tests.effort import tries
 from tests.oracle.random_histories import history
@@ -57,9 +58,9 @@ ERASED = ("2026-11", 12, 0, "3.29", "0.00")
 PROBED = {"origin": "probe.results/0/0/0"}
 
 
-def begun():
+def begun(terms=TERMS):
     story = Story().at("2026-11-01 00:00")
-    story.record(terms_event("t", started().starts_on, False, TERMS), started(), state(story.now, "up"))
+    story.record(terms_event("t", started().starts_on, False, terms), started(), state(story.now, "up"))
     return story
 
 
@@ -219,6 +220,58 @@ def test_a_response_is_late_if_only_its_date_keeps_the_deadline(recorded_at, is_
     assert found == [("response", "T-1", True, False)] * is_late
 
 
+def unanswered(*tickets, **rule):
+    credit = LateCredit(hours_of_fee=Decimal(24), **rule)
+    support = replace(TERMS.support, late_credit=credit, resolution=TERMS.support.first_response)
+    story = begun(replace(TERMS, support=support)).at(OUTAGE[0])
+    story.record(*(events.TicketOpened("A-1", "S-1", one, "down", "bug", story.now) for one in tickets))
+    return finish(story).at(LATER)
+
+
+TAKEN_BACK = "Credit CHF 0.00 instead of CHF 3.29."
+
+
+def worded(story):
+    return [(one.kind, " ".join(word_late_fact(one, "en", "UTC").effect.split())) for one in late(story)]
+
+
+@pytest.mark.parametrize(
+    ("event", "kind", "expected"),
+    [
+        (events.FirstResponseSent, "response", [TAKEN_BACK, "The deadline no longer counts as missed."]),
+        (events.TicketWithdrawn, "withdrawal", [TAKEN_BACK]),
+        (events.TicketClosed, "closing", ["The resolution deadline no longer counts as missed."]),
+    ],
+)
+def test_a_backdated_end_of_a_ticket_shows_the_money_and_the_verdict(event, kind, expected):
+    story = unanswered("T-1")
+    story.record(event("A-1", "T-1", instant("2026-11-10 08:05")))
+    assert worded(story) == [(kind, one) for one in expected]
+
+
+def test_two_backdated_tickets_cannot_cover_for_each_other():
+    story = unanswered("T-1", "T-2", after=RepeatedMisses(2, 30))
+    story.record(*(events.TicketWithdrawn("A-1", one, instant(OUTAGE[0])) for one in ("T-1", "T-2")))
+    assert worded(story) == [("withdrawal", TAKEN_BACK)]
+
+
+def test_a_backdated_price_changes_a_credit_for_a_late_response():
+    story = unanswered("T-1")
+    story.record(changed("2026-11-01", price="365.00"))
+    assert effects(late(story)) == [("price", "2026-11", 0, 0, "3.29", "1.00")]
+
+
+def test_a_count_of_requests_is_late_unless_it_follows_its_interval():
+    story = begun(
+        replace(TERMS, outage=None, uptime=replace(TERMS.uptime, measure="requests", credit=Exact()))
+    )
+    count = events.RequestsCounted("app", instant(OUTAGE[0]), instant("2026-11-10 08:06"), 10, 5)
+    story.at("2026-11-10 08:07").record(count)
+    assert late(finish(story)) == []
+    story.at(LATER).record(replace(count, failed=0), replace(count, failed=11))
+    assert worded(story) == [("requests", "No downtime instead of 3 min.")]
+
+
 def test_a_replay_file_says_which_states_are_not_the_probes():
     lines = [json.loads(entry) for entry in finish(begun(), OUTAGE).entries]
 
@@ -283,7 +336,7 @@ def credited(results, zone):
     totals = Counter()
     for one in results.credits.values():
         month = one.period
-        if one.cause == "outage":
+        if one.cause != "uptime":
             month = f"{local_date(parse_instant(month), zone):%Y-%m}"
         elif "Q" in month and one.total:
             judged = (

@@ -10,7 +10,7 @@ from shared.contracts.fields import Money, Time
 
 LateKind = Literal[
     "state", "correction", "import", "maintenance", "start", "price", "plan", "targets", "change", "end",
-    "terms", "severity", "response",
+    "terms", "severity", "response", "closing", "reopening", "withdrawal", "requests",
 ]  # fmt: skip
 """`change`: of more than one of price, plan and targets."""
 
@@ -28,12 +28,12 @@ class LateFact:
     month: str
     missed_before: bool
     missed_after: bool
-    """Whether the promised uptime, or the ticket's deadline, is missed."""
+    """Whether the promised uptime, or the ticket's first response, is missed."""
     down_before_ms: int
     down_after_ms: int
     credit_before: Money
     credit_after: Money
-    """The sum of the credits for the month and for the outages that began in it."""
+    """The sum of the credits for the month, the outages that began in it and the responses due in it."""
     currency: str
     credits: tuple[str, ...] = ()
     """The ids of the credits that it changed."""
@@ -41,6 +41,8 @@ class LateFact:
     targets: tuple[str, ...] = ()
     authors: tuple[str, ...] = ()
     reasons: tuple[str, ...] = ()
+    resolution_missed_before: bool = False
+    resolution_missed_after: bool = False
 
 
 def for_customer(fact: LateFact) -> LateFact:

@@ -19,12 +19,14 @@ if TYPE_CHECKING:  # a file is replayed without a Kafka client
 
 _PROBES = f"{PROBE_RESULTS.name}/"
 _UPTIME = (events.TargetStateChanged, events.TargetsObserved, events.TargetObserved)
+_CLOSINGS = (events.TicketClosed, events.TicketReopened)
 _MAX_LISTS = 256
 _FILED_UNDER: dict[type, str] = {
     events.TargetStateChanged: "target",
     events.DowntimeCorrected: "target",
     events.MaintenanceAnnounced: "target",
     events.MaintenanceCancelled: "target",
+    events.RequestsCounted: "target",
     events.SubscriptionStarted: "account",
     events.SubscriptionStartedV2: "account",
     events.SubscriptionChanged: "account",
@@ -33,6 +35,8 @@ _FILED_UNDER: dict[type, str] = {
     events.SeverityChanged: "account",
     events.FirstResponseSent: "account",
     events.TicketWithdrawn: "account",
+    events.TicketClosed: "account",
+    events.TicketReopened: "account",
     events.TermsPublished: "",
     events.TermsPublishedV2: "",
     events.TermsPublishedV3: "",
@@ -85,6 +89,8 @@ class Facts(Struct):
     """The same lists come every hour, so they are taken apart only now and then."""
     _probed: dict[str, int] = {}
     _stated: dict[str, Fact] = {}
+    _keeps_closings: bool = False
+    """Closing a ticket changes nothing under the earlier forms of the terms."""
 
     def add_record(self, record: Record, entry: events.DecodedEntry | None = None) -> None:
         """Adds a record of the journal. `entry` is what it decodes to, where the caller has that."""
@@ -110,6 +116,9 @@ class Facts(Struct):
                 return
             self._sources[stream] = source.offset
         event = entry.event
+        self._keeps_closings |= type(event) is events.TermsPublishedV3
+        if type(event) in _CLOSINGS and not self._keeps_closings:
+            return
         if (field := _FILED_UNDER.get(type(event))) is not None:
             if type(event) is events.TargetStateChanged:
                 event = replace(event, because=())
@@ -143,7 +152,7 @@ class Facts(Struct):
         return self._probed.get(target, -NEVER)
 
     def of_target(self, target: str) -> list[Fact]:
-        """Its states, corrections and maintenance in order; then an observation beyond the probes' last."""
+        """Its states, counts, corrections and maintenance in order; then an observation past the probes'."""
         facts, watch = self._read(f"target/{target}"), ProbeWatch()
         for fact in facts:
             if not fact.stated:

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import date
-from functools import cache, lru_cache, partial
-from typing import Any
+from functools import cache, lru_cache
+from typing import Any, NamedTuple, cast
+
+from msgspec.structs import replace
 
 from services.sla.audit.late_facts import rebuild
 from services.sla.audit.late_facts.facts import Fact, Facts
 from services.sla.audit.late_facts.outcomes import Outcome, month_outcomes
-from services.sla.audit.late_facts.rule import Candidate, Step, find_candidates, group_steps
+from services.sla.audit.late_facts.rule import Candidate, Step, TicketChange, find_candidates, group_steps
 from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.deadlines import ResponseTerms, TicketEnding, TicketHistory
 from services.sla.projections.history import History
+from services.sla.projections.late_credits import note_lateness
 from services.sla.projections.periods import month_name
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
 from services.sla.projections.tickets import Tickets
@@ -47,6 +51,16 @@ def find_late_facts(facts: Facts, history: History, account: str | None = None) 
     return sorted((fact for one in accounts for fact in finder.of_account(one)), key=place)
 
 
+class _Backdated(NamedTuple):
+    """A covered ticket that has candidates among its facts."""
+
+    name: str
+    ticket: TicketHistory
+    terms: ResponseTerms
+    facts: list[Fact]
+    candidates: Step
+
+
 class _Finder:
     def __init__(self, facts: Facts, history: History) -> None:
         self._facts, self._history = facts, history
@@ -62,46 +76,67 @@ class _Finder:
             match event := fact.event:  # what comes before a start or an opening was rejected
                 case events.TicketOpened():
                     tickets.setdefault(event.ticket, [fact])
-                case events.FirstResponseSent() | events.SeverityChanged() | events.TicketWithdrawn():
+                case _ if isinstance(event, TicketChange):
                     tickets.get(event.ticket, []).append(fact)
                 case events.SubscriptionStarted() if event.price >= 0:
                     subscriptions.setdefault(event.subscription, [fact])
                 case events.SubscriptionChanged() | events.SubscriptionCancelled():
                     subscriptions.get(event.subscription, []).append(fact)
+        backdated = [
+            _Backdated(name, ticket, terms, own, candidates)
+            for name, own in tickets.items()
+            if (candidates := find_candidates(own, self._zone))
+            if (ticket := self._history.tickets.get(name)) and ticket.account == account and ticket.covered
+            if (terms := self._tickets.terms_of(ticket))
+        ]
         for name, own in subscriptions.items():
             if (subscription := self._history.subscriptions.get(name)) and subscription.account == account:
-                yield from self._of_subscription(subscription, own)
-        for name, own in tickets.items():
-            if candidates := find_candidates(own, self._zone):
-                yield from self._of_ticket(account, name, own, candidates)
+                its = (one for one in backdated if one.ticket.subscription == name)
+                yield from self._of_subscription(
+                    subscription, own, {one.name: one for one in its if one.terms.terms.late_credit}
+                )
+        for one in backdated:
+            yield from self._of_ticket(one)
 
-    def _of_subscription(self, subscription: SubscriptionHistory, own: list[Fact]) -> Iterator[LateFact]:
+    def _of_subscription(
+        self, subscription: SubscriptionHistory, own: list[Fact], tickets: dict[str, _Backdated]
+    ) -> Iterator[LateFact]:
+        """The credits of `tickets` count towards months: caps and repeated misses tie them to others."""
         targets = frozenset(name for fact in own for name in getattr(fact.event, "targets", None) or ())
         shared = find_candidates((one for one in self._terms if one.offset > own[0].offset), self._zone)
         shared += [one for name in sorted(targets) for one in self._target(name)[1]]
         offsets = {one.fact.offset for one in shared}
 
+        @cache
+        def rebuild_ticket(name: str, withheld: frozenset[int]) -> TicketHistory:
+            one = tickets[name]
+            rebuilt = rebuild.rebuild_ticket(one.facts, withheld, one.terms, self._history.recorded_at)
+            return replace(rebuilt, terms=one.ticket.terms, plan=one.ticket.plan)
+
         def outcomes(withheld: frozenset[int]) -> dict[date, Outcome]:
             rebuilt = rebuild.rebuild_subscription(own, withheld, self._zone)
+            rebuilt.late_tickets = dict(subscription.late_tickets or {})
+            for name, one in tickets.items():
+                ticket = rebuild_ticket(name, withheld & {fact.offset for fact in one.facts})
+                note_lateness(rebuilt, name, ticket, cast(TicketEnding, ticket.ending))
             view = SubscriptionView(rebuilt, *self._shared(targets, withheld & offsets))
             return month_outcomes(view, self._history.recorded_at)
 
-        return self._compare(subscription, None, [*shared, *find_candidates(own, self._zone)], outcomes)
+        candidates = [*shared, *find_candidates(own, self._zone)]
+        candidates += [one for ticket in tickets.values() for one in ticket.candidates]
+        return self._compare(subscription, None, candidates, outcomes)
 
-    def _of_ticket(self, account: str, name: str, own: list[Fact], candidates: Step) -> Iterator[LateFact]:
-        history, ticket = self._history, self._history.tickets.get(name)
-        if (
-            ticket
-            and ticket.account == account
-            and ticket.covered
-            and (terms := self._tickets.terms_of(ticket))
-        ):
-            month = calendar.month_of(calendar.local_date(ticket.received_at, self._zone))
-            is_missed = partial(rebuild.is_deadline_missed, own, terms=terms, now=history.recorded_at)
-            subscription = history.subscriptions[ticket.subscription]
-            yield from self._compare(
-                subscription, name, candidates, lambda out: {month: Outcome(is_missed(out))}
-            )
+    def _of_ticket(self, one: _Backdated) -> Iterator[LateFact]:
+        month = calendar.month_of(calendar.local_date(one.ticket.received_at, self._zone))
+
+        def outcomes(withheld: frozenset[int]) -> dict[date, Outcome]:
+            given = one.facts, withheld, one.terms, self._history.recorded_at
+            resolution = one.ticket.resolution and rebuild.rebuild_ticket(*given).resolution
+            is_unresolved = resolution is not None and resolution.missed
+            return {month: Outcome(rebuild.is_deadline_missed(*given), is_resolution_missed=is_unresolved)}
+
+        subscription = self._history.subscriptions[one.ticket.subscription]
+        return self._compare(subscription, one.name, one.candidates, outcomes)
 
     def _compare(
         self,
@@ -179,4 +214,6 @@ def _late_fact(
         targets=named("target"),
         authors=named("author"),
         reasons=named("reason"),
+        resolution_missed_before=old.is_resolution_missed,
+        resolution_missed_after=new.is_resolution_missed,
     )

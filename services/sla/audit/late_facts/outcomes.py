@@ -6,7 +6,7 @@ from datetime import date
 from typing import NamedTuple
 
 from services.sla.projections.availability import (
-    Availability,
+    DOWN_STATES,
     SubscriptionView,
     availability_between,
     month_bounds,
@@ -33,6 +33,7 @@ class Outcome(NamedTuple):
     """The downtime after the terms' minimum and step, once the month is closed."""
     credits: frozenset[tuple[str, int]] = frozenset()
     """The id and the total of each."""
+    is_resolution_missed: bool = False
 
 
 def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
@@ -47,7 +48,7 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
         if isinstance(event, CreditGranted):
             credits.setdefault(_month_of(view, event.period), set()).add((event.credit, event.total))
     outcomes = {}
-    for month, down in down_ms.items():
+    for month, down in (dict.fromkeys(credits, 0) | down_ms).items():  # a deadline can follow the service
         figures = subscription.months[month].figures if month in subscription.months else _NO_FIGURES
         is_missed = (figures.quarter or figures).met is False
         outcomes[month] = Outcome(is_missed, down, figures.down_ms, frozenset(credits.get(month, ())))
@@ -57,7 +58,7 @@ def month_outcomes(view: SubscriptionView, now: int) -> dict[date, Outcome]:
 def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int], list[date]]:
     """The downtime of each month so far, and which of them are closed."""
     spans = availability_between(view, view.window_start, now)
-    down = [(start, end) for start, end, state in spans if state is Availability.DOWN]
+    down = [(start, end) for start, end, state in spans if state in DOWN_STATES]
     month, down_ms, closed = calendar.month_of(view.subscription.starts_on), {}, []
     while (bounds := month_bounds(view, month))[0] < min(now, view.window_end):
         down_ms[month] = total_ms(clip(down, *bounds))
@@ -68,7 +69,7 @@ def _downtime_by_month(view: SubscriptionView, now: int) -> tuple[dict[date, int
 
 
 def _month_of(view: SubscriptionView, period: str) -> date:
-    """The month in which an outage began, or with which a period is judged."""
+    """The month in which an outage began or a response was due, or with which a period is judged."""
     if (dates := period_dates(period)) is None:
         return calendar.month_of(calendar.local_date(parse_instant(period), view.zone))
     if is_quarter(period):

@@ -15,13 +15,18 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from services.sla.audit.late_facts.facts import Fact
+from services.sla.audit.late_facts.rule import TicketChange
 from services.sla.projections import deadlines, timeline
-from services.sla.projections.deadlines import ResponseTerms, TicketHistory
+from services.sla.projections.deadlines import Resolution, ResponseTerms, TicketEnding, TicketHistory
+from services.sla.projections.failed_requests import add_count, check_count
+from services.sla.projections.history import History
+from services.sla.projections.resolution import ResolutionClock
 from services.sla.projections.subscriptions import (
     SubscriptionHistory,
     change_subscription,
     start_subscription,
 )
+from services.sla.projections.tickets import Tickets
 from services.sla.projections.timeline import Timeline
 from shared import events
 from shared.calendar import local_date
@@ -48,6 +53,8 @@ def rebuild_timeline(
                 target.through = probed_through
             case events.DowntimeCorrected() if counts and event.starts_at <= event.ends_at:
                 timeline.add_correction(target, event)
+            case events.RequestsCounted() if counts and not check_count(event):
+                add_count(target, event)
             case events.MaintenanceAnnounced() if event.starts_at <= event.ends_at:
                 if counts:
                     timeline.announce_maintenance(target, event)
@@ -109,23 +116,54 @@ def rebuild_terms(facts: Iterable[Fact], withheld: Withheld, true: TermsVersions
 
 def is_deadline_missed(facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int) -> bool:
     """Whether a ticket's first response was late, or is overdue at `now`. `facts` begin with its opening."""
+    ticket = rebuild_ticket(facts, withheld, terms, now)
+    return ticket.missed if ticket.response_at is None else ticket.response_at > ticket.due_at
+
+
+def rebuild_ticket(
+    facts: Iterable[Fact], withheld: Withheld, terms: ResponseTerms, now: int
+) -> TicketHistory:
+    """A ticket's deadlines and its ending at `now` (ms). `facts` begin with its opening."""
     first, *others = facts
     opened = first.event
     assert isinstance(opened, events.TicketOpened)  # noqa: S101
-    ticket = TicketHistory("", "", True, opened.kind, opened.severity, opened.received_at)
-    deadlines.set_first_deadline("", ticket, terms)
+    name, history = opened.ticket, History()
+    ticket = TicketHistory(opened.account, "", True, opened.kind, opened.severity, opened.received_at)
+    tickets = _TicketsWithoutCredits(history, terms)
+    deadlines.set_first_deadline(name, ticket, terms)
+    ticket.ending = TicketEnding()
+    if terms.terms.resolution:
+        ticket.resolution = Resolution()
+        clock = ResolutionClock(name, ticket, ticket.resolution, terms)
+        clock.start()
+        clock.set_timer()
+    history.tickets[name] = ticket
     for fact in [*others, Fact(-1, now, events.ClockAdvanced())]:
-        while ticket.timer_at is not None and ticket.timer_at <= fact.recorded_at:
-            deadlines.on_due("", ticket, terms)
-        at = fact.recorded_at if fact.offset in withheld else None
-        match event := fact.event:
-            case events.SeverityChanged():
-                deadlines.change_severity("", ticket, terms, event.severity, at or event.at)
-            case events.FirstResponseSent():
-                deadlines.record_response("", ticket, terms, at or event.at)
-            case events.TicketWithdrawn():
-                deadlines.withdraw(ticket)
-    return ticket.missed if ticket.response_at is None else ticket.response_at > ticket.due_at
+        while _is_due(history.tickets[name], fact.recorded_at):
+            tickets.on_due(name)
+        while _is_due(history.tickets[name].resolution, fact.recorded_at):
+            tickets.on_resolution_due(name)
+        if isinstance(event := fact.event, TicketChange):
+            tickets.apply(replace(event, at=fact.recorded_at) if fact.offset in withheld else event)
+    return history.tickets[name]
+
+
+class _TicketsWithoutCredits(Tickets):
+    """The projection's rules for tickets under given terms, without a subscription."""
+
+    def __init__(self, history: History, terms: ResponseTerms) -> None:
+        super().__init__(history)
+        self._terms = terms
+
+    def terms_of(self, *_: object, **__: object) -> ResponseTerms:
+        return self._terms
+
+    def credit_lateness(self, *_: object, **__: object) -> tuple[()]:
+        return ()
+
+
+def _is_due(deadline: TicketHistory | Resolution | None, now: int) -> bool:
+    return deadline is not None and deadline.timer_at is not None and deadline.timer_at <= now
 
 
 def _day_after(fact: Fact, zone: str) -> date:

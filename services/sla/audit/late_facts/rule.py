@@ -25,6 +25,20 @@ GRACE_MS = 15 * MINUTE
 _TOGETHER_MS = SECOND
 """The events of one command are recorded within this time of one another."""
 _NOT_THE_PROBES = ("state", "correction", "import")
+TicketChange = (
+    events.SeverityChanged
+    | events.FirstResponseSent
+    | events.TicketClosed
+    | events.TicketReopened
+    | events.TicketWithdrawn
+)
+_TICKET_KINDS: dict[type[TicketChange], LateKind] = {
+    events.SeverityChanged: "severity",
+    events.FirstResponseSent: "response",
+    events.TicketClosed: "closing",
+    events.TicketReopened: "reopening",
+    events.TicketWithdrawn: "withdrawal",
+}
 
 
 class Candidate(NamedTuple):
@@ -54,10 +68,10 @@ def _statement(fact: Fact, zone: str) -> tuple[LateKind, int] | None:
     match event := fact.event:
         case events.TargetStateChanged(at=at) | events.TargetsObserved(through=at):
             return ("state", at) if fact.stated else None
-        case events.SeverityChanged():
-            return "severity", event.at
-        case events.FirstResponseSent():
-            return "response", event.at
+        case events.RequestsCounted():
+            return "requests", event.since
+        case _ if isinstance(event, TicketChange):
+            return _TICKET_KINDS[type(event)], event.at
         case events.DowntimeCorrected():
             return "import" if event.imported else "correction", event.starts_at
         case events.MaintenanceAnnounced():
@@ -90,7 +104,7 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
     steps: list[Step] = []
     latest: dict[str, tuple[Step, dict[str | None, Candidate]]] = {}
     for one in sorted(candidates, key=lambda one: (one.kind != "start", one.fact.offset)):
-        target = getattr(one.fact.event, "target", None)
+        target = getattr(one.fact.event, "target", None) or getattr(one.fact.event, "ticket", None)
         step, by_target = latest.get(one.kind, ([], {}))
         if not step or not _continues(one, step[-1]) or _goes_back(one, by_target.get(target)):
             step, by_target = latest[one.kind] = [], {}
@@ -101,7 +115,7 @@ def group_steps(candidates: Iterable[Candidate]) -> list[Step]:
 
 
 def _continues(one: Candidate, last: Candidate) -> bool:
-    is_running_report = one.kind == "state" and max(one.delay_ms, last.delay_ms) < DAY
+    is_running_report = one.kind in ("state", "requests") and max(one.delay_ms, last.delay_ms) < DAY
     return is_running_report or one.fact.recorded_at - last.fact.recorded_at <= _TOGETHER_MS
 
 
