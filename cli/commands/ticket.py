@@ -17,7 +17,7 @@ from rich.text import Text
 from cli.commands.options import SEVERITIES, account_option, at_option, json_option, key_option
 from cli.commands.output import format_time, one_line, print_json, print_table, print_text
 from cli.commands.typed_values import ADDRESSES, INSTANT, MINUTES
-from cli.commands.worklist import format_sla_status, format_worklist
+from cli.commands.worklist import format_resolution, format_sla_status, format_worklist
 from shared.contracts.client import SUPPORT, RequestRefused
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.support.inbox import MessageWithFiles
@@ -108,6 +108,7 @@ def list_tickets(status: str | None, account: str | None, search: str | None, as
         status=lambda one: one.status,
         sla_status=format_sla_status,
         due_at=lambda one: format_time(one.due_at),
+        **({"resolution_due": format_resolution} if any(one.resolution for one in tickets) else {}),
         subject=lambda one: one.subject,
     )
 
@@ -386,6 +387,7 @@ def _act(endpoint: Endpoint[Ticket], *ids: str, key: str | None = None, **body: 
 
 def _print_status(ticket: Ticket) -> None:
     due = f", first response due {format_time(ticket.due_at)}" if ticket.due_at else ""
+    due += f", resolution due {format_resolution(ticket)}" if ticket.resolution else ""
     click.echo(
         f"{ticket.ticket} of {ticket.account}: {ticket.severity}, {ticket.kind}, "
         f"{format_sla_status(ticket)}{due}"

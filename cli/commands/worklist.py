@@ -15,7 +15,7 @@ from shared.contracts.support.tickets import Ticket
 from shared.contracts.support.worklist import Worklist
 from shared.locales.durations import format_distance, format_minutes
 
-_STYLES = {"overdue": "bold red", "at-risk": "bold yellow"}
+_STYLES = {"overdue": "bold red", "missed": "bold red", "at-risk": "bold yellow"}
 _SUBJECT_WIDTH = 60
 
 
@@ -43,6 +43,11 @@ def format_sla_status(ticket: Ticket) -> str:
     return "without-support" if is_without_support else ticket.sla_status
 
 
+def format_resolution(ticket: Ticket) -> str:
+    """When a ticket has to be closed, and how it stands against that; "" without such a deadline."""
+    return f"{format_time(ticket.resolution_due_at)} ({ticket.resolution})" if ticket.resolution else ""
+
+
 def _what_needs_attention(worklist: Worklist) -> list[str]:
     now, lines = worklist.now, []
     if worklist.quarantined:
@@ -62,13 +67,19 @@ def _what_needs_attention(worklist: Worklist) -> list[str]:
 
 
 def _ticket_table(tickets: list[Ticket], now: int) -> Table:
-    names = ("status", "due", "ticket", "severity", "kind", "account", "subscription")
+    names = ["status", "due", "ticket", "severity", "kind", "account", "subscription"]
     rows = []
     for one in tickets:
         due = _distance(one.due_at, now)
         style = _STYLES.get(one.sla_status, "")
         values = map(one_line, (one.ticket, one.severity, one.kind, one.account, one.subscription))
         rows.append([Text(format_sla_status(one), style=style), Text(due, style=style), *map(Text, values)])
+    if any(one.resolution for one in tickets):
+        names.insert(2, "resolution due")
+        for cells, one in zip(rows, tickets, strict=True):
+            cells.insert(
+                2, Text(_distance(one.resolution_due_at, now), _STYLES.get(one.resolution or "", ""))
+            )
     table = Table(box=None, header_style="bold", pad_edge=False)
     for number, name in enumerate(names):
         # In a narrow terminal only the subject is truncated, so that ids can be copied.

@@ -71,12 +71,14 @@ def _count_tickets(connection: Connection) -> None:
     metrics.OPEN.set(_count_rows(connection, metrics.TICKETS, c.response, metrics.RESPONSES, is_open))
     highest = select(func.count()).where(is_open, c.responded_at.is_(None), c.severity == SEVERITIES[0])
     metrics.HIGHEST_WAITING.set(connection.execute(highest).scalar_one())
-    due = connection.execute(
-        select(func.min(c.due_at)).where(
-            is_open, c.responded_at.is_(None), c.response.in_(("waiting", "at-risk"))
-        )
-    ).scalar_one()
-    metrics.NEXT_DEADLINE.set(float("nan") if due is None else due / 1_000)
+    in_time = ("waiting", "at-risk")
+    _count_rows(connection, metrics.RESOLUTIONS, c.resolution, (*in_time, "missed"), is_open)
+    for gauge, due_at, waits in (
+        (metrics.NEXT_DEADLINE, c.due_at, c.responded_at.is_(None) & c.response.in_(in_time)),
+        (metrics.NEXT_RESOLUTION, c.resolution_due_at, c.resolution.in_(in_time)),
+    ):
+        due = connection.scalar(select(func.min(due_at)).where(is_open, waits))
+        gauge.set(float("nan") if due is None else due / 1_000)
 
 
 def _count_rows(

@@ -82,6 +82,13 @@ NEXT_DEADLINE = _gauge(
     "next_deadline_timestamp_seconds",
     "When the next first response is due that is neither given nor missed; NaN if there is none.",
 )
+RESOLUTIONS = _gauge(
+    "resolutions", "Open tickets by their resolution deadline: waiting, at-risk, missed.", "resolution"
+)
+NEXT_RESOLUTION = _gauge(
+    "next_resolution_timestamp_seconds",
+    "When the next open ticket has to be closed whose deadline is not missed; NaN if there is none.",
+)
 QUOTAS = _gauge(
     "quotas",
     "Subscriptions that have not ended, by how much of this year's quota is used: left, warned, used-up.",

@@ -55,9 +55,15 @@ def read_terms(connection: Connection, subscription: str, day: date) -> Terms:
 
 def is_always_promised(versions: TermsVersions, section: Literal["support", "quota"]) -> bool:
     """Whether every plan of every version has this section, so that nobody's plan needs to be looked up."""
-    every = (
-        terms
-        for version in (versions.numbered(0), *versions.accepted)
-        for terms in version.terms.of_all_plans()
-    )
-    return all(getattr(terms, section) is not None for terms in every)
+    return all(getattr(terms, section) is not None for terms in list_all_terms(versions))
+
+
+def list_all_terms(versions: TermsVersions) -> list[Terms]:
+    """The terms of every plan of every version."""
+    return [terms for one in (versions.numbered(0), *versions.accepted) for terms in one.terms.of_all_plans()]
+
+
+def closing_time_matters(connection: Connection) -> bool:
+    """Whether any terms make a verdict or a credit depend on when a ticket was closed."""
+    supports = (terms.support for terms in list_all_terms(accepted_terms(connection)))
+    return any(one and (one.resolution or one.late_credit) for one in supports)

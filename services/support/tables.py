@@ -198,6 +198,9 @@ tickets = Table(
     Column("assigned_by", String(200)),
     Column("moved_to", String(200)),
     Column("without_support", Boolean, nullable=False, server_default=false()),
+    Column("resolution", String(20)),
+    Column("resolution_due_at", BigInteger),
+    Column("resolution_at_risk_at", BigInteger),
     Index("tickets_by_status", "status", "due_at"),
     Index("tickets_by_time", "received_at", "ticket"),
     Index("tickets_by_deadline_revision", "deadline_revision", "covered"),
@@ -211,7 +214,8 @@ came from ("email/17", "api", "zammad/4711"). `covered`, `deadline_revision` (0:
 `closed_at` the latest closing. `acknowledged`: the email with the deadline was queued, or none is wanted.
 `waiting_for_customer`: whether we wrote last. `assignee` is the staff id of whoever takes care of it;
 `assigned_by` is who decided that. `moved_to` is the ticket that has the emails, notes and work now.
-`without_support`: `covered` is false only because the terms of its subscription promise no response time."""
+`without_support`: `covered` is false only because the terms promise this ticket no response time.
+`resolution` (waiting, at-risk, met, missed) and its instants come from sla.deadlines; NULL: no deadline."""
 
 ticket_words = Table(
     "ticket_words",

@@ -417,6 +417,13 @@ def test_time_that_was_deleted_and_a_closing_that_was_undone_are_made_good(http:
     assert summarise(read_ticket(http))[2:] == (5, "open", at("08:20"))
 
 
+def test_a_second_closing_counts_though_the_reopening_was_not_delivered(http: httpx.Client) -> None:
+    deliver(http, HISTORY[3])
+    again = {"last_contact_customer_at": at("08:40"), "last_close_at": at("08:45"), "updated_at": at("08:50")}
+    assert deliver(http, {"ticket": HISTORY[3]["ticket"] | again}) == ["TicketReopened", "TicketClosed"]
+    assert [one["event"]["at"] for one in read_ticket(http)["events"][-2:]] == [at("08:40"), at("08:45")]
+
+
 def correct(http: httpx.Client, entry: str, minutes: int) -> None:
     correction = {"entry": entry, "minutes": minutes}
     http.post("/tickets/zammad-10081/work/corrections", json=correction).raise_for_status()

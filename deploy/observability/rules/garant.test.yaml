@@ -405,6 +405,31 @@ tests:
         eval_time: 3m
         exp_samples: [{labels: '{alertname="GarantResponseMissed",namespace="bad"}', value: 1}]
 
+  - name: GarantResolutionDueSoon
+    interval: 1m
+    input_series:
+      - {series: 'garant_support_next_resolution_timestamp_seconds{namespace="bad",instance="a"}', values: '1200x30'}
+      - {series: 'garant_support_next_resolution_timestamp_seconds{namespace="bad",instance="b"}', values: 'NaN 1200x30'}
+      - {series: 'garant_support_next_resolution_timestamp_seconds{namespace="good"}', values: '9000x30'}
+      - {series: 'garant_support_next_resolution_timestamp_seconds{namespace="idle"}', values: 'NaN NaN NaN NaN NaN NaN NaN NaN'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="GarantResolutionDueSoon",namespace="bad"}', value: 1}]
+
+  - name: GarantResolutionMissed
+    interval: 1m
+    input_series:
+      - {series: 'garant_support_resolutions{namespace="bad",resolution="missed"}', values: '0 0 1x5'}
+      - {series: 'garant_support_resolutions{namespace="good",resolution="missed"}', values: '0x10'}
+      - {series: 'garant_support_resolutions{namespace="good",resolution="at-risk"}', values: '4x10'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="GarantResolutionMissed",namespace="bad"}', value: 1}]
+
   - name: GarantCreditsHeld
     interval: 10m
     input_series:

@@ -277,6 +277,20 @@ groups:
           summary: "Open tickets whose first response was missed: {{ $value }}."
           description: The promise to these customers is broken, and they still wait.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantResponseMissed.md
+      - alert: GarantResolutionDueSoon
+        expr: (min by (namespace) (garant_support_next_resolution_timestamp_seconds) - time()) < 900
+        labels: {severity: page}
+        annotations:
+          summary: A resolution is due in {{ $value | humanizeDuration }}.
+          description: Somebody has to resolve and close the ticket, or the promise is broken.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantResolutionDueSoon.md
+      - alert: GarantResolutionMissed
+        expr: max by (namespace) (garant_support_resolutions{resolution="missed"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Open tickets whose resolution was missed: {{ $value }}."
+          description: The promise to these customers is broken, and they still wait.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantResolutionMissed.md
       - alert: GarantCreditsHeld
         expr: max by (namespace) (garant_billing_held_oldest_seconds) > 3600
         labels: {severity: ticket}

@@ -14,7 +14,8 @@ _T = TypeVar("_T")
 
 class Task(Struct, frozen=True):
     """Something that somebody should do. `icon` says what it is about, `at` (ms) is when it is or was due, or
-    began. `id` tells lines apart that lead to the same page."""
+    began. `id` tells lines apart that lead to the same page. A ticket can have a second deadline,
+    `resolve_by` (ms)."""
 
     icon: str
     title: str
@@ -23,6 +24,8 @@ class Task(Struct, frozen=True):
     at: int | None = None
     tone: str = ""
     id: str = ""
+    resolve_by: int | None = None
+    resolution_tone: str = ""
 
 
 def call_if_offered(service: ServiceClient, endpoint: Endpoint[_T], **query: Any) -> _T | None:

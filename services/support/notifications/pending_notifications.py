@@ -11,7 +11,7 @@ from sqlalchemy import Connection, select, update
 
 from services.support.email.outbox import cancel_emails
 from services.support.tables import counters, notifications, terms
-from services.support.tickets.apply_events import DeadlineEvent
+from services.support.tickets.apply_events import DeadlineEvent, ResolutionEvent, is_about_resolution
 from shared import events
 from shared.contracts.support.notifications import Kind, PendingNotification, State
 from shared.database import Clock, insert_missing, upsert
@@ -21,6 +21,7 @@ from shared.time import SECOND, Instant
 PENDING: tuple[State, ...] = ("pending", "no-recipient")
 
 _PLAIN = re.compile(r"[A-Za-z0-9._:-]{1,60}")
+_RESOLUTION = "/resolution"
 
 NotifyingEvent = (
     events.QuotaWarned
@@ -29,6 +30,8 @@ NotifyingEvent = (
     | events.ResponseMissed
     | events.ResponseMet
     | events.ResponseLate
+    | ResolutionEvent
+    | events.DeadlineLifted
     | events.TicketWithdrawn
     | events.TermsPublished
     | events.TermsNoticeDue
@@ -77,18 +80,22 @@ def handle_event(
             entry = (event.journal.partition, event.journal.offset)
             id = make_id("quota", event.subscription, event.year_starts_on, *entry, event.percent)
             notify("quota", id, event, _QUOTA_DELAY_MS)
-        case events.ResponseDue():
-            current = make_id("at-risk", event.ticket, event.due_at)
+        case events.ResponseDue() | events.ResolutionDue():
+            current = _warning_id("at-risk", event, event.due_at)
             _cancel_notifications(connection, event, ("at-risk",), "the deadline has moved", keep=current)
-        case events.ResponseAtRisk():
-            notify("at-risk", make_id("at-risk", event.ticket, event.due_at), event)
-        case events.ResponseMissed():
+        case events.DeadlineLifted():
+            _cancel_notifications(connection, event, ("at-risk",), "the deadline was lifted")
+        case events.ResponseAtRisk() | events.ResolutionAtRisk():
+            notify("at-risk", _warning_id("at-risk", event, event.due_at), event)
+        case events.ResponseMissed() | events.ResolutionMissed():
             _cancel_notifications(connection, event, ("at-risk",), "the deadline has passed")
-            notify("missed", make_id("missed", event.ticket, event.due_at), event)
+            notify("missed", _warning_id("missed", event, event.due_at), event)
         case events.ResponseLate():
             _cancel_notifications(connection, event, ("at-risk",), "the deadline has passed")
         case events.ResponseMet():
             _cancel_notifications(connection, event, ("at-risk", "missed"), "a response was given in time")
+        case events.ResolutionMet():
+            _cancel_notifications(connection, event, ("at-risk", "missed"), "the ticket was closed in time")
         case events.TicketWithdrawn():
             _cancel_notifications(connection, event, ("at-risk",), "the ticket was withdrawn")
         case events.TermsPublished():
@@ -106,6 +113,12 @@ def make_id(*parts: object) -> str:
     )
 
 
+def _warning_id(kind: Kind, event: DeadlineEvent, due_at: int) -> str:
+    """The id of a warning to staff. A ticket that is reopened can miss the same deadline again."""
+    entry = [event.journal.offset] if isinstance(event, events.ResolutionMissed) else []
+    return make_id(kind, event.ticket, due_at, *entry) + (_RESOLUTION if is_about_resolution(event) else "")
+
+
 def _cancel_notifications(
     connection: Connection,
     event: DeadlineEvent | events.TicketWithdrawn,
@@ -113,11 +126,14 @@ def _cancel_notifications(
     reason: str,
     keep: str = "",
 ) -> None:
-    """Do not send the emails of notifications of these kinds about the event's ticket, unless our relay has
+    """Do not send the emails of notifications of these kinds about the event's deadline, unless our relay has
     them already. The notification with the id `keep` stays."""
     c = notifications.c
     same_ticket = (c.ticket == event.ticket) & (c.account == event.account)
     obsolete = same_ticket & c.kind.in_(kinds) & (c.notification != keep)
+    if not isinstance(event, events.TicketWithdrawn):  # which ends both deadlines
+        of_resolution = c.notification.endswith(_RESOLUTION)
+        obsolete &= of_resolution if is_about_resolution(event) else ~of_resolution
     for row in connection.execute(select(c.notification, c.state).where(obsolete)).all():
         if row.state in PENDING:
             set_state(connection, row.notification, "cancelled", reason)

@@ -65,15 +65,16 @@ def quota_values(
 
 
 def deadline_values(
-    event: events.ResponseAtRisk | events.ResponseMissed,
+    event: events.ResponseAtRisk | events.ResponseMissed | events.ResolutionAtRisk | events.ResolutionMissed,
     severity: events.Severity | None,
     language: Language,
     zone: str,
     console_url: str,
 ) -> dict[str, Any]:
-    """A first response that is at risk or was missed; the severity is unknown if the ticket was not opened
+    """A deadline that is at risk or was missed; the severity is unknown if the ticket was not opened
     here. Without a console there is no link to the ticket."""
     return {
+        "is_resolution": isinstance(event, events.ResolutionAtRisk | events.ResolutionMissed),
         "ticket": event.ticket,
         "account": event.account,
         "subscription": event.subscription,

@@ -28,6 +28,7 @@ from services.support.plans import read_terms
 from services.support.profile.overrides import apply_profile
 from services.support.settings import SupportSettings
 from services.support.tables import notifications, quotas, subscriptions, tickets
+from services.support.tickets.apply_events import is_about_resolution
 from shared import events
 from shared.calendar import add_months, local_date, term_of
 from shared.contracts.support.contacts import Recipient
@@ -131,23 +132,33 @@ def _find_values(connection: Connection, settings: SupportSettings, row: Row[Any
     match event:
         case events.QuotaWarned():
             return _find_quota(connection, settings, row, event, now)
-        case events.ResponseAtRisk() | events.ResponseMissed():
+        case (
+            events.ResponseAtRisk()
+            | events.ResponseMissed()
+            | events.ResolutionAtRisk()
+            | events.ResolutionMissed()
+        ):
             ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
-            if ticket is not None and ticket.responded_at is not None:  # the SLA service may not know it yet
-                raise ObsoleteNotification("the ticket was answered")
-            if ticket is not None and ticket.without_support:
-                raise ObsoleteNotification("no response time was promised")
-            is_withdrawn = ticket is not None and ticket.status == "withdrawn"
-            if is_withdrawn and isinstance(event, events.ResponseAtRisk):
-                raise ObsoleteNotification("the ticket was withdrawn")
-            if ticket is not None and ticket.status != "open" and row.state == "no-recipient":
-                raise ObsoleteNotification(f"the ticket was {ticket.status} before there was a recipient")
+            if ticket is not None:
+                _check_warning(row, ticket, is_about_resolution(event))
             severity = None if ticket is None else ticket.severity
             return lambda language: deadline_values(event, severity, language, zone, settings.console_url)
         case events.TermsNoticeDue():
             notice = find_notice(connection, event, local_date(now, zone))
             return lambda language: terms_values(event, notice.terms, language, notice.before, notice.plans)
     raise AssertionError(f"nobody is notified of {type(event).__name__}")
+
+
+def _check_warning(row: Row[Any], ticket: Row[Any], is_resolution: bool) -> None:
+    """Raises ObsoleteNotification if staff have already acted: the SLA service may not know it yet."""
+    if not is_resolution and ticket.responded_at is not None:
+        raise ObsoleteNotification("the ticket was answered")
+    if not is_resolution and ticket.without_support:
+        raise ObsoleteNotification("no response time was promised")
+    if (is_resolution and ticket.status != "open") or (ticket.status, row.kind) == ("withdrawn", "at-risk"):
+        raise ObsoleteNotification(f"the ticket was {ticket.status}")
+    if ticket.status != "open" and row.state == "no-recipient":
+        raise ObsoleteNotification(f"the ticket was {ticket.status} before there was a recipient")
 
 
 def _find_quota(

@@ -17,6 +17,9 @@ from services.support.tickets.acknowledgements import AcknowledgementResult, ack
 from shared import events
 from shared.database import Clock, insert_missing, upsert, upsert_all
 
+ResolutionEvent = (
+    events.ResolutionDue | events.ResolutionAtRisk | events.ResolutionMet | events.ResolutionMissed
+)
 DeadlineEvent = (
     events.ResponseDue
     | events.ResponseAtRisk
@@ -24,6 +27,8 @@ DeadlineEvent = (
     | events.ResponseMissed
     | events.ResponseLate
     | events.TicketUncovered
+    | ResolutionEvent
+    | events.DeadlineLifted
 )
 QuotaEvent = (
     events.QuotaOpened | events.QuotaChanged | events.QuotaUsed | events.QuotaWarned | events.QuotaRestored
@@ -67,10 +72,16 @@ def apply_subscription_events(connection: Connection, batch: Sequence[events.Sub
         insert_missing(connection, subscriptions, started)
 
 
+def is_about_resolution(event: object) -> bool:
+    """Whether an event is about a ticket's resolution, rather than its first response."""
+    is_lifted = isinstance(event, events.DeadlineLifted) and event.deadline == "resolution"
+    return is_lifted or isinstance(event, ResolutionEvent)
+
+
 def apply_deadline_event(
     connection: Connection, settings: SupportSettings, event: DeadlineEvent, clock: Clock
 ) -> AcknowledgementResult | None:
-    """Note at the ticket when its first response is due and whether it was in time. The first deadline for
+    """Note at the ticket its deadlines and whether they were met. The first deadline of the response for
     the severity that the ticket has now is also what the acknowledgement waits for: returns what became of
     that; None where none was due, or where the ticket was not opened here."""
     ticket = connection.execute(select(tickets).where(tickets.c.ticket == event.ticket)).one_or_none()
@@ -78,7 +89,10 @@ def apply_deadline_event(
         return None  # other programs may publish ticket events, too
     if isinstance(event, events.ResponseDue) and not accepted_terms(connection).is_promised(event.terms):
         return drop_deadline(connection, settings, event.ticket, clock)
-    if ticket.without_support and not isinstance(event, events.ResponseDue | events.TicketUncovered):
+    if isinstance(event, events.DeadlineLifted) and event.deadline == "response":
+        return drop_deadline(connection, settings, event.ticket, clock)
+    is_dropped = ticket.without_support and not is_about_resolution(event)
+    if is_dropped and not isinstance(event, events.ResponseDue | events.TicketUncovered):
         return None  # it is about a deadline that was dropped
     values = _ticket_values(event, ticket)
     connection.execute(update(tickets).where(tickets.c.ticket == event.ticket).values(**values))
@@ -87,6 +101,8 @@ def apply_deadline_event(
             return acknowledge_ticket(connection, settings, ticket, event.due_at, clock)
         case events.TicketUncovered():
             return acknowledge_ticket(connection, settings, ticket, None, clock)
+        case events.ResolutionDue(severity=ticket.severity) if ticket.covered is None:
+            return drop_deadline(connection, settings, event.ticket, clock)  # a ResponseDue would come first
     return None
 
 
@@ -125,6 +141,16 @@ def _ticket_values(event: DeadlineEvent, ticket: Row[Any]) -> dict[str, Any]:
             return {"response": "late", "late_by_ms": event.late_by_ms}
         case events.TicketUncovered():
             return {"covered": False, "without_support": False}
+        case events.ResolutionDue(due_at=due_at, at_risk_at=at_risk_at):
+            return {"resolution": "waiting", "resolution_due_at": due_at, "resolution_at_risk_at": at_risk_at}
+        case events.ResolutionAtRisk():
+            return {"resolution": "at-risk"}
+        case events.ResolutionMet():
+            return {"resolution": "met"}
+        case events.ResolutionMissed():
+            return {"resolution": "missed"}
+        case events.DeadlineLifted():
+            return {"resolution": None, "resolution_due_at": None, "resolution_at_risk_at": None}
 
 
 def apply_quota_event(connection: Connection, event: QuotaEvent) -> None:

@@ -62,6 +62,7 @@ def count_tickets(connection: Connection, person: str | None, now: int) -> Ticke
 
 
 def _overdue(now: int) -> ColumnElement[bool]:
-    """What `sla_status` calls overdue."""
+    """What `sla_status` calls overdue, and open tickets whose resolution is."""
     is_late = or_(_c.response == "missed", _c.due_at < now)
-    return and_(_OPEN, _c.responded_at.is_(None), _c.due_at.is_not(None), is_late)
+    response = and_(_c.responded_at.is_(None), _c.due_at.is_not(None), is_late)
+    return _OPEN & (response | (func.coalesce(_c.resolution_due_at, now) < now))

@@ -13,6 +13,7 @@ from sqlalchemy import Connection, Row, select, update
 from services.support.contacts.contacts import list_contacts
 from services.support.help_desks.registry import is_from_help_desk
 from services.support.inbox.severity import SEVERITIES
+from services.support.plans import closing_time_matters
 from services.support.settings import SupportSettings
 from services.support.tables import (
     messages,
@@ -107,7 +108,7 @@ def reassign_ticket(
     record_event(connection, events.SeverityChanged(account, new, old.severity, now), clock)
     record_event(connection, events.TicketWithdrawn(old.account, ticket, now), clock)
     if old.status == "closed":
-        closed_at = Instant(old.closed_at) if in_help_desk else now
+        closed_at = Instant(old.closed_at) if in_help_desk or closing_time_matters(connection) else now
         record_event(connection, events.TicketClosed(account, new, closed_at), clock)
     kept = ("waiting_for_customer", *_ASSIGNMENT)
     connection.execute(
@@ -122,8 +123,8 @@ def merge_tickets(connection: Connection, ticket: str, other: str, clock: Clock)
     """Make one ticket of two of the same customer; returns the one that stays, and whether that is new.
 
     It is the one whose first response is due first, so that the customer loses no promise; where none is due,
-    the one received first. Raises InvalidRequest for tickets that cannot be merged, Conflict where a deadline
-    has not been calculated yet.
+    the one to be resolved first, or else received first. Raises InvalidRequest for tickets that cannot be
+    merged, Conflict where a deadline has not been calculated yet.
     """
     rows = {one: lock_ticket(connection, one) for one in sorted({ticket, other})}
     for old, new in ((ticket, other), (other, ticket)):
@@ -237,10 +238,11 @@ def _find_common_kind(connection: Connection, stays: Row[Any], goes: Row[Any]) -
     return kind
 
 
-def _urgency(row: Row[Any]) -> tuple[bool, int, int, int]:
-    """Sorts tickets: by the first response that is due, then by age."""
+def _urgency(row: Row[Any]) -> tuple[bool, int, bool, int, int, int]:
+    """Sorts tickets: by the first response that is due, by the resolution that is, then by age."""
     due_at = row.due_at if _waits(row) else 0
-    return (not _waits(row), due_at, row.received_at, row.number)
+    resolve_by = (row.resolution_due_at or 0) if row.status == "open" else 0
+    return (not _waits(row), due_at, not resolve_by, resolve_by, row.received_at, row.number)
 
 
 def _waits(row: Row[Any]) -> bool:

@@ -122,6 +122,8 @@ def _describe_tickets(connection: Connection, account: str, rows: list[Row[Any]]
         values = {**row._mapping, "subject": subjects.get(row.ticket)}
         if row.response == "at-risk":  # a warning for staff: the promise is not broken
             values["response"] = "waiting"
+        if row.resolution == "at-risk":
+            values["resolution"] = "waiting"
         if row.covered is False:
             values["due_at"] = None
         described.append(values)

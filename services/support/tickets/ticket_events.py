@@ -9,8 +9,10 @@ from __future__ import annotations
 from typing import Any
 
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import Connection, Row, insert, select, update
 
+from services.support.plans import closing_time_matters
 from services.support.tables import EVENT_OUTBOX, messages, notes, ticket_events, tickets, work_entries
 from services.support.tickets.requester import Requester
 from shared import events
@@ -22,6 +24,7 @@ from shared.time import MINUTE, Instant
 _CLOCK_TOLERANCE_MS = 5 * MINUTE
 """How far ahead of ours the clock of a caller may be."""
 _EMAIL_ORIGIN = "email/"
+_StatusChange = events.TicketClosed | events.TicketReopened
 
 
 class NewTicket(Struct, frozen=True):
@@ -120,10 +123,20 @@ def record_event(
         )
     if not isinstance(event, events.TicketOpened):
         _refuse_future(event.at, clock)
+    if isinstance(event, _StatusChange) and ticket.closed_at is not None and closing_time_matters(connection):
+        event = _after_last_change(connection, event)
     if not _apply(connection, ticket, event):
         return False
     EVENT_OUTBOX.add(connection, event, clock, key, ticket=event.ticket)
     return True
+
+
+def _after_last_change(connection: Connection, event: _StatusChange) -> _StatusChange:
+    """Dates a closing or reopening no earlier than the last one, or the SLA service would ignore it. For
+    example, an email that arrived just before a ticket was closed is read after that, and reopens it."""
+    texts = connection.scalars(select(ticket_events.c.event).filter_by(ticket=event.ticket))
+    recorded = (decode_event(text.encode()) for text in texts)
+    return replace(event, at=max(one.at for one in (event, *recorded) if isinstance(one, _StatusChange)))
 
 
 def opening_note(ticket: str) -> str:

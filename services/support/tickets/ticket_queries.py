@@ -17,6 +17,7 @@ from services.support.tickets.ticket_events import get_ticket
 from services.support.tickets.viewers import list_viewers
 from shared.contracts.support.contacts import RemainingQuota
 from shared.contracts.support.tickets import (
+    ResolutionStatus,
     SlaStatus,
     Ticket,
     TicketDetails,
@@ -84,7 +85,19 @@ def ticket_at(row: Row[Any], now: int) -> Ticket:
 
 
 def _ticket_values(row: Row[Any], now: int) -> dict[str, Any]:
-    return {**row._mapping, "sla_status": _sla_status(row, now)}
+    return {**row._mapping, "sla_status": _sla_status(row, now), "resolution": _resolution(row, now)}
+
+
+def _resolution(ticket: Row[Any], now: int) -> ResolutionStatus | None:
+    """How the ticket stands against its resolution deadline. It goes by the clock, so that a ticket that was
+    just closed or reopened does not show its previous verdict."""
+    if ticket.resolution_due_at is None or ticket.status == "withdrawn":
+        return None
+    if ticket.status == "closed":
+        return "met" if ticket.closed_at <= ticket.resolution_due_at else "missed"
+    if now > ticket.resolution_due_at:
+        return "missed"
+    return "at-risk" if now >= ticket.resolution_at_risk_at else "waiting"
 
 
 def _sla_status(ticket: Row[Any], now: int) -> SlaStatus:

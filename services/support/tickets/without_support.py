@@ -2,12 +2,14 @@
 
 The SLA service says nothing about such a ticket, so support applies the same rule to what it knows of terms
 and plans. Where a change of either has reached only one of them yet, a deadline from the SLA service counts,
-and so does its lasting silence.
+and so does its lasting silence. The same goes where only one deployment has a response time: support does
+not know deployments.
 """
 
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Callable
 from datetime import date
 from typing import Any
@@ -17,14 +19,15 @@ from sqlalchemy import Engine, Row, func, select
 
 from services.support import metrics
 from services.support.accepted_terms import accepted_terms
-from services.support.plans import is_always_promised, plan_on, read_plans
+from services.support.inbox.severity import SEVERITIES
+from services.support.plans import list_all_terms, plan_on, read_plans
 from services.support.settings import SupportSettings
 from services.support.tables import outbox, plan_changes, subscriptions, terms_records, ticket_events, tickets
 from services.support.tickets.apply_events import drop_deadline
 from services.support.tickets.ticket_events import lock_ticket
 from shared.calendar import day_start, local_date
 from shared.database import Clock, WriteWatch, read_transaction, write_transaction
-from shared.terms.model import BUILT_IN_VERSION
+from shared.terms.model import BUILT_IN_VERSION, Terms
 from shared.terms.versions import TermsVersions
 from shared.time import MINUTE
 
@@ -55,14 +58,16 @@ def find_tickets_without_support(engine: Engine, now: int) -> list[str]:
     """The tickets that wait at `now` (ms) for a deadline which will never come, the oldest first."""
     with read_transaction(engine) as connection:
         versions = accepted_terms(connection)
-        if is_always_promised(versions, "support"):
+        if all(all(_allowances(terms, *SEVERITIES)) for terms in list_all_terms(versions)):
             return []
         t, s, c, e = tickets.c, subscriptions.c, plan_changes.c, ticket_events.c
         is_pending = (t.deadline_revision == 0) & t.covered.is_(None)
         recorded_at = select(func.min(e.recorded_at)).where(e.ticket == t.ticket).scalar_subquery()
         changed_on = select(func.min(c.effective_on)).where(c.subscription == s.subscription)
+        opened = select(e.event).where(e.ticket == t.ticket).order_by(e.sequence).limit(1)
         rows = connection.execute(
-            select(t.ticket, t.received_at, s.subscription, s.starts_on, s.ends_on)
+            select(t.ticket, t.received_at, t.severity, s.subscription, s.starts_on, s.ends_on)
+            .add_columns(opened.scalar_subquery().label("opened"))
             .add_columns(func.coalesce(recorded_at, t.received_at).label("recorded_at"))
             .add_columns(changed_on.scalar_subquery().label("plan_changed_on"))
             .join(subscriptions, (s.subscription == t.subscription) & (s.account == t.account))
@@ -75,22 +80,35 @@ def find_tickets_without_support(engine: Engine, now: int) -> list[str]:
         day = local_date(row.received_at, versions.zone)
         plan = plan_on(plans[row.subscription], day)
         is_active = row.starts_on <= day and (row.ends_on is None or day < row.ends_on)
-        if (is_active and versions.on(day).terms.for_plan(plan).support is None) or (
-            now - row.recorded_at >= _SILENCE_MS and _may_have_lacked_support(row, day, plan, versions)
+        first_severity = json.loads(row.opened or "{}").get("severity", row.severity)
+        terms = versions.on(day).terms.for_plan(plan)
+        if (is_active and not any(_allowances(terms, first_severity, row.severity))) or (
+            now - row.recorded_at >= _SILENCE_MS
+            and any(
+                None in _allowances(one, first_severity) for one in _possible_terms(row, day, plan, versions)
+            )
         ):
             found.append(row.ticket)
     return found
 
 
-def _may_have_lacked_support(row: Row[Any], day: date, plan: str | None, versions: TermsVersions) -> bool:
-    """Whether the SLA service may have recorded the ticket without support, just before a change that reaches
+def _allowances(terms: Terms, *severities: str) -> list[str | None]:
+    """The times for a first response to these severities, in both deployments; None: no deadline."""
+    if terms.support is None:
+        return [None]
+    rows = terms.support.first_response
+    return [getattr(row, severity) for row in (rows.cloud, rows.on_premises) for severity in severities]
+
+
+def _possible_terms(row: Row[Any], day: date, plan: str | None, versions: TermsVersions) -> list[Terms]:
+    """The terms under which the SLA service may have recorded the ticket, just before a change that reaches
     back to its `day`: of the plan, of the subscription's end, or of the terms."""
     known = [versions.on(day)]
     if known[0].effective_on == day:
         known += [one for one in versions.accepted if one.effective_on <= day]
     if row.plan_changed_on is not None and row.plan_changed_on <= day:
-        return any(terms.support is None for one in known for terms in one.terms.of_all_plans())
-    return any(one.terms.for_plan(plan).support is None for one in known)
+        return [terms for one in known for terms in one.terms.of_all_plans()]
+    return [one.terms.for_plan(plan) for one in known]
 
 
 def mark_without_support(engine: Engine, settings: SupportSettings, ticket: str, clock: Clock) -> None:

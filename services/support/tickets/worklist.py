@@ -33,17 +33,21 @@ _STUCK_MS = 5 * MINUTE
 
 def read_open_tickets(connection: Connection, now: int) -> OpenTickets:
     """The open tickets at `now` (ms): first those that are overdue or at risk, then the others by when they
-    are due, then the answered ones."""
+    are due, then the answered ones, beginning with those whose resolution is overdue or at risk."""
     at_risk = or_(
         tickets.c.response.in_(("at-risk", "missed")), tickets.c.at_risk_at <= now, tickets.c.due_at < now
     )
-    urgent_first = case((tickets.c.due_at.is_not(None) & at_risk, 0), else_=1)
-    due_first = (urgent_first, tickets.c.due_at.is_(None), tickets.c.due_at)
+    resolution_urgent = case((tickets.c.resolution_at_risk_at <= now, 0), else_=1)
+    resolution_due = tickets.c.resolution_due_at.nulls_last()
+    urgent_first = case((tickets.c.due_at.is_not(None) & at_risk, 0), else_=resolution_urgent)
+    due_first = (urgent_first, tickets.c.due_at.is_(None), tickets.c.due_at, resolution_due)
     return OpenTickets(
         now=now,
         waiting=_list(connection, _UNANSWERED, now, *due_first),
         waiting_count=_count(connection, tickets.c.received_at, _UNANSWERED)[0],
-        answered=_list(connection, _ANSWERED, now, tickets.c.waiting_for_customer),
+        answered=_list(
+            connection, _ANSWERED, now, resolution_urgent, tickets.c.waiting_for_customer, resolution_due
+        ),
         answered_count=_count(connection, tickets.c.received_at, _ANSWERED)[0],
     )
 

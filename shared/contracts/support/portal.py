@@ -51,6 +51,8 @@ class OwnTicket(Answer):
     responded_at: Time | None
     response: str = Field(description="waiting, met, missed or late")
     waiting_for_customer: bool
+    resolution_due_at: Time | None = None
+    resolution: str | None = Field(default=None, description="waiting, met or missed; null: no deadline")
 
 
 class HowToWrite(Answer):

@@ -15,6 +15,7 @@ from shared.contracts.support.outbox import EmailWithText
 SlaStatus = Literal[
     "overdue", "at-risk", "waiting", "no-deadline", "uncovered", "answered", "closed", "withdrawn"
 ]
+ResolutionStatus = Literal["waiting", "at-risk", "met", "missed"]
 
 
 class Ticket(Answer):
@@ -29,7 +30,7 @@ class Ticket(Answer):
     kind: str
     status: str = Field(description="open, closed or withdrawn")
     sla_status: SlaStatus = Field(
-        description="How the ticket stands against its deadline. no-deadline: it is not worked out yet; "
+        description="How the ticket stands with its first response. no-deadline: not worked out yet; "
         "uncovered: no response time is promised"
     )
     received_at: Time
@@ -55,6 +56,10 @@ class Ticket(Answer):
     assigned_at: Time | None
     assigned_by: str | None
     moved_to: str | None = Field(description="The ticket that has its emails, notes and work now")
+    resolution_due_at: Time | None = Field(default=None, description="By when it has to be closed")
+    resolution: ResolutionStatus | None = Field(
+        default=None, description="How it stands against that deadline; null: it has none, or was withdrawn"
+    )
 
 
 class RecordedEvent(Answer):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any, Literal
 
 from fastapi.responses import Response
@@ -20,7 +21,8 @@ from services.console.screens.tickets.screen import (
 from services.console.screens.tickets.timeline import read_timeline
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import day_start, local_date
-from shared.contracts.client import quote_path
+from shared.contracts.billing.credits import GET_CREDIT, CreditRecordResponse
+from shared.contracts.client import RequestRefused, quote_path
 from shared.contracts.support.staff import LIST_REPLY_TEMPLATES, LIST_STAFF, ReplyTemplate
 from shared.contracts.support.tickets import (
     ADD_NOTE,
@@ -83,7 +85,16 @@ def show(request: StaffRequest, ticket: str) -> Response:
         today=local_date(request.now, request.zone),
         mergeable=_list_mergeable(request, details),
         worked=sum(entry.minutes for entry in details.work),
+        credit=_find_late_credit(request, details),
     )
+
+
+def _find_late_credit(request: StaffRequest, ticket: Ticket) -> CreditRecordResponse | None:
+    """The credit that a late first response has earned. Staff can answer while billing is away, too."""
+    if ticket.response in ("missed", "late"):
+        with suppress(RequestRefused):
+            return request.billing.call(GET_CREDIT, f"{ticket.subscription}/response/{ticket.ticket}")
+    return None
 
 
 @SCREEN.post("/{ticket}/presence", *Role)

@@ -57,6 +57,7 @@ SCREEN.post("/invoicing/sent", Role.BILLING)(restore.enter_sent_invoice)
 
 _SHOWN_MOST = 30
 """How many tasks of a kind are listed; the others are behind a link."""
+_RESOLUTION_TONES = {"at-risk": "warn", "missed": "down"}
 _REJECTIONS_MOST = 10
 _STUCK_MOST = 10
 """Only the oldest stuck replies are listed, so that they leave room for targets that are down."""
@@ -104,7 +105,12 @@ def show(request: StaffRequest) -> Response:
         terms=terms(), seller=seller(), measuring=measuring, overview=overview, setup=setup(), abroad=abroad
     )
     tickets = worklist.waiting if worklist else []
-    written = [ticket for ticket in worklist.answered if not ticket.waiting_for_customer] if worklist else []
+    answered = worklist.answered if worklist else []
+    tickets = [*tickets, *(ticket for ticket in answered if ticket.resolution in _RESOLUTION_TONES)]
+    tickets.sort(key=lambda one: one.sla_status not in ("overdue", "at-risk") and one.resolution != "at-risk")
+    written = [
+        one for one in answered if not (one.waiting_for_customer or one.resolution in _RESOLUTION_TONES)
+    ]
     unmeasured = find_unmeasured(overview.targets, measuring) if overview and measuring is not None else []
     blocked = overview.blocked if overview and not hold() else []
     named = (
@@ -119,9 +125,9 @@ def show(request: StaffRequest) -> Response:
         blocked,
     )
     request.customers.read_names(one.account for rows in named for one in rows if one.account)
-    late = [ticket for ticket in tickets if ticket.sla_status == "overdue"]
+    late = [ticket for ticket in tickets if _is_overdue(ticket)]
     late.sort(key=lambda ticket: ticket.severity != "down")
-    in_time = [ticket for ticket in tickets if ticket.sla_status != "overdue"]
+    in_time = [ticket for ticket in tickets if not _is_overdue(ticket)]
     coming = [ticket for ticket in in_time if ticket.severity != "down"]
     urgent = [ticket for ticket in in_time if ticket.severity == "down"]
     # Colleagues' tickets stay in view: their assignee may be away, or have left.
@@ -140,9 +146,9 @@ def show(request: StaffRequest) -> Response:
     causes = {one.target: one for one in budgets or ()}
     down_names = {target.target for target in down}
     groups = {
-        "late": [_ticket(request, ticket, "down") for ticket in late[:_SHOWN_MOST]],
+        "late": [_ticket(request, ticket) for ticket in late[:_SHOWN_MOST]],
         "now": [
-            *(_ticket(request, ticket, "down") for ticket in urgent[:_SHOWN_MOST]),
+            *(_ticket(request, ticket) for ticket in urgent[:_SHOWN_MOST]),
             *_targets_down(request, down, causes, wording),
             *troubles,
         ],
@@ -205,7 +211,13 @@ def skip_step(request: StaffRequest, step: str) -> Response:
     return request.redirect("/today", request.locale.text("step_skipped"))
 
 
-def _ticket(request: StaffRequest, ticket: Ticket, tone: str = "") -> Task:
+def _is_overdue(ticket: Ticket) -> bool:
+    return ticket.sla_status == "overdue" or ticket.resolution == "missed"
+
+
+def _ticket(request: StaffRequest, ticket: Ticket) -> Task:
+    is_answered = ticket.sla_status == "answered"
+    tone = {"overdue": "down", "at-risk": "warn", "answered": "blue"}.get(ticket.sla_status, "")
     assignee = f" · {request.colleagues.get(ticket.assignee, ticket.assignee)}" if ticket.assignee else ""
     severity = request.locale.text(f"severity_{ticket.severity}")
     return Task(
@@ -213,8 +225,10 @@ def _ticket(request: StaffRequest, ticket: Ticket, tone: str = "") -> Task:
         ticket.subject or request.locale.text("no_subject", ticket=ticket.ticket),
         f"/tickets/{quote_path(ticket.ticket)}",
         f"{request.customers.name(ticket.account)} · {severity}{assignee}",
-        ticket.due_at,
-        tone or {"at-risk": "warn", "answered": "blue"}.get(ticket.sla_status, ""),
+        None if is_answered and ticket.waiting_for_customer else ticket.due_at,
+        "down" if ticket.severity == "down" and not is_answered else tone,
+        resolve_by=ticket.resolution_due_at,
+        resolution_tone=_RESOLUTION_TONES.get(ticket.resolution or "", ""),
     )
 
 

@@ -103,6 +103,8 @@ def _translate(settings: SupportSettings, delivery: ZammadDelivery, found: Class
     closings = [(at, _is_closed(settings, ticket))]
     if ticket.last_close_at and not _is_closed_unnoticed(settings, ticket):
         closings.insert(0, (min(ticket.last_close_at, at), True))
+        if (wrote_at := ticket.last_contact_customer_at) and wrote_at < closings[0][0]:
+            closings.insert(0, (wrote_at, False))  # if that reopened it, the delivery may be lost or late
     return replace(
         translate_work(delivery, settings.zammad_minutes_per_unit),
         received_at=_received_at(ticket, article),
