@@ -6,10 +6,14 @@ Uptime is a share of the measured time, so two minutes of downtime are 0 % if no
 from __future__ import annotations
 
 from decimal import Decimal
+from fractions import Fraction
 
 from msgspec import Struct, ValidationError, convert
+from msgspec.structs import replace
 
 from shared.events import Credit
+from shared.money import round_half_up
+from shared.terms.model import PerDay, Terms, Tiers
 from shared.terms.rules import reaches_uptime
 
 
@@ -30,12 +34,31 @@ class UptimeBasis(Struct, frozen=True):
         return is_in_tier and not reaches_uptime(of_ms, down_ms, self.target_percent)
 
 
-def read_basis(credit: Credit) -> UptimeBasis | None:
-    """The basis of an uptime credit; None for the credit of an outage, and for a withdrawn one."""
-    if credit.cause != "uptime" or not credit.total:
+def read_basis(credit: Credit, terms: Terms | None = None) -> UptimeBasis | None:
+    """The basis of an uptime credit under the `terms` of its plan; None for a credit that does not depend on
+    the uptime, and for a withdrawn one."""
+    rule = terms and terms.uptime and terms.uptime.credit
+    if credit.cause != "uptime" or not credit.total or (isinstance(rule, PerDay) and rule.even_if_met):
         return None
     try:
         basis = convert(credit.calculation, UptimeBasis)
     except ValidationError:
         return None
+    if terms and isinstance(rule, Tiers) and "cap" in credit.calculation and basis.below_percent is not None:
+        threshold = _highest_with_same_total(credit, rule, basis.below_percent, terms.credits.minimum)
+        basis = replace(basis, below_percent=threshold)
     return basis if basis.is_earned_by(basis.down_ms, basis.measured_ms) else None
+
+
+def _highest_with_same_total(credit: Credit, rule: Tiers, threshold: Decimal, minimum: Decimal) -> Decimal:
+    """Up to which threshold every tier reaches the cap of a capped credit. The calculation has the rate of
+    one kind of share only, so a tier of the other kind is taken to pay less."""
+    kind = "hours_of_fee" if "hours_of_fee" in credit.calculation else "percent_of_fee"
+    rate = Fraction(credit.calculation["exact"]) * 100 / Fraction(credit.calculation[kind])
+    for tier in sorted(rule.tiers, key=lambda one: one.below_percent):
+        if tier.below_percent > threshold:
+            amount = round_half_up(rate * Fraction(getattr(tier, kind) or 0))
+            if amount < credit.total or amount <= minimum * 100:
+                break
+            threshold = tier.below_percent
+    return threshold

@@ -1,6 +1,7 @@
 """A credit that would be smaller if unmeasured time had been up waits for a person. The events are those of
 the real projection, for CHF 3,000 a month."""
 
+from decimal import Decimal
 from random import Random
 
 import pytest
@@ -9,7 +10,7 @@ from msgspec.structs import replace
 from services.billing.credits.holds.release import release_credits
 from services.billing.credits.holds.store import store_closed_months
 from services.billing.credits.limits import CreditLimits
-from shared.terms.model import Exact, Maintenance
+from shared.terms.model import Cap, CreditTerms, Exact, Maintenance, PerDay
 from tests.billing.helper import ON_BOTH, RULES, lines
 from tests.billing.restores import Restorable
 from tests.billing.transfers.test_credits_only import approved
@@ -86,6 +87,30 @@ def test_the_hold_follows_corrections_that_leave_the_amount_as_it_is(billing):
     assert (billing.held(), approved(billing)) == ([], [(1, "3000.00", "3000.00")])
     consume(billing, story.record(corrected(*NOVEMBER, "unmeasured", target="apq")))
     assert billing.held_amounts() == {CREDIT: "3000.00"}
+
+
+@pytest.mark.parametrize(
+    ("rule", "cap", "minimum", "outage", "is_held"),
+    [
+        (TIERS, 10, 0, TWO_HOURS, False),  # without the gap it earns 10 %, too
+        (TIERS, 11, 0, TWO_HOURS, True),
+        (TIERS, 10, 300, TWO_HOURS, True),
+        (TIERS, 10, 0, TWO_MINUTES, True),
+        (PerDay(1, Decimal(24), even_if_met=True), 10, 0, TWO_MINUTES, False),
+    ],
+)
+def test_a_gap_holds_no_credit_that_would_be_the_same_without_it(
+    billing, rule, cap, minimum, outage, is_held
+):
+    limits = CreditTerms(caps=(Cap("period", Decimal(cap)),), minimum=Decimal(minimum))
+    terms = promise(uptime(credit=rule), credits=limits)
+    store_terms(billing.engine, terms, "t")
+    story = run_november(terms, outage, targets=("app", "apq"))
+    consume(billing, story.emitted)
+    assert bool(billing.held()) == is_held
+    mended = story.at("2026-12-10 09:00").record(MEASURE_TYPO)
+    consume(billing, mended)
+    assert (bool(granted(mended)), billing.held()) == (is_held, [])
 
 
 def test_a_correction_does_not_get_a_credit_past_a_daily_limit(billing):

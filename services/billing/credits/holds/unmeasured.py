@@ -40,21 +40,20 @@ def rest_on_gaps(connection: Connection, credits: Sequence[Credit], versions: Te
 
 
 def _rests_on_gaps(credit: Credit, period: _Period | None, versions: TermsVersions) -> bool:
-    basis, dates = read_basis(credit), period_dates(credit.period)
+    named = (one for one in versions.accepted if one.version == credit.terms)
+    terms = next((one.for_plan(credit.calculation.get("plan")).terms for one in named), None)
+    basis, dates = read_basis(credit, terms), period_dates(credit.period)
     if basis is None or dates is None:
         return False
     if period is not None:
-        measured_ms = period.measured_ms + (period.excluded_ms if _excluded_is_up(credit, versions) else 0)
+        measured_ms = period.measured_ms + (
+            period.excluded_ms if terms and excluded_is_up(terms.uptime) else 0
+        )
         # Figures that do not earn the credit belong to an earlier or a later revision.
         if basis.is_earned_by(period.down_ms, measured_ms):
             return not basis.is_earned_by(period.down_ms, measured_ms + period.unmeasured_ms)
     start, end = (day_start(day, versions.zone) for day in dates)
     return not basis.is_earned_by(basis.down_ms, end - start)
-
-
-def _excluded_is_up(credit: Credit, versions: TermsVersions) -> bool:
-    named = (one for one in versions.accepted if one.version == credit.terms)
-    return any(excluded_is_up(one.for_plan(credit.calculation.get("plan")).terms.uptime) for one in named)
 
 
 def _read_periods(connection: Connection, credits: Sequence[Credit]) -> dict[tuple[str, str], _Period]:
