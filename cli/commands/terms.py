@@ -91,7 +91,9 @@ def print_template(
         first_day = _read_option("--effective-on", read_day, effective_on)
     found = _list_holidays(holidays, years, first_day) if holidays else []
     draft = _dated_draft(with_holidays(terms, tuple(holiday for holiday, _ in found)), first_day)
-    _print_draft(draft, as_yaml, {date_and_hours(holiday)[0]: name for holiday, name in found})
+    _print_draft(
+        draft, as_yaml, {date_and_hours(holiday)[0]: name for holiday, name in found}, is_template=True
+    )
 
 
 @app.command("show")
@@ -149,13 +151,15 @@ def _dated_draft(terms: Terms, first_day: date) -> TermsPublished:
         raise click.BadParameter(str(error), param_hint="--effective-on") from None
 
 
-def _print_draft(draft: TermsPublished, as_yaml: bool, holiday_names: dict[date, str]) -> None:
+def _print_draft(
+    draft: TermsPublished, as_yaml: bool, holiday_names: dict[date, str], is_template: bool = False
+) -> None:
     from shared.terms.drafts.template import file_fields, format_yaml
 
     if as_yaml:
         click.echo(format_yaml(draft, holiday_names, KnownProfile(SUPPORT.call).read().currency))
     else:
-        print_json(file_fields(draft))
+        print_json(file_fields(draft, with_shorthand=is_template))
 
 
 def _list_holidays(

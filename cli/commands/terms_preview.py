@@ -2,25 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
-from msgspec import UNSET, Struct
+from msgspec import UNSET
 
 from cli.commands.output import one_line
 from shared.events import TermsPublished, TermsPublishedV2
 from shared.terms.drafts.findings import Finding
-from shared.terms.drafts.preview import Preview, Row
+from shared.terms.drafts.preview import HolidayChange, Preview, Row
 from shared.terms.fields import kinds
-from shared.terms.fields.lookup import (
-    TermsField,
-    field_at,
-    values_in,
-)
+from shared.terms.fields.lookup import field_at
 from shared.terms.model import Interval
 from shared.user_input.yaml_document import Document, find_line, format_path
 
 _NAMED_MOST = 20
+_PLANS_MOST = 5
+_HOLIDAYS_MOST = 10
+_COLUMN_MOST = 70
 
 
 def format_preview(draft: TermsPublished, preview: Preview, document: Document | None = None) -> str:
@@ -31,10 +30,25 @@ def format_preview(draft: TermsPublished, preview: Preview, document: Document |
         *_format_effects(draft, preview),
         *_format_emails(draft, preview),
     ]
-    for one in preview.warnings:
+    for one, others in merge_warnings(preview.warnings):
         place = f"{document.name}:{find_line(document.root, one.draft_path)[0]}: " if document else ""
-        lines += ["", format_warning(one, place)]
+        lines += ["", format_warning(one, place) + others]
     return "\n".join(map(one_line, lines))
+
+
+def merge_warnings(warnings: Iterable[Finding]) -> Iterator[tuple[Finding, str]]:
+    """Each warning once, with a remark that names the other plans that have it."""
+    same: dict[object, list[Finding]] = {}
+    for one in warnings:
+        path = one.path[2:] if one.path[:1] == ("plans",) else one.path
+        same.setdefault((one.code, path, *one.values.values()), []).append(one)
+    for first, *others in same.values():
+        yield first, f" (also in {_name_plans([str(one.plan) for one in others])})" if others else ""
+
+
+def _name_plans(names: list[str]) -> str:
+    rest = f" and {len(names) - _PLANS_MOST} more" if len(names) > _PLANS_MOST else ""
+    return f"{'plans' if names[1:] else 'plan'} {', '.join(map(repr, names[:_PLANS_MOST]))}{rest}"
 
 
 def format_warning(warning: Finding, place: str) -> str:
@@ -54,17 +68,24 @@ def _format_table(draft: TermsPublished, preview: Preview) -> Iterator[str]:
         for row in preview.rows
         if row.new is not UNSET  # the section's own row says that it is gone
     ]
-    rows += [
-        (
-            "*",
-            _format_name(f"support.holidays.{one.day}", one.plan),
-            _format_holiday(one.old),
-            _format_holiday(one.new),
-        )
-        for one in preview.holidays
-    ]
-    paths, olds = (max(len(row[column]) for row in rows) for column in (1, 2))
+    rows += (("*", *cells) for cells in _fold_holidays(preview.holidays))
+    paths, olds = (min(max(len(row[column]) for row in rows), _COLUMN_MOST) for column in (1, 2))
     yield from (f"{mark} {path:<{paths}}  {old:<{olds}}  {new}" for mark, path, old, new in rows)
+
+
+def _fold_holidays(changes: list[HolidayChange]) -> Iterator[tuple[str, str, str]]:
+    """A row for each date, or one for many that change alike."""
+    alike: dict[tuple[str | None, str, str], list[str]] = {}
+    for one in changes:
+        alike.setdefault((one.plan, _format_holiday(one.old), _format_holiday(one.new)), []).append(
+            str(one.day)
+        )
+    for (plan, old, new), days in alike.items():
+        name = _format_name("support.holidays", plan)
+        if len(days) > _HOLIDAYS_MOST:
+            yield name, old, f"{new} on {len(days)} dates from {days[0]} to {days[-1]}"
+        else:
+            yield from ((f"{name}.{day}", old, new) for day in days)
 
 
 def _format_name(path: str, plan: str | None) -> str:
@@ -76,15 +97,8 @@ def _format_cell(row: Row, value: Any) -> str:
         return "-"
     if row.path == "plan":
         return "a plan" if value else "no plan: the base"
-    return _format_value(field_at(row.path), value)
-
-
-def _format_value(field: TermsField, value: Any) -> str:
-    if value is None:
-        return field.if_null or "none"
-    if field.kind.is_group and isinstance(value, Struct):
-        return "; ".join(f"{part.key}: {_format_value(part, one)}" for part, one in values_in(value))
-    return field.kind.format(value)
+    field = field_at(row.path)
+    return field.if_null if value is None and field.if_null else field.format(value)
 
 
 def _format_holiday(hours: tuple[Interval, ...] | None) -> str:
@@ -110,7 +124,9 @@ def _format_effects(draft: TermsPublished, preview: Preview) -> Iterator[str]:
     if preview.is_retroactive:
         yield "Outages since then are judged by these terms, so credits may change: see `garant what-if`."
     if years := preview.years_without_holidays:
-        yield f"No holidays are listed for {', '.join(map(str, years))}: see `garant terms holidays --help`."
+        plans = f" in {_name_plans(preview.plans_without_holidays)}" if preview.plans_without_holidays else ""
+        listed = ", ".join(map(str, years))
+        yield f"No holidays are listed for {listed}{plans}: see `garant terms holidays --help`."
 
 
 def _format_emails(draft: TermsPublished, preview: Preview) -> Iterator[str]:

@@ -11,9 +11,22 @@ from msgspec.structs import replace
 
 from shared.calendar import list_zones
 from shared.events import TermsPublishedV2, TermsPublishedV3, terms_event
-from shared.terms.drafts.findings import Finding, find_in_all_plans
+from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
 from shared.terms.drafts.zones import suggest_zone
-from shared.terms.model import BUILT_IN, Terms, Tiers, weekly_minutes
+from shared.terms.fields import kinds
+from shared.terms.fields.lookup import fields_of
+from shared.terms.model import (
+    BUILT_IN,
+    BUILT_IN_SUPPORT,
+    NEXT_BUSINESS_DAY,
+    WEEKDAYS,
+    SupportTerms,
+    Terms,
+    Tiers,
+    Week,
+    minutes_of_allowance,
+    weekly_minutes,
+)
 from shared.terms.versions import TermsRejected, TermsVersions, publish_terms
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.words import clean_text, fold_text
@@ -24,6 +37,8 @@ def find_contradictions(terms: Terms) -> list[Finding]:
     found = [
         *find_field_contradictions(msgspec.to_builtins(terms)),
         *find_in_all_plans(terms, _check_support),
+        *find_in_all_plans(terms, _check_uptime),
+        *_check_caps(terms),
     ]
     # What TermsPublished can hold has always been publishable, so that is only warned of.
     if isinstance(terms_event("any", date.min, False, terms), TermsPublishedV2):
@@ -61,12 +76,38 @@ def _check_sections(sections: Mapping[str, Any]) -> Iterator[Finding]:
             yield Finding(code, ("uptime", "credit", "tiers", index))
     support = _mapping(sections, "support")
     yield from _check_zone(support.get("zone"), ("support", "zone"))
-    for deployment, row in _mapping(support, "first_response").items():
-        for severity, allowance in _mapping(row).items():
+    for path, row in allowance_rows(support).items():
+        for severity, allowance in row.items():
             if severity in _list(support.get("always_open")) and str(allowance).endswith("bd"):
-                path = ("support", "first_response", deployment, severity)
                 values = {"severity": severity, "allowance": allowance}
-                yield Finding("always_open_in_business_days", path, values)
+                yield Finding("always_open_in_business_days", ("support", *path, severity), values)
+
+
+def allowance_rows(support: Mapping[str, Any]) -> dict[tuple[str, str], Mapping[str, Any]]:
+    """The allowances of each severity by table and deployment, from a section `support` as in JSON."""
+    return {
+        (key, deployment): _mapping(row)
+        for key, field in fields_of(SupportTerms).items()
+        if field.kind is kinds.ALLOWANCE_TABLE
+        for deployment, row in _mapping(support, key).items()
+    }
+
+
+def day_lengths(week: Week) -> list[int]:
+    """The minutes of each day of the week that has any."""
+    days = (replace(BUILT_IN_SUPPORT, week=Week(mon=getattr(week, name))) for name in WEEKDAYS)
+    return [*filter(None, map(weekly_minutes, days))]
+
+
+def is_shorter(allowance: str, other: str, support: SupportTerms) -> bool:
+    """Whether `allowance` ends before `other` whenever a ticket arrives. "nbd" lasts one to two open days."""
+
+    def minutes(one: str) -> list[int]:
+        if one == NEXT_BUSINESS_DAY and (days := day_lengths(support.week)):
+            return [min(days), 2 * max(days)]
+        return [minutes_of_allowance(one, support)]
+
+    return max(minutes(allowance)) < min(minutes(other))
 
 
 def _list(value: Any) -> Sequence[Any]:
@@ -98,6 +139,39 @@ def _check_support(terms: Terms) -> Iterator[Finding]:
     except TermsRejected:
         values = {"weekly_minutes": weekly_minutes(terms.support)}
         yield Finding("support_hardly_open", ("support", "week"), values)
+    yield from _check_deadlines(terms.support)
+
+
+def _check_deadlines(support: SupportTerms) -> Iterator[Finding]:
+    responses, resolutions = msgspec.to_builtins((support.first_response, support.resolution or {}))
+    if support.late_credit and not any(one for row in responses.values() for one in row.values()):
+        yield Finding("late_credit_without_deadline", ("support", "late_credit"))
+    for deployment, row in resolutions.items():
+        for severity, allowance in row.items():
+            response = responses[deployment][severity]
+            if allowance and response and is_shorter(allowance, response, support):
+                path = ("support", "resolution", deployment, severity)
+                values = {"allowance": allowance, "response_allowance": response}
+                yield Finding("resolution_before_response", path, values)
+
+
+def _check_uptime(terms: Terms) -> Iterator[Finding]:
+    if (uptime := terms.uptime) is None:
+        return
+    for index, rule in enumerate(uptime.termination):
+        if (rule.below_percent or 0) > uptime.target_percent:
+            path = ("uptime", "termination", index, "below_percent")
+            yield Finding("termination_above_target", path, {"target_percent": uptime.target_percent})
+    windows = uptime.maintenance.windows
+    if windows and not uptime.maintenance.limit and sum(day_lengths(windows)) == 7 * 24 * 60:
+        yield Finding("windows_all_week", ("uptime", "maintenance", "windows"))
+
+
+def _check_caps(terms: Terms) -> Iterator[Finding]:
+    for path, owner, some in group_by_credits(terms):
+        for index, cap in enumerate(some[0].credits.caps):
+            if cap.per == "outage" and not any(one.outage for one in some):
+                yield Finding("outage_cap_without_outage", (*path, "caps", index), {}, owner)
 
 
 def _check_zone(zone: object, path: KeyPath) -> Iterator[Finding]:

@@ -12,8 +12,9 @@ from msgspec import inspect
 
 from shared.events import TermsPublished, TermsPublishedV2, terms_event
 from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
-from shared.terms.drafts.findings import Finding
-from shared.terms.drafts.not_covered import explain_key
+from shared.terms.drafts.findings import Finding, find_model_check
+from shared.terms.drafts.not_covered import explain_key, explain_value
+from shared.terms.drafts.shorthand import expand_shorthand
 from shared.terms.model import Plan, Terms
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.yaml_document import format_path
@@ -56,7 +57,9 @@ def read_draft(fields: Mapping[str, Any]) -> TermsPublished:
     fields = {**fields, "type": TermsPublishedV2.__name__}
     mistakes = list(_find_unknown_keys(fields, _type_of_draft(), ()))
     if isinstance(terms := fields.get("terms"), Mapping):
-        mistakes += map(_as_mistake, find_field_contradictions(terms))
+        terms, found = expand_shorthand(terms)
+        fields = {**fields, "terms": terms}
+        mistakes += map(_as_mistake, found or find_field_contradictions(terms))
     if mistakes:
         raise DraftInvalid(mistakes)
     try:
@@ -85,7 +88,12 @@ def _locate(error: ValueError, fields: Mapping[str, Any]) -> Mistake:
                 _decode(plan, Plan)
             except ValueError as own:
                 reason, _, place = str(own).partition(" - at ")
-                return Mistake(("terms", "plans", name, *_read_path(place)), reason)
+                path = ("terms", "plans", name, *_read_path(place))
+                break
+    if finding := find_model_check(reason, path):
+        return _as_mistake(finding)
+    if choice := re.fullmatch("Invalid (?:enum )?value '(.*)'", reason):
+        reason = explain_value(path, choice[1]) or reason
     return Mistake(path, reason)
 
 

@@ -12,7 +12,17 @@ from fractions import Fraction
 
 from shared.money import round_half_up
 from shared.terms import rules as promise_rules
-from shared.terms.model import Exact, OutageTerms, PerDay, StartedDay, Tier, UptimeTerms
+from shared.terms.model import (
+    Cap,
+    CreditTerms,
+    Exact,
+    OutageTerms,
+    PerDay,
+    Share,
+    StartedDay,
+    Tier,
+    UptimeTerms,
+)
 from shared.time import DAY, MINUTE
 
 PRICE = 3_000
@@ -33,25 +43,44 @@ def down_minutes(uptime: UptimeTerms, percent: Decimal) -> Fraction:
 def shortest_long_outage(uptime: UptimeTerms, outage: OutageTerms) -> int:
     """The fewest whole minutes for which an outage earns a credit of its own."""
     step = uptime.step_minutes or 1
-    return max((outage.longer_than_hours * 60 // step + 1) * step, uptime.min_outage_minutes)
+    return max((outage.longer_than_ms // MINUTE // step + 1) * step, uptime.min_outage_minutes)
 
 
 def tier_credit(uptime: UptimeTerms, tier: Tier) -> Decimal:
     """What a period that has reached `tier` earns."""
-    fee = PRICE * (3 if uptime.period == "quarter" else 1)
-    return _money(
-        fee * Fraction(tier.percent_of_fee or 0) / 100 + _DAILY_RATE * Fraction(tier.hours_of_fee or 0) / 24
+    return _money(_share(tier, uptime.period))
+
+
+def cap_amount(uptime: UptimeTerms, cap: Cap) -> Decimal:
+    """The most that `cap` allows, with monthly billing."""
+    return _money(_share(cap, uptime.period if cap.per == "period" else "month"))
+
+
+def _share(share: Share, period: str) -> Fraction:
+    fee = PRICE * (3 if period == "quarter" else 1)
+    return (
+        fee * Fraction(share.percent_of_fee or 0) / 100 + _DAILY_RATE * Fraction(share.hours_of_fee or 0) / 24
     )
 
 
-def outage_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: int) -> Decimal:
+def outage_credit(
+    uptime: UptimeTerms, outage: OutageTerms | None, minutes: int, credits: CreditTerms | None = None
+) -> Decimal:
     """All that an outage of `minutes`, at most 30 days, earns where it is the only one."""
+    earned, credits = _uncapped_credit(uptime, outage, minutes), credits or CreditTerms()
+    is_long = promise_rules.is_long_outage(promise_rules.counted_length(minutes * MINUTE, uptime), outage)
+    caps = [cap_amount(uptime, cap) for cap in credits.caps if is_long or cap.per != "outage"]
+    return min([earned, *caps]) if earned > credits.minimum else _money(Fraction(0))
+
+
+def _uncapped_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: int) -> Decimal:
     down_ms, measured_ms = promise_rules.counted_length(minutes * MINUTE, uptime), period_days(uptime) * DAY
     days = promise_rules.started_days(down_ms)
     rule = uptime.credit
+    pays_if_met = isinstance(rule, PerDay) and rule.even_if_met
     if outage is not None and promise_rules.is_long_outage(down_ms, outage):
         rule = outage.credit
-    elif promise_rules.reaches_uptime(measured_ms, down_ms, uptime.target_percent):
+    elif not pays_if_met and promise_rules.reaches_uptime(measured_ms, down_ms, uptime.target_percent):
         return _money(Fraction(0))
     if isinstance(rule, StartedDay):
         return _money(_DAILY_RATE * days)
@@ -59,7 +88,7 @@ def outage_credit(uptime: UptimeTerms, outage: OutageTerms | None, minutes: int)
         return _money(_DAILY_RATE * Fraction(down_ms, DAY) * Fraction(rule.times))
     if isinstance(rule, PerDay):
         dates = days if down_ms > rule.longer_than_minutes * MINUTE else 0
-        return _money(_DAILY_RATE * dates * Fraction(rule.hours_of_fee) / 24)
+        return _money(dates * _share(rule, uptime.period))
     lowest = promise_rules.lowest_tier(rule, measured_ms, down_ms)
     return tier_credit(uptime, lowest) if lowest else _money(Fraction(0))
 

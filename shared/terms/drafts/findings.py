@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 from decimal import Decimal
 from typing import Any
@@ -14,6 +15,19 @@ from shared.terms.model import Terms
 from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 
+MODEL_CHECKS = {
+    "windows_not_excluded": ("windows need excluded", "windows"),
+    "more_missed_than_periods": (r"\d+ of \d+ periods", "missed"),
+    "requests_with_other_rule": ("measure: requests needs", "measure"),
+    "requests_with_lengths": ("measure: requests has no outages; remove", "measure"),
+    "requests_with_outage": (
+        "measure: requests has no outages; set (the outage of plan (?P<plan>.+) to null)?",
+        "outage",
+    ),
+    "late_credit_with_two_rules": ("after excludes", "after"),
+    "caps_with_same_span": ("two caps", "caps"),
+}
+"""What the model refuses by itself, by code: how its reason begins, and the key to point at."""
 CONTRADICTIONS = {
     "outage_without_uptime": "needs an uptime promise; add `uptime`, or write `outage: null`",
     "plan_outage_without_uptime": "is null, but the plan has the base's `outage`, which needs an uptime "
@@ -32,6 +46,18 @@ CONTRADICTIONS = {
     "more than ten years; extend the support hours",
     "plan_name_not_plain": "has spaces around it, or characters that cannot be seen; remove them",
     "plan_names_alike": "is too much like plan {other!r} to tell them apart; rename one",
+    "not_in_base": "is `base`, but the base does not have this field; write it out",
+    "outage_cap_without_outage": "limits only the credits of `outage`, which is null; write `per: period`, "
+    "or remove this cap",
+    "late_credit_without_deadline": "no first response has a deadline, so none is ever late; give one a "
+    "time, or remove this credit",
+    "termination_above_target": "is above the target of {target_percent} %, so a period that met it would "
+    "count as missed; lower it, or remove it",
+    "resolution_before_response": "{allowance} ends before the {response_allowance} for the first response; "
+    "both run from the ticket's receipt, so allow at least as long",
+    "windows_all_week": "cover the whole week, so no downtime would ever count; shorten them, or add a "
+    "`limit`",
+    **dict.fromkeys(MODEL_CHECKS, "{reason}"),
 }
 """Why terms are refused, by code. The names in braces are those of the finding's `values`."""
 TRAPS = {
@@ -59,7 +85,7 @@ TRAPS = {
     "its end. The {within_days} days for a claim are over by then",
     "forfeited_with_yearly_terms": "a credit is deducted from the next invoice. A customer who pays yearly "
     "gets none after the last year has begun, and so loses every credit of that year",
-    "twelfth_unused": "changes only tiers with percent_of_fee, and there are none",
+    "twelfth_unused": "changes only amounts with percent_of_fee, and there are none",
     "credits_unused": "changes nothing, because no credit is promised",
     "plan_same_as_base": "promises the same as the base. A section that a plan leaves out is that of the "
     "base; null is no promise",
@@ -81,6 +107,32 @@ TRAPS = {
     + QUOTA_WARNING,
     "begins_inside_quarter": "a quarter is judged by the terms of its first day in service, so for running "
     "subscriptions the quarterly target applies from {first_quarter_on}",
+    "currency_without_quota": "subscriptions in {currency}: {count}, such as {subscription}. They get no "
+    "included support hours, because {currency} is not listed",
+    "cap_below_tier": "at a price of {price} a month, the tier below {below_percent} % promises {before}, "
+    "but this cap allows only {after}",
+    "cap_of_nothing": "is 0, so every credit under this cap is nothing",
+    "small_credits_lost": "a credit of {minimum} or less is 0, in every currency. Small credits are not "
+    "added up or carried over",
+    "late_credit_without_cap": "grows for as long as a ticket is unanswered, also beyond the fee; add a cap "
+    "to `credits`",
+    "worse_ticket_without_deadline": "a {severity} ticket has no deadline, although a {milder} one has",
+    "plan_keeps_old_hours": "are the hours of the built-in or earlier terms, but the base has others now; to "
+    "follow the base, write `week: base`",
+    "plan_lacks_zone": "has the base's hours, but not their time zone, {zone}; to follow the base, add "
+    "`zone: base`",
+    "plan_lacks_holidays": "lacks {count} of the base's holidays, such as {day}, so deadlines run on them; "
+    "to follow the base, write `holidays: base`",
+    "needs_upgrade": "these are your first terms that need the event TermsPublishedV3. If you are upgrading "
+    "Garant, finish that everywhere first: an older SLA service rejects them for good",
+    "needs_request_counts": "needs counts from a Prometheus location with `requests`, or RequestsCounted "
+    "events from `garant publish`. Without counts, the probes decide",
+    "new_credit_cause": "these credits have the cause `response`. Programs of your own that read credits "
+    "have to know it first; those written for Garant 0.2.0 refuse it",
+    "new_resolution_events": "programs of your own that read deadlines from Kafka have to know the events "
+    "ResolutionDue, ResolutionAtRisk, ResolutionMet, ResolutionMissed and DeadlineLifted first",
+    "new_deadline_event": "a severity has no deadline, so programs of your own that read deadlines from "
+    "Kafka have to know the event DeadlineLifted first",
 }
 """What publishing warns of. It also warns of `tiers_with_same_threshold` where that is not refused."""
 
@@ -116,12 +168,31 @@ MONEY = ("price", "before", "after")
 """The values that are amounts of money, in no particular currency."""
 
 
+def find_model_check(reason: str, at: KeyPath) -> Finding | None:
+    """The finding for the `reason` with which the model refused the mapping `at` a path in a draft."""
+    for code, (beginning, key) in MODEL_CHECKS.items():
+        if found := re.match(beginning, reason):
+            plan = found.groupdict().get("plan")
+            path = ("plans", plan, key) if plan else (*at[1:], key)
+            return Finding(code, path, {"reason": reason}, str(path[1]) if path[0] == "plans" else None)
+    return None
+
+
+def group_by_credits(terms: Terms) -> Iterator[tuple[KeyPath, str | None, list[Terms]]]:
+    """The path of each section `credits`, the plan that owns it, and the terms of all that have it."""
+    heirs = [terms.for_plan(name) for name, plan in terms.plans.items() if plan.credits is UNSET]
+    yield ("credits",), None, [terms, *heirs]
+    for name, plan in terms.plans.items():
+        if plan.credits is not UNSET:
+            yield ("plans", name, "credits"), name, [terms.for_plan(name)]
+
+
 def find_in_all_plans(terms: Terms, find: Callable[[Terms], Iterable[Finding]]) -> Iterator[Finding]:
-    """What `find` finds in the base, and what else it finds in each plan."""
+    """What `find` finds in the base, and in each plan unless that only inherits it."""
     in_base = list(find(terms))
     yield from in_base
     for name, plan in terms.plans.items():
         for one in find(terms.for_plan(name)):
-            if one not in in_base:
-                is_own = getattr(plan, str(one.path[0]), UNSET) is not UNSET
+            is_own = getattr(plan, str(one.path[0]), UNSET) is not UNSET
+            if is_own or one not in in_base:
                 yield replace(one, path=("plans", name, *one.path) if is_own else one.path, plan=name)

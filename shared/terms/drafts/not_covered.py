@@ -1,21 +1,31 @@
-"""Promises of SLA pages that Garant cannot keep, by the keys under which people try to write them down."""
+"""Promises by the words under which people try to write them down: their field, or that Garant has none."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Collection
 
+from shared.terms.fields.lookup import field_at
 from shared.terms.model import CreditTerms, Maintenance, SupportTerms, Terms, UptimeTerms
-from shared.user_input.unknown_keys import explain_unknown_key
+from shared.user_input.unknown_keys import KeyPath, explain_unknown_key
 from shared.user_input.words import fold_text, nearest
 
-_KEYS = {
-    "credits for late responses": r"\b(late|missed|response|responses|support|ticket)\b.*\b(credit|penalt)"
+_NOT_COVERED = {
+    "promises of latency or throughput": r"\b(latency|throughput|percentile|p9\d+)\b",
+    "a mean over instances": r"\binstances?\b|\b(mean|average|weighted)\b(?! time)",
+    "credits by blocks of minutes": r"\b(blocks?|increments?)\b|^per (\d+ )?(minute|hour)s?$",
+    "tiers that rise with repeats": r"\b(repeat|escalating|recurr|consecutive (months|periods))",
+    "refunds of usage": r"\b(usage|consumption|metered)\b",
+    "yearly periods": r"^(calendar )?(year|yearly|annual|annually|12 months)( period| uptime)?$",
+}
+_FIELDS = {
+    "support.late_credit": r"\b(late|missed|response|responses|support|ticket)\b.*\b(credit|penalt)"
     r"|\b(credit|penalt).*\b(late|missed|response|ticket)|\blate responses?\b",
-    "resolution times": r"\b(resol|restor|workaround|recovery|repair|fix\b|(mt|t)tr\b|r[tp]o\b)",
-    "rights to terminate": r"\b(terminat|cancel|exit\b|chronic\b)",
-    "promises by request count, error rate or latency": r"\b(requests?|errors?|latency|throughput|success)\b",
-    "caps across credits": r"\b(caps?|capped|ceiling)\b|^max(imum)?$"
+    "support.resolution": r"\b(resol|restor|workaround|recovery|repair|fix\b|(mt|t)tr\b|r[tp]o\b)",
+    "uptime.termination": r"\b(terminat|cancel|exit\b|chronic\b)",
+    "uptime.measure": r"\b(requests?|errors?|success)\b(?! latency)",
+    "uptime.maintenance.windows": r"\b(maintenance|standing|weekly) windows?\b",
+    "credits.caps": r"\b(caps?|capped|ceiling)\b|^max(imum)?$"
     r"|\b(max|maximum|limit)\b.*\b(credits?|percent|fees?|amount|refund|total)\b"
     r"|\b(credits?|refund)\b.*\b(max|maximum|limit)\b",
 }
@@ -36,16 +46,32 @@ _HOMES = {
 
 def explain_key(key: str, known: Collection[str]) -> str:
     """What to tell somebody who wrote `key` in terms where only the `known` keys are allowed."""
-    words = re.sub(r"[\W_]+", " ", fold_text(re.sub(r"(?<=[a-z])(?=[A-Z])", " ", key[:200])))
-    subject = _find_subject(words, known)
-    if subject is not None and words.replace(" ", "_") not in known:
-        return f"Garant does not cover {subject}; remove it, and keep that promise by other means"
+    words = _split_words(key)
+    if (path := _find_field(words, known)) and words.replace(" ", "_") not in known:
+        *_, home, name = path.split(".")
+        return f"is not known here; write it like `{name}: {field_at(path).example}` under `{home}`"
     if key in _HOMES and nearest(key, known) is None:
         return f"is not known here; it belongs under `{_HOMES[key]}`"
-    return explain_unknown_key(key, known)
+    # In support and quota, words like "repeat" and "usage" mean something else.
+    is_about_uptime = not {"outage", "credit", "rule", "below_percent", "claim"}.isdisjoint(known)
+    return (is_about_uptime and _explain_not_covered(words)) or explain_unknown_key(key, known)
 
 
-def _find_subject(words: str, known: Collection[str]) -> str | None:
+def explain_value(at: KeyPath, value: str) -> str | None:
+    """What to tell somebody whose choice, such as `period: year`, is not covered; None for any other."""
+    return _explain_not_covered(_split_words(value)) if at[-1] in ("period", "measure", "rule") else None
+
+
+def _split_words(text: str) -> str:
+    return re.sub(r"[\W_]+", " ", fold_text(re.sub(r"(?<=[a-z])(?=[A-Z])", " ", text[:200])))
+
+
+def _explain_not_covered(words: str) -> str | None:
+    subject = next((name for name, keys in _NOT_COVERED.items() if re.search(keys, words)), None)
+    return subject and f"Garant does not cover {subject}; remove it, and keep that promise by other means"
+
+
+def _find_field(words: str, known: Collection[str]) -> str | None:
     is_in_support = any(key in known for key in ("first_response", "cloud", "serious"))
     if is_in_support and re.fullmatch(r"credits?|penalt(y|ies)", words):
         words = "late response"
@@ -55,4 +81,4 @@ def _find_subject(words: str, known: Collection[str]) -> str | None:
         return None  # a cap on maintenance is its `limit`
     elif "claim" in known:
         words = words.replace("request", "")  # a request for a credit is a claim
-    return next((name for name, keys in _KEYS.items() if re.search(keys, words)), None)
+    return next((name for name, keys in _FIELDS.items() if re.search(keys, words)), None)

@@ -47,7 +47,7 @@ class Row(Struct, frozen=True):
     @property
     def is_changed(self) -> bool:
         its_kinds = [field.kind for field in fields_along(self.path)]
-        if kinds.ALLOWANCE in its_kinds:
+        if kinds.ALLOWANCE_TABLE in its_kinds:
             return _in_minutes(self.old) != _in_minutes(self.new)
         if kinds.SEVERITY_LIST in its_kinds and UNSET not in (self.old, self.new):
             return set(self.old) != set(self.new)
@@ -56,6 +56,8 @@ class Row(Struct, frozen=True):
 
 def _in_minutes(allowance: object) -> object:
     """Files read 120m as 2h, and forms and the API keep it; it is the same promise."""
+    if isinstance(allowance, Struct):
+        return [*map(_in_minutes, structs.astuple(allowance))]
     if isinstance(allowance, str) and allowance[-1] in "mh":
         return int(allowance[:-1]) * (60 if allowance[-1] == "h" else 1)
     return allowance
@@ -93,6 +95,8 @@ class Preview(Struct, frozen=True):
     customers: list[Customer] | None
     warnings: list[Finding] = []
     is_first: bool = False
+    plans_without_holidays: list[str] = []
+    """The plans that lack those years; none where the base lacks them, too."""
 
     def __post_init__(self) -> None:
         # Other programs pass the versions as plain JSON.
@@ -126,6 +130,10 @@ def preview_terms(
     subscriptions = _list_subscriptions(billing) if draft.major or is_first or has_quota else None
     since = min([today, *(one.starts_on for one in subscriptions or ())])
     years = range(max(draft.effective_on.year, today.year - 10), max(draft.effective_on, today).year + 1)
+    lacking = {
+        plan: _years_without_holidays(draft.terms.for_plan(plan), years)
+        for plan in (None, *draft.terms.plans)
+    }
     return Preview(
         old=old,
         following=next((one for one in versions[::-1] if one.first_day > day), None),
@@ -133,9 +141,10 @@ def preview_terms(
         is_retroactive=draft.effective_on <= today,
         rows=rows,
         holidays=holidays,
-        years_without_holidays=_years_without_holidays(draft.terms, years),
+        years_without_holidays=sorted({year for some in lacking.values() for year in some}),
+        plans_without_holidays=[] if lacking[None] else [name for name in draft.terms.plans if lacking[name]],
         customers=_find_customers(today, subscriptions, support) if draft.major else [],
-        warnings=find_traps(draft.terms)
+        warnings=find_traps(draft.terms, [terms_in(one) for one in versions])
         + find_currency_traps(draft.terms, max(today, draft.effective_on), subscriptions or ())
         + find_date_traps(
             draft.terms, draft.effective_on, since if is_first else None, draft.built_in_applied
@@ -201,7 +210,7 @@ def _compare_fields(old: Any, new: Any, prefix: str, plan: str | None) -> Iterat
     struct: type[Struct] = type(old or new)
     for key, field in fields_of(struct).items():
         path = prefix + key
-        before, after = (getattr(one, field.attribute, UNSET) for one in (old, new))
+        before, after = (_value_in_effect(one, field.attribute) for one in (old, new))
         is_unused = struct.__struct_config__.omit_defaults and all(
             one in (field.default, UNSET) for one in (before, after)
         )
@@ -209,6 +218,11 @@ def _compare_fields(old: Any, new: Any, prefix: str, plan: str | None) -> Iterat
             yield from _compare_fields(before, after, f"{path}.", plan)
         elif field.kind is not kinds.HOLIDAYS and not is_unused:
             yield Row(path, before, after, plan)
+
+
+def _value_in_effect(part: object, attribute: str) -> Any:
+    is_replaced = attribute == "chf_per_hour" and getattr(part, "per_hour", None)
+    return UNSET if is_replaced else getattr(part, attribute, UNSET)
 
 
 def _compare_holidays(old: Terms, new: Terms, plan: str | None) -> Iterator[HolidayChange]:
@@ -220,13 +234,11 @@ def _compare_holidays(old: Terms, new: Terms, plan: str | None) -> Iterator[Holi
                 yield HolidayChange(day, before.get(day), after.get(day), plan)
 
 
-def _years_without_holidays(terms: Terms, years: range) -> list[int]:
+def _years_without_holidays(terms: Terms, years: range) -> set[int]:
     """Holidays do not matter without support, nor where all four severities run around the clock."""
-    missing = set[int]()
-    for one in terms.of_all_plans():
-        if one.support is not None and len(set(one.support.always_open)) < len(Allowances.__struct_fields__):
-            missing |= set(years) - {date_and_hours(holiday)[0].year for holiday in one.support.holidays}
-    return sorted(missing)
+    if terms.support is None or len(set(terms.support.always_open)) == len(Allowances.__struct_fields__):
+        return set()
+    return set(years) - {date_and_hours(holiday)[0].year for holiday in terms.support.holidays}
 
 
 def _list_subscriptions(billing: ServiceClient) -> list[SubscriptionResponse] | None:

@@ -1,6 +1,6 @@
 """Finds support quotas that were written for another currency than a subscription's.
 
-`chf_per_hour` is the only amount in the terms. It has no currency, so 1,000 yen buy as much as 1,000 francs.
+Unlike `per_hour`, `chf_per_hour` has no currency, so 1,000 yen buy as much as 1,000 francs.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ _MIN_EUROS, _MAX_EUROS = 200, 50_000
 
 QUOTA_WARNING = (
     "{currency} {annual_price} a year includes {hours} support hours, because the terms give one for each "
-    "{per_hour} in any currency. If that is not intended, use terms or a plan with a quota that suits "
-    "{currency}. A subscription year keeps the quota rule of its first day"
+    "{per_hour} in any currency. If that is not intended, use terms with an amount for each currency "
+    "(`per_hour`). A subscription year keeps the quota rule of its first day"
 )
 
 
@@ -40,7 +40,7 @@ def find_quota_mismatch(
 ) -> QuotaMismatch | None:
     """None without a quota, or where it suits the currency. `price` is per billing period, `term`."""
     annual = Decimal(price) * (12 // TERM_MONTHS[term])
-    if quota is None or not annual:
+    if quota is None or quota.per_hour or not annual:
         return None
     units, per_hour = UNITS_PER_EURO.get(currency, 1), quota.chf_per_hour
     # A low figure in francs or euros is generosity: there is no larger unit for which it could be meant.

@@ -14,6 +14,7 @@ import yaml
 
 from shared.events import TermsPublished, TermsPublishedV2
 from shared.terms.drafts.draft_json import Draft
+from shared.terms.drafts.shorthand import BASE, use_shorthand
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import TermsField, all_fields, field_at, fields_of
 from shared.terms.model import HolidayHours, Plan
@@ -26,16 +27,19 @@ _PLAIN = re.compile(r"[A-Za-z0-9][A-Za-z0-9./+-]*(?:[ _][A-Za-z][A-Za-z0-9./+-]*
 _AMOUNTS = {field.key for field in all_fields() if field.kind.is_amount}
 
 
-def file_fields(draft: TermsPublished) -> dict[str, Any]:
+def file_fields(draft: TermsPublished, with_shorthand: bool = False) -> dict[str, Any]:
     """A draft as a file of JSON has it."""
     fields: dict[str, Any] = _without_ambiguity(msgspec.to_builtins(draft))
     del fields["type"]
+    if with_shorthand:
+        use_shorthand(fields["terms"])
     return fields
 
 
 def _without_ambiguity(value: Any, name: str = "") -> Any:
     if isinstance(value, dict):
-        return {key: _without_ambiguity(one, key) for key, one in value.items()}
+        # An amount under its currency is still an amount.
+        return {key: _without_ambiguity(one, name if key.isupper() else key) for key, one in value.items()}
     if isinstance(value, list | tuple):
         return [_without_ambiguity(one) for one in value]
     # The reader would ask whether 1.125 is more than a thousand.
@@ -44,7 +48,7 @@ def _without_ambiguity(value: Any, name: str = "") -> Any:
 
 def format_yaml(terms: TermsPublished, holiday_names: Mapping[date, str], currency: str = "") -> str:
     """Any terms as a file that `read_terms_file` reads. The names of holidays become comments."""
-    fields = file_fields(terms)
+    fields = file_fields(terms, with_shorthand=True)
     writer = _Writer(holiday_names, shows_options=isinstance(terms, TermsPublishedV2))
     base, plans = fields["terms"], fields["terms"].pop("plans", {})
     if writer.shows_options and base["uptime"]:
@@ -77,6 +81,9 @@ class _Writer:
             if (field := fields.get(key)) is None:  # the name of a rule
                 yield f"{indent}{key}: {value}"
                 continue
+            if value == BASE and field.kind is not kinds.TEXT:
+                yield _with_comment(f"{indent}{key}: {BASE}", "as in the base terms above")
+                continue
             text, nested = self._format_field(field, value, f"{indent}  ")
             comment = field.if_null if value is None and field.if_null else field.comment
             comment = comment.replace("{period}", values.get("period", "month"))
@@ -84,7 +91,8 @@ class _Writer:
             yield from nested
         for field in sorted(fields.values(), key=lambda one: not one.is_first_example):
             if self.shows_options and field.example and field.key not in values:
-                yield _with_comment(f"{indent}# {field.key}: {field.example}", field.comment)
+                comment = field.comment.replace("{period}", values.get("period", "month"))
+                yield _with_comment(f"{indent}# {field.key}: {field.example}", comment)
 
     def _format_field(self, field: TermsField, value: Any, indent: str) -> tuple[str, list[str]]:
         """What follows the key on its line, and the lines below it."""
@@ -100,6 +108,8 @@ class _Writer:
         if field.kind is kinds.BUSINESS_HOURS:
             hours = tuple(map(tuple, value))
             return _readable(format_hours(hours) or "closed", read_business_hours, hours), []
+        if field.kind is kinds.WEEK and not field.is_required:  # a day without a window is not "closed"
+            value = {day: hours for day, hours in value.items() if hours} or value
         if isinstance(value, dict) and not field.kind.is_inline and (value or self.shows_options):
             [struct] = (one for one in field.classes if one.__struct_config__.tag == value.get("rule"))
             return "", list(self.format_lines(value, fields_of(struct), indent))

@@ -12,10 +12,12 @@ import msgspec
 import yaml
 from msgspec import UNSET, Struct
 
-from shared.events import TermsPublished
-from shared.terms.drafts.contradictions import find_contradictions, find_field_contradictions
+from shared.events import TermsPublished, TermsPublishedV3
+from shared.terms.drafts.contradictions import allowance_rows, find_contradictions, find_field_contradictions
 from shared.terms.drafts.draft_json import Draft
-from shared.terms.drafts.not_covered import explain_key
+from shared.terms.drafts.findings import find_model_check
+from shared.terms.drafts.not_covered import explain_key, explain_value
+from shared.terms.drafts.shorthand import expand_shorthand
 from shared.terms.fields import kinds
 from shared.terms.fields.descriptions import NOTHING
 from shared.terms.fields.lookup import TermsField, fields_of
@@ -32,6 +34,7 @@ from shared.user_input import terms_values as values
 from shared.user_input.dates import DateOrder
 from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import Holiday, find_order, read_holiday
+from shared.user_input.numbers import find_currency, read_currency
 from shared.user_input.unknown_keys import KeyPath
 from shared.user_input.words import fold_text, read_choice
 from shared.user_input.yaml_document import TAG, Document, as_written, find_line, parse_document
@@ -60,8 +63,14 @@ def read_terms_document(file: Path, **defaults: object) -> tuple[TermsPublished,
         if not document.only_holds_anchors(key, fields) or _is_misplaced_section(document, key, one)
     }
     written = as_written(defaults) | written
+    if "terms" in written:
+        written["terms"], unresolved = expand_shorthand(written["terms"])
+        for one in unresolved:
+            document.refuse(one.draft_path, one.message)
+        if unresolved:  # reading would call each of them a wrong value, too
+            document.check()
     reader = _Reader(document)
-    draft = reader.read_struct(written, (Draft, TermsPublished), ())
+    draft = reader.read_struct(written, (Draft, TermsPublished, TermsPublishedV3), ())
     if draft is not UNSET:
         found = find_contradictions(draft.terms)
     else:
@@ -158,10 +167,10 @@ class _Reader:
             elif field.is_required:
                 advice = field.if_empty and f"; {field.if_empty}"
                 if not advice and at[:2] == ("terms", "plans") and len(at) == 4:
-                    advice = "; a plan's section replaces that of the base whole, so copy it from there"
+                    advice = "; a plan's section replaces the base's whole, so fill it in, or write `base`"
                 found[field.attribute] = self._refuse(place, f"is missing{advice}")
         if kind is SupportTerms:
-            self._check_open_time(written.get("first_response"), found.get("always_open") or (), at)
+            self._check_open_time(written, found.get("always_open") or (), at)
         if any(one is UNSET for one in found.values()):
             return UNSET
         try:
@@ -171,12 +180,16 @@ class _Reader:
                 return self._refuse((*at, named), str(error).removeprefix(f"{named} "))
             if not at:
                 return self._refuse(("effective_on",), str(error))
+            if finding := find_model_check(str(error), at):
+                return self._refuse(finding.draft_path, finding.message)
             self.conflicts.append((at, str(error)))
             return UNSET
 
     def _read_field(self, written: Any, field: TermsField, at: KeyPath) -> Any:
         if field.is_nullable and _says(written, field.synonyms.get(None, ())):
             return None
+        if field.default in ((), {}) and _says(written, NOTHING):
+            return field.default
         if written == "" and not isinstance(written, _Null) and field.if_empty:
             inherits = ", or leave it out for that of the base" if field.default is UNSET else ""
             return self._refuse(at, f"is empty; {field.if_empty}{inherits}")
@@ -194,13 +207,11 @@ class _Reader:
                     written, lambda one, at: self._read_text(one, values.read_whole_percent, at), at
                 )
             case kinds.SEVERITY_LIST:
-                return (
-                    () if _says(written, NOTHING) else self._read_choices(written, tuple(field.choices), at)
-                )
+                return self._read_choices(written, tuple(field.choices), at)
             case kinds.PLANS:
-                return (
-                    {} if written == [] or _says(written, ("", *NOTHING)) else self._read_plans(written, at)
-                )
+                return {} if written == [] or _says(written, ("",)) else self._read_plans(written, at)
+            case kinds.PRICES:
+                return self._read_prices(written, at)
         if field.kind.is_rows:
             return self._read_list(written, lambda one, at: self._read_part(one, field, at), at)
         return self._read_part(written, field, at)
@@ -239,6 +250,21 @@ class _Reader:
                 plans[name] = self.read_struct(sections, (Plan,), place)
         return UNSET if UNSET in plans.values() else plans
 
+    def _read_prices(self, written: Any, at: KeyPath) -> Any:
+        if not isinstance(written, dict):
+            return self._refuse(
+                at, "must be a mapping of currencies and amounts, like {CHF: 1000, EUR: 1100}"
+            )
+        prices = {}
+        for key, amount in written.items():
+            currency = self._read_text(key, read_currency, (*at, key))
+            if currency is UNSET:
+                return UNSET
+            if currency in prices or find_currency(str(amount)) not in (None, currency):
+                return self._refuse((*at, key), f"must be given once, as an amount in {currency}")
+            prices[currency] = self._read_text(amount, values.read_price, (*at, key))
+        return UNSET if UNSET in prices.values() else prices
+
     def _read_choices(self, written: Any, choices: tuple[str, ...], at: KeyPath) -> Any:
         if _says(written, ("all",)):
             return choices
@@ -247,12 +273,12 @@ class _Reader:
         read = partial(read_choice, choices=dict.fromkeys(choices, ()))
         return self._read_list(written, lambda one, at: self._read_text(one, read, at), at)
 
-    def _check_open_time(self, rows: Any, always_open: tuple[str, ...], at: KeyPath) -> None:
-        for deployment, row in rows.items() if isinstance(rows, dict) else ():
-            for severity in always_open if isinstance(row, dict) else ():
+    def _check_open_time(self, support: dict[str, Any], always_open: tuple[str, ...], at: KeyPath) -> None:
+        for path, row in allowance_rows(support).items():
+            for severity in always_open:
                 if kinds.OPEN_TIME.search(str(row.get(severity))):
                     reason = f"is in business hours, but always_open has {severity}; change one of them"
-                    self._refuse((*at, "first_response", deployment, severity), reason)
+                    self._refuse((*at, *path, severity), reason)
 
     def _read_hours(self, written: Any, at: KeyPath) -> Any:
         """From "08:00-17:00", from a pair of times, or from a list of either."""
@@ -310,7 +336,7 @@ class _Reader:
         try:
             return read(written)
         except UnreadableValue as error:
-            return self._refuse(at, str(error))
+            return self._refuse(at, explain_value(at, written) or str(error))
 
     def _convert(self, value: Any, kind: Any, at: KeyPath) -> Any:
         """Checks the bounds that the event has."""

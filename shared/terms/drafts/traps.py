@@ -3,29 +3,28 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import date, datetime
 from decimal import Decimal
 from fractions import Fraction
 from itertools import pairwise
 
-from msgspec import UNSET
+from msgspec import UNSET, to_builtins
 from msgspec.structs import asdict, replace
 
 from shared import calendar
 from shared.contracts.billing.subscriptions import SubscriptionResponse
 from shared.contracts.reading import takes_json
 from shared.terms.drafts import example_credits as example
-from shared.terms.drafts.contradictions import find_same_thresholds
-from shared.terms.drafts.findings import Finding, find_in_all_plans
+from shared.terms.drafts.contradictions import allowance_rows, day_lengths, find_same_thresholds, is_shorter
+from shared.terms.drafts.findings import Finding, find_in_all_plans, group_by_credits
+from shared.terms.drafts.first_use import find_first_uses
 from shared.terms.drafts.quota_currency import find_quota_mismatch
 from shared.terms.model import (
     BUILT_IN,
     BUILT_IN_UPTIME,
-    WEEKDAYS,
     Allowances,
     CreditTerms,
-    Exact,
     OutageTerms,
     PerDay,
     SupportTerms,
@@ -33,20 +32,27 @@ from shared.terms.model import (
     Tier,
     Tiers,
     UptimeTerms,
-    Week,
     minutes_of_allowance,
-    weekly_minutes,
 )
+from shared.time import HOUR, MINUTE
+from shared.user_input.holiday_lines import date_and_hours
 from shared.user_input.unknown_keys import KeyPath
 
 _TIERS = ("uptime", "credit", "tiers")
-_LONGEST_HOURS = {"month": 31 * 24 + 1, "quarter": 92 * 24 + 1, "year": 366 * 24}
+_LONGEST_HOURS = {"week": 7 * 24 + 1, "month": 31 * 24 + 1, "quarter": 92 * 24 + 1, "year": 366 * 24}
 _FIXED_OFFSET = re.compile(r"EST|MST|Etc/GMT[+-][1-9]\d?")
 
 
-def find_traps(terms: Terms) -> list[Finding]:
-    """The warnings about terms that have no contradictions, whenever they begin."""
-    return [*find_in_all_plans(terms, _check_sections), *_check_unused(terms), *_check_plans(terms)]
+def find_traps(terms: Terms, earlier: Sequence[Terms] | None = None) -> list[Finding]:
+    """The warnings about terms that have no contradictions, whenever they begin. Given the `earlier` terms,
+    it also warns of features that are used for the first time."""
+    return [
+        *find_in_all_plans(terms, _check_sections),
+        *_check_unused(terms),
+        *_check_plans(terms),
+        *_check_plan_hours(terms, earlier or ()),
+        *(() if earlier is None else find_first_uses(terms, earlier)),
+    ]
 
 
 @takes_json
@@ -63,13 +69,16 @@ def find_currency_traps(
         plan = then.plan
         if plan not in terms.plans or terms.plans[plan].quota is UNSET:
             plan = None
-        if mismatch := find_quota_mismatch(terms.for_plan(plan).quota, then.price, one.currency, one.term):
-            path = (*(("plans", plan) if plan else ()), "quota", "chf_per_hour")
-            values = {**asdict(mismatch), "subscription": one.subscription, "count": 0}
-            first = found.setdefault(
-                (plan, mismatch.currency), Finding("quota_in_other_currency", path, values, plan)
-            )
-            first.values["count"] += 1
+        quota = terms.for_plan(plan).quota
+        if mismatch := find_quota_mismatch(quota, then.price, one.currency, one.term):
+            code, key, values = "quota_in_other_currency", "chf_per_hour", asdict(mismatch)
+        elif quota and quota.price_of_hour(one.currency) is None:
+            code, key, values = "currency_without_quota", "per_hour", {"currency": one.currency}
+        else:
+            continue
+        path = (*(("plans", plan) if plan else ()), "quota", key)
+        values |= {"subscription": one.subscription, "count": 0}
+        found.setdefault((plan, one.currency), Finding(code, path, values, plan)).values["count"] += 1
     return list(found.values())
 
 
@@ -105,14 +114,25 @@ def _check_sections(terms: Terms) -> Iterator[Finding]:
     if (uptime := terms.uptime) is not None:
         yield from _check_uptime(uptime)
         if terms.outage is not None:
-            yield from _check_outage(uptime, terms.outage)
+            yield from _check_outage(uptime, terms.outage, terms.credits)
         if isinstance(uptime.credit, Tiers) and uptime.credit.tiers:
             yield from find_same_thresholds(terms)
             yield from _check_tiers(uptime, uptime.credit.tiers)
-        if _has_credits(terms):
-            yield from _check_credits(uptime, terms.credits)
+            yield from _check_caps(uptime, uptime.credit.tiers, terms.credits)
+    if _has_credits(terms):
+        yield from _check_credits(terms.uptime, terms.credits)
     if terms.support is not None:
         yield from _check_support(terms.support)
+        late = terms.support.late_credit
+        yield from _check_zero(late, ("support", "late_credit"))
+        if late and late.every_minutes and all(cap.per == "outage" for cap in terms.credits.caps):
+            yield Finding("late_credit_without_cap", ("support", "late_credit"))
+
+
+def _check_zero(rule: object, path: KeyPath, code: str = "credit_of_nothing") -> Iterator[Finding]:
+    for name in ("times", "hours_of_fee", "percent_of_fee"):
+        if getattr(rule, name, None) == 0:
+            yield Finding(code, (*path, name))
 
 
 def _check_zone(zone: str | None, path: KeyPath) -> Iterator[Finding]:
@@ -124,9 +144,7 @@ def _check_zone(zone: str | None, path: KeyPath) -> Iterator[Finding]:
 def _check_uptime(uptime: UptimeTerms) -> Iterator[Finding]:
     if not uptime.target_percent:
         yield Finding("target_never_missed", ("uptime", "target_percent"))
-    for name in ("times", "hours_of_fee"):
-        if getattr(uptime.credit, name, None) == 0:
-            yield Finding("credit_of_nothing", ("uptime", "credit", name))
+    yield from _check_zero(uptime.credit, ("uptime", "credit"))
     name = "step_minutes" if uptime.step_minutes > uptime.min_outage_minutes else "min_outage_minutes"
     allowed = example.down_minutes(uptime, uptime.target_percent)
     if getattr(uptime, name) > allowed:
@@ -145,18 +163,19 @@ def _check_uptime(uptime: UptimeTerms) -> Iterator[Finding]:
             yield Finding("limit_never_reached", path, {"hours": limit.hours, "per": limit.per})
 
 
-def _check_outage(uptime: UptimeTerms, outage: OutageTerms) -> Iterator[Finding]:
-    if isinstance(outage.credit, Exact) and not outage.credit.times:
-        yield Finding("credit_of_nothing", ("outage", "credit", "times"))
+def _check_outage(uptime: UptimeTerms, outage: OutageTerms, credits: CreditTerms) -> Iterator[Finding]:
+    yield from _check_zero(outage.credit, ("outage", "credit"))
     rule, longer = uptime.credit, example.shortest_long_outage(uptime, outage)
-    if isinstance(rule, PerDay) and rule.longer_than_minutes >= outage.longer_than_hours * 60:
+    if isinstance(rule, PerDay) and rule.longer_than_minutes * MINUTE >= outage.longer_than_ms:
         lengths = {
             "longer_than_minutes": rule.longer_than_minutes,
-            "longer_than_hours": outage.longer_than_hours,
+            "longer_than_hours": _rounded(Fraction(outage.longer_than_ms, HOUR)),
         }
         yield Finding("per_day_never_pays", ("uptime", "credit", "longer_than_minutes"), lengths)
     if longer <= 30 * 24 * 60:
-        before, after = (example.outage_credit(uptime, outage, minutes) for minutes in (longer - 1, longer))
+        before, after = (
+            example.outage_credit(uptime, outage, minutes, credits) for minutes in (longer - 1, longer)
+        )
         if after < before:
             hours, minutes = divmod(longer - 1, 60)
             values = {"price": example.PRICE, "before": before, "after": after}
@@ -194,33 +213,47 @@ def _check_tiers(uptime: UptimeTerms, tiers: tuple[Tier, ...]) -> Iterator[Findi
             yield Finding("lower_tier_pays_less", (*_TIERS, indexes[lower]), values | amounts)
 
 
-def _check_credits(uptime: UptimeTerms, credits: CreditTerms) -> Iterator[Finding]:
+def _check_caps(uptime: UptimeTerms, tiers: tuple[Tier, ...], credits: CreditTerms) -> Iterator[Finding]:
+    most, below = max((example.tier_credit(uptime, tier), tier.below_percent) for tier in tiers)
+    for index, cap in enumerate(credits.caps):
+        if cap.per != "outage" and 0 < (allowed := example.cap_amount(uptime, cap)) < most:
+            values = {"price": example.PRICE, "below_percent": below, "before": most, "after": allowed}
+            yield Finding("cap_below_tier", ("credits", "caps", index), values)
+
+
+def _check_credits(uptime: UptimeTerms | None, credits: CreditTerms) -> Iterator[Finding]:
     days = credits.claim.within_days if credits.claim else None
-    if days is not None and days * 24 <= uptime.close_after_hours:
+    if uptime and days is not None and days * 24 <= uptime.close_after_hours:
         values = {"within_days": days, "close_after_hours": uptime.close_after_hours}
         yield Finding("claim_ends_before_close", ("credits", "claim"), values)
     if credits.at_end == "forfeited":
         yield Finding("forfeited_with_yearly_terms", ("credits", "at_end"))
+    if credits.minimum:
+        yield Finding("small_credits_lost", ("credits", "minimum"), {"minimum": credits.minimum})
+    for index, cap in enumerate(credits.caps):
+        yield from _check_zero(cap, ("credits", "caps", index), "cap_of_nothing")
 
 
 def _check_support(support: SupportTerms) -> Iterator[Finding]:
     yield from _check_zone(support.zone, ("support", "zone"))
-    rows = {"cloud": support.first_response.cloud, "on-premises": support.first_response.on_premises}
-    severities = Allowances.__struct_fields__
-    for deployment, row in rows.items():
-        path = ("support", "first_response", deployment)
-        minutes = {one: minutes_of_allowance(getattr(row, one), support) for one in severities}
-        yield from (Finding("allowance_of_nothing", (*path, one)) for one in severities if not minutes[one])
-        for worse, milder in pairwise(severities):
+    rows = allowance_rows(to_builtins(support))
+    for at, row in rows.items():
+        path = ("support", *at)
+        at_once = [name for name, one in row.items() if one and not minutes_of_allowance(one, support)]
+        yield from (Finding("allowance_of_nothing", (*path, one)) for one in at_once)
+        for worse, milder in pairwise(row):
+            if row[milder] is None or milder in at_once:
+                continue
+            values = {"severity": worse, "milder": milder}
             # More minutes around the clock can pass sooner than fewer of open time.
             is_comparable = worse not in support.always_open or milder in support.always_open
-            if is_comparable and minutes[worse] > minutes[milder] > 0:
-                values = {"severity": worse, "allowance": getattr(row, worse)}
-                values |= {"milder": milder, "milder_allowance": getattr(row, milder)}
+            if row[worse] is None:
+                yield Finding("worse_ticket_without_deadline", (*path, worse), values)
+            elif is_comparable and is_shorter(row[milder], row[worse], support):
+                values |= {"allowance": row[worse], "milder_allowance": row[milder]}
                 yield Finding("worse_ticket_waits_longer", (*path, worse), values)
-    days = [replace(support, week=Week(mon=getattr(support.week, name))) for name in WEEKDAYS]
-    lengths, length = [*filter(None, map(weekly_minutes, days))], support.business_day_minutes
-    is_used = any(getattr(row, one).endswith("bd") for row in rows.values() for one in severities)
+    lengths, length = day_lengths(support.week), support.business_day_minutes
+    is_used = any(re.fullmatch(r"\d+bd", one or "") for row in rows.values() for one in row.values())
     if is_used and lengths and not min(lengths) <= length <= max(lengths):
         closest = min(lengths, key=lambda one: abs(one - length))
         figures = {"business_day_minutes": length, "day_minutes": closest}
@@ -229,20 +262,23 @@ def _check_support(support: SupportTerms) -> Iterator[Finding]:
 
 def _check_unused(terms: Terms) -> Iterator[Finding]:
     """A section `credits` of the base is in use if any plan that has it from there uses it."""
-    users: dict[str | None, list[Terms]] = {None: [terms]}
-    for name, plan in terms.plans.items():
-        users.setdefault(None if plan.credits is UNSET else name, []).append(terms.for_plan(name))
-    for owner, some in users.items():
-        path, credits = ("credits",) if owner is None else ("plans", owner, "credits"), some[0].credits
-        tiers = [tier for one in some if one.uptime for tier in getattr(one.uptime.credit, "tiers", ())]
+    for path, owner, some in group_by_credits(terms):
+        credits = some[0].credits
         if credits != CreditTerms() and not any(map(_has_credits, some)):
             yield Finding("credits_unused", path, {}, owner)
-        elif credits.fee == "twelfth" and all(tier.percent_of_fee is None for tier in tiers):
+        elif credits.fee == "twelfth" and not any(map(_has_percentage, some)):
             yield Finding("twelfth_unused", (*path, "fee"), {}, owner)
 
 
+def _has_percentage(terms: Terms) -> bool:
+    rule, late = terms.uptime and terms.uptime.credit, terms.support and terms.support.late_credit
+    shares = (rule, *getattr(rule, "tiers", ()), late, *terms.credits.caps)
+    return any(getattr(one, "percent_of_fee", None) is not None for one in shares)
+
+
 def _has_credits(terms: Terms) -> bool:
-    return terms.outage is not None or (terms.uptime is not None and terms.uptime.credit != Tiers(()))
+    late = terms.support and terms.support.late_credit
+    return bool(terms.outage or late or (terms.uptime and terms.uptime.credit != Tiers(())))
 
 
 def _check_plans(terms: Terms) -> Iterator[Finding]:
@@ -254,6 +290,27 @@ def _check_plans(terms: Terms) -> Iterator[Finding]:
         if own.uptime is not None and own.uptime.bridge_hours != terms.bridge_hours:
             path = ("plans", name, "uptime", "bridge_hours")
             yield Finding("plan_bridge_ignored", path, {"bridge_hours": terms.bridge_hours}, name)
+
+
+def _check_plan_hours(terms: Terms, earlier: Sequence[Terms]) -> Iterator[Finding]:
+    """Finds plans that seem to have been forgotten when the base's hours or holidays were changed."""
+    if (base := terms.support) is None:
+        return
+    old_weeks = {one.support.week for one in (BUILT_IN, *earlier) if one.support} - {base.week}
+    for name, plan in terms.plans.items():
+        own, path = plan.support, ("plans", name, "support")
+        if not own or own.zone not in (None, base.zone) or sum(day_lengths(own.week)) == 7 * 24 * 60:
+            continue  # another office, or one that never closes
+        if set(own.always_open) == set(Allowances.__struct_fields__):
+            continue
+        if own.week in old_weeks:
+            yield Finding("plan_keeps_old_hours", (*path, "week"), {}, name)
+        elif own.week == base.week and base.zone not in (own.zone, terms.zone):
+            yield Finding("plan_lacks_zone", path, {"zone": base.zone}, name)
+        listed, in_base = ({date_and_hours(day)[0] for day in one.holidays} for one in (own, base))
+        if missing := in_base - listed:
+            values = {"count": len(missing), "day": min(missing)}
+            yield Finding("plan_lacks_holidays", (*path, "holidays"), values, name)
 
 
 def _rounded(minutes: Fraction) -> Decimal:

@@ -106,7 +106,7 @@ def test_every_field_is_read_as_people_write_it(read):
     }
 
 
-@pytest.mark.parametrize("named", ["TermsPublished", "TermsPublishedV2"])
+@pytest.mark.parametrize("named", ["TermsPublished", "TermsPublishedV2", "TermsPublishedV3"])
 def test_the_terms_decide_the_type_of_the_event(read, named):
     built_in = format_yaml(terms_event("1", date(2027, 1, 1), False, BUILT_IN), {})
     assert type(read(f"type: {named}\n{built_in}")) is TermsPublished
@@ -198,7 +198,7 @@ def test_json_has_the_same_contradictions_and_names_the_plan_of_a_mistake(read):
     with pytest.raises(DraftInvalid) as refused:
         read_draft(fields)
     cap, outage = refused.value.mistakes
-    assert str(cap).startswith("terms.plans.gold.cap: Garant does not cover caps across credits")
+    assert str(cap).startswith("terms.plans.gold.cap: is not known here; write it like `caps: [")
     assert (outage.path, outage.finding.code) == (("terms", "outage"), "outage_without_uptime")
 
 
@@ -214,18 +214,20 @@ def test_what_could_always_be_published_is_only_warned_of(read):
 @pytest.mark.parametrize(
     ("after", "key", "reason"),
     [
-        *(("period", key, "caps across credits") for key in ("cap", "max_credit", "maxCreditPercent")),
-        *(("always_open", key, "credits for late responses") for key in ("credit", "late_response_credit")),
-        *(("always_open", key, "resolution times") for key in ("resolution", "time_to_resolve", "RTO")),
-        *(("period", key, "rights to terminate") for key in ("termination", "terminate_after_months")),
-        *(("period", key, "promises by request count") for key in ("error_rate", "failed_requests")),
+        *(("period", key, "`caps: ") for key in ("cap", "max_credit", "maxCreditPercent")),
+        *(("always_open", key, "`late_credit: ") for key in ("credit", "late_response_credit")),
+        *(("always_open", key, "`resolution: ") for key in ("time_to_resolve", "RTO")),
+        *(("period", key, "`termination: ") for key in ("exit", "terminate_after_months")),
+        *(("period", key, "`measure: ") for key in ("error_rate", "failed_requests")),
+        *(("period", key, "not cover promises of latency") for key in ("p99", "request_latency")),
+        ("period", "mean_over_instances", "not cover a mean over instances"),
+        ("period", "block_minutes", "not cover credits by blocks"),
+        ("period", "repeat_tiers", "not cover tiers that rise"),
+        ("period", "usage_refund", "not cover refunds of usage"),
     ],
 )
-def test_what_is_not_covered_is_refused_by_name(mistakes, after, key, reason):
-    assert (
-        f"{key}: Garant does not cover {reason}"
-        in mistakes(TERMS.replace(after, f"{key}: 1\n    {after}"))[0]
-    )
+def test_an_unknown_promise_is_pointed_to_its_field_or_refused_by_name(mistakes, after, key, reason):
+    assert reason in mistakes(TERMS.replace(after, f"{key}: 1\n    {after}"))[0].partition(f"{key}: ")[2]
 
 
 def test_a_zone_is_suggested_unless_that_would_mislead():
@@ -244,7 +246,7 @@ def test_each_template_is_read_as_its_shape(read, shape, form):
 def test_the_options_in_a_template_work_without_their_comment_sign(read):
     text = garant("terms template plans --yaml --zone UTC --holidays France --years 2027")
     lines = (line.replace("# ", "", 1) if line.lstrip()[0] == "#" else line for line in text.splitlines())
-    terms = read("\n".join(lines)).terms
+    terms = read("\n".join(lines).replace("measure: requests", "measure: time")).terms
     assert (terms.uptime.period, terms.credits.at_end) == ("quarter", "forfeited")
     assert date(2027, 7, 14) in terms.for_plan("enterprise").support.holidays
     assert text.count("2027-07-14") == 1

@@ -19,6 +19,7 @@ from shared.terms.model import (
     BUILT_IN_SUPPORT,
     BUILT_IN_UPTIME,
     Allowances,
+    Cap,
     Claim,
     CreditTerms,
     Exact,
@@ -80,15 +81,22 @@ def test_tiers_beside_an_outage_rule_pay_600_for_24_hours_and_200_for_a_minute_m
         terms(Exact(Decimal(10)), BUILT_IN_OUTAGE, min_outage_minutes=10),
         terms(PerDay(5, Decimal(72)), OutageTerms(30, StartedDay())),
         terms(StartedDay(), OutageTerms(3, Exact())),
+        terms(PerDay(5, None, Decimal(10), even_if_met=True), OutageTerms(2, Exact(), 30)),
+        terms(outage=OutageTerms(3, Exact()), credits=CreditTerms("price", minimum=Decimal(20))),
+        terms(StartedDay(), BUILT_IN_OUTAGE, CreditTerms(caps=(Cap("outage", None, Decimal(12)),))),
+        *(
+            terms(USUAL, BUILT_IN_OUTAGE, CreditTerms(caps=(Cap(per, Decimal(8)),)), period="quarter")
+            for per in ("period", "term", "12-months")
+        ),
     ],
 )
 def test_the_figures_of_a_warning_are_those_of_the_projection(draft):
-    [trap] = find_traps(draft)
+    trap = find_traps(draft)[0]
     longest = trap.values["hours"] * 60 + trap.values["minutes"]
     assert trap.values["before"] == projected(draft, longest)
     assert trap.values["after"] == projected(draft, longest + 1)
     for minutes in (9, 43, 44, 140):
-        assert outage_credit(draft.uptime, draft.outage, minutes) == projected(draft, minutes)
+        assert outage_credit(draft.uptime, draft.outage, minutes, draft.credits) == projected(draft, minutes)
 
 
 def test_a_tier_above_the_target_pays_only_below_it_and_not_at_all_beside_one_at_the_target():
