@@ -10,11 +10,12 @@ from typing import get_args
 import click
 import msgspec
 
-from cli.commands.terms_preview import format_warning
+from cli.commands.terms_preview import format_warning, merge_warnings
 from shared.contracts.client import STATUS, RequestRefused
 from shared.contracts.status.terms import CHECK_SUBSCRIPTIONS
 from shared.errors import OperatorError
 from shared.events import AnyTermsPublished, TermsPublished, TermsPublishedV2
+from shared.events.terms_forms import LATEST_FORM
 from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
 from shared.terms.drafts.preview import request_body
 from shared.terms.drafts.traps import find_traps
@@ -33,14 +34,16 @@ def read_terms_line(line: bytes, number: int, earlier: Sequence[TermsPublished])
         return None
     if fields.get("type") not in _TYPES:
         return None
+    if fields.get("form") in range(LATEST_FORM + 1):  # the terms decide it, like the type
+        del fields["form"]
     draft = read_draft(fields)
     if earlier and draft.terms.zone != (zone := earlier[0].terms.zone):
         reason = f"an earlier line has {zone}, and all terms have the same time zone"
         raise DraftInvalid([Mistake(("terms", "zone"), reason)])
     if _TYPES.index(needed := type(draft).__name__) > _TYPES.index(fields["type"]):
         click.echo(f"line {number}: these terms need the type {needed}, and are given it.", err=True)
-    for one in find_traps(draft.terms):
-        click.echo(format_warning(one, f"line {number}: "), err=True)
+    for one, others in merge_warnings(find_traps(draft.terms, [old.terms for old in earlier])):
+        click.echo(format_warning(one, f"line {number}: ") + others, err=True)
     return draft
 
 

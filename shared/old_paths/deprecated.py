@@ -11,7 +11,7 @@ from shared.terms.fields.lookup import all_fields, field_at
 from shared.user_input.config import read_untyped
 from shared.user_input.yaml_document import parse_document
 
-READERS = {field.key: field.read for field in all_fields() if field.read}
+READERS = {field.key: field.read for field in reversed(all_fields()) if field.read}
 NULLS = {field.key: field.synonyms.get(None, ()) for field in all_fields() if field.is_nullable}
 IF_EMPTY = {field.key: field.if_empty for field in all_fields() if field.if_empty}
 SEVERITY_SYNONYMS = dict.fromkeys(field_at("support.always_open").choices, ())

@@ -81,13 +81,16 @@ def terms_routes(
 
     def find_warnings(event: TermsPublished, now: int) -> list[TermsWarning]:
         since = None
-        if not any(_may_count(one) and one.event != event for one in projection.judged_terms()):
+        earlier = [
+            one.event.terms for one in projection.judged_terms() if _may_count(one) and one.event != event
+        ]
+        if not earlier:
             partitions = projection.state.journal.subscriptions.by_partition.values()
             first_days = (one.starts_on for some in partitions for one in some.values())
             since = min([local_date(now, event.terms.zone), *first_days])
         return [
             TermsWarning(code=one.code, path=list(one.draft_path), plan=one.plan, message=one.message)
-            for one in find_traps(event.terms)
+            for one in find_traps(event.terms, earlier)
             + find_date_traps(event.terms, event.effective_on, since, event.built_in_applied)
         ]
 

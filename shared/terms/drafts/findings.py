@@ -123,8 +123,8 @@ TRAPS = {
     "`zone: base`",
     "plan_lacks_holidays": "lacks {count} of the base's holidays, such as {day}, so deadlines run on them; "
     "to follow the base, write `holidays: base`",
-    "needs_upgrade": "these are your first terms that need the event TermsPublishedV3. If you are upgrading "
-    "Garant, finish that everywhere first: an older SLA service rejects them for good",
+    "needs_upgrade": "these terms need the event TermsPublishedV3. If you are upgrading Garant, finish "
+    "that everywhere first: an older SLA service rejects them for good",
     "needs_request_counts": "needs counts from a Prometheus location with `requests`, or RequestsCounted "
     "events from `garant publish`. Without counts, the probes decide",
     "new_credit_cause": "these credits have the cause `response`. Programs of your own that read credits "

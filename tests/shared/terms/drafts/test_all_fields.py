@@ -1,6 +1,7 @@
 """Caps, late credits, windows, resolution times, requests and `base`, in files and as JSON."""
 
 import json
+import re
 from datetime import date
 from decimal import Decimal
 from pathlib import Path
@@ -50,14 +51,15 @@ def test_base_stands_for_the_value_of_the_base_and_a_field_left_out_does_not(rea
 
 @pytest.mark.parametrize("form", ["", "--yaml"])
 def test_the_plans_of_a_template_follow_the_hours_of_its_base(read, form):
-    terms = read(garant(f"terms template plans {form} --zone UTC").replace("08:00", "07:00", 1)).terms
+    text = garant(f"terms template plans {form} --zone UTC")
+    terms = read(re.sub(r"(mon\W+)08", r"\g<1>07", text, count=1)).terms
     assert terms.for_plan("enterprise").support.week.mon == (("07:00", "17:00"),)
 
 
 @pytest.mark.parametrize(
     ("old", "new", "line", "reason"),
     [
-        ("no deadline", "", 29, "is empty; write a time like 4h, or null"),
+        ("5bd", "", 31, "is empty; write a time like 4h, or null"),
         ("{sun: 02:00-04:00}", "", 14, "is empty"),
         ("CHF: 1000", "CHF: EUR 1000", 36, "as an amount in CHF"),
         ("CHF: 1000", "eur: 1000", 37, "must be given once"),

@@ -129,10 +129,11 @@ def test_terms_with_plans_are_published_fetched_and_published_again(published, w
     assert ["outage", "promised", "no", "promise"] in changes(shown)
     assert ["plans.enterprise.support.always_open", "none", "down,", "serious"] in changes(shown)
     assert "fix the time zone for good: Pacific/Auckland" in shown
-    assert "warning" not in shown
-    assert type(published[0]) is TermsPublishedV2
+    assert shown.count("warning") == shown.count("need the event TermsPublishedV3") == 1
+    assert type(published[0]).__name__ == "TermsPublishedV3"
+    assert garant("terms show 2025-01-01") == garant("terms template plans --yaml --effective-on 2025-01-01")
     assert json.loads(garant("terms show 2025-01-01 --json")) == json.loads(
-        garant("terms template plans --effective-on 2025-01-01")
+        json.dumps(request_body(published[0]))
     )
     assert "zone: Pacific/Auckland" in garant("terms show 2023-02-02")
     assert "`garant terms list`" in refusal("terms show other")
