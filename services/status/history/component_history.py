@@ -34,8 +34,11 @@ from services.status.history.figures import (
     changes_earlier_months,
     counted_spans,
     figure_between,
+    first_month_changed,
     first_month_needed,
     judge_month,
+    shown_spans,
+    without_windows,
 )
 from services.status.history.maintenance import is_running
 from services.status.history.target_history import TargetHistory, is_corrected, staff_corrections
@@ -110,9 +113,18 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         start = _first_instant(view, timelines, now)
         known_until = max(each.known_until for each in timelines)
         end = max(known_until + 1, start + 1, calendar.next_day_start(now.today, now.zone))
-        availabilities = availability_between(view, start, end)
-        shown = [replace(_lasting(each, last_report + 1, fresh_since), maintenance={}) for each in timelines]
-        spans = conditions_between(_view(history.config, shown, starts_on, terms), start, last_report + 1)
+        # Conditions and outages are what the probes found: failed requests are in the figures only.
+        probed = view
+        if any(each.counts for each in timelines):
+            probed = _view(history.config, [replace(each, counts=[]) for each in counted], starts_on, terms)
+        availabilities = shown_spans(probed, start, end)
+        shown = [
+            replace(_lasting(each, last_report + 1, fresh_since), maintenance={}, counts=[])
+            for each in timelines
+        ]
+        spans = conditions_between(
+            without_windows(_view(history.config, shown, starts_on, terms)), start, last_report + 1
+        )
         down_since = spans[-1][0] if spans and spans[-1][2] is Condition.DOWN else None
         spans = without_short_gaps(spans, history.targets)
         # A gap that has just begun may still turn out to be short.
@@ -127,7 +139,7 @@ def refresh(history: ComponentHistory, terms: TermsVersions, now: PageTime) -> s
         outages = component_outages(history.config.id, availabilities, history.targets, down_since)
         counted_until = _counted_until(counted, fresh_since, now)
         settled_until = _counted_until(timelines, fresh_since, now)
-        _count(history, view, availabilities, counted_until, settled_until, now)
+        _count(history, view, start, end, counted_until, settled_until, now)
     months = {
         month for month in changes | history.changes if changes.get(month) != history.changes.get(month)
     }
@@ -235,7 +247,8 @@ def _counted_until(timelines: Iterable[Timeline], fresh_since: int, now: PageTim
 def _count(
     history: ComponentHistory,
     view: SubscriptionView,
-    spans: list[Span],
+    start: int,
+    end: int,
     until: int,
     settled: int,
     now: PageTime,
@@ -244,14 +257,15 @@ def _count(
     `settled` are over."""
     changed = max(min(history.changed_since, history.settled_until, settled), now.shown_from)
     changed_on = max(calendar.local_date(changed, view.zone), view.subscription.starts_on)
+    changed_month = first_month_changed(view, changed_on)
+    if view.uses.requests:  # a year of counts is too much to go through each minute
+        start = max(start, month_bounds(view, changed_month)[0])
+    spans, shown = availability_between(view, start, end), shown_spans(view, start, end)
     oldest = max(now.today - timedelta(days=DAYS - 1), view.subscription.starts_on)
     tomorrow = now.today + timedelta(days=1)
     days = {day: one for day, one in history.days.items() if oldest <= day < min(changed_on, tomorrow)}
     for day in calendar.dates(max(changed_on, oldest), tomorrow):
-        days[day] = _day(history, view, spans, day, until, settled)
-    changed_month = calendar.month_of(
-        view.subscription.starts_on if changes_earlier_months(view.terms) else changed_on
-    )
+        days[day] = _day(history, view, shown, day, until, settled)
     months = {m: one for m, one in history.months.items() if now.first_month <= m < changed_month}
     month, counted = max(changed_month, now.first_month), counted_spans(view, spans, until)
     while month <= now.today:

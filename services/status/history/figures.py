@@ -1,7 +1,8 @@
 """The figures of a component's days, months and quarters, under the base of the terms.
 
 A day shows all downtime. A month counts it as credits do: without what the terms' minimum and step of an
-outage leave out.
+outage leave out, and without standing windows. A component has no days out of service, so `whole_period`
+plays no part.
 """
 
 from __future__ import annotations
@@ -14,24 +15,26 @@ from msgspec.structs import replace
 
 from services.sla.figures.present_timelines import staying_up
 from services.sla.projections.availability import (
+    DOWN_STATES,
+    EXCLUDED_STATES,
     UNMEASURED_STATES,
     Availability,
     Span,
     SubscriptionView,
+    TermsUse,
     availability_between,
     month_bounds,
 )
 from services.sla.projections.findings import count_outages
 from services.sla.projections.maintenance import maintenance_rule
 from services.sla.projections.outages import find_outages
-from services.sla.projections.periods import period_bounds, period_of
-from services.sla.projections.uptime import month_figures
+from services.sla.projections.periods import ends_quarter, period_bounds
+from services.sla.projections.spans import join_equal
+from services.sla.projections.uptime import figures_between
 from services.status.site.model import Figure, Month, Quarter
 from shared import calendar
 from shared.terms.model import Terms, Tiers, UptimeTerms
 from shared.terms.versions import TermsVersions
-
-_EXCLUDED = (Availability.EXCLUDED, Availability.EXCLUDED_DOWN)
 
 
 def promises(terms: TermsVersions) -> list[UptimeTerms]:
@@ -52,6 +55,33 @@ def changes_earlier_months(terms: TermsVersions) -> bool:
     """Whether what happens in a month can change what is shown of the one before."""
     return any(
         one.period == "quarter" or one.min_outage_minutes or one.step_minutes for one in promises(terms)
+    )
+
+
+def first_month_changed(view: SubscriptionView, day: date) -> date:
+    """The first month whose figures can change with what happens on `day`."""
+    first = calendar.month_of(view.subscription.starts_on)
+    if any(one.min_outage_minutes or one.step_minutes for one in promises(view.terms)):
+        return first
+    month = calendar.month_of(day)
+    return max(first, calendar.quarter_of(month)) if changes_earlier_months(view.terms) else month
+
+
+def without_windows(view: SubscriptionView) -> SubscriptionView:
+    """The view as if no terms had standing windows."""
+    return replace(view, cache={TermsUse: replace(view.uses, windows=frozenset())})
+
+
+def shown_spans(view: SubscriptionView, start: int, end: int) -> list[Span]:
+    """The availability with what really happened in standing windows, which only the SLA page announces."""
+    spans = availability_between(view, start, end)
+    if not view.uses.windows:
+        return spans
+    plain = availability_between(without_windows(view), start, end)
+    return join_equal(
+        part
+        for span in spans
+        for part in (clip_spans(plain, *span[:2]) if span[2] in EXCLUDED_STATES else [span])
     )
 
 
@@ -78,9 +108,9 @@ def figure_between(view: SubscriptionView, spans: list[Span], month: date, start
         totals[status] += ends - begins
     return Figure(
         sum(totals.values()),
-        sum(totals[status] for status in _EXCLUDED),
+        sum(totals[status] for status in EXCLUDED_STATES),
         sum(totals[status] for status in UNMEASURED_STATES),
-        totals[Availability.DOWN],
+        sum(totals[status] for status in DOWN_STATES),
         maintenance_rule(view.terms_of(month)).counts_as_up,
     )
 
@@ -106,41 +136,49 @@ def judge_month(
     so_far = replace(view.subscription, ends_on=calendar.next_month(calendar.month_of(today)))
     first, last = period_bounds(view, month)
     in_period = clip_spans(counted, first, min(last, until))
-    found = month_figures(replace(view, subscription=so_far), month, in_period, judged_by.version)
-    met, quarter = (found.quarter or found).met, None
-    if can_recover := met is False and until < last and _is_met_at_best(view, month, in_period, until):
+    per_quarter = view.quarter_terms(month) is not None
+    has_quarter = per_quarter and ends_quarter(replace(view, subscription=so_far), month)
+    percent, met = figures_between(in_period, first, last, uptime)[4:]
+    met, quarter = met if has_quarter or not per_quarter else None, None
+    if (
+        can_recover := met is False
+        and until < last
+        and _is_met_at_best(view, month, uptime, in_period, until)
+    ):
         met = None
-    if found.quarter is not None:
-        quarter = Quarter(found.quarter.uptime_percent, met, settled >= last, can_recover)
+    if has_quarter:
+        quarter = Quarter(percent, met, settled >= last, can_recover)
     return Month(
         month,
         figure,
         str(uptime.target_percent),
         None if quarter else met,
         settled >= end,
-        per_quarter=view.quarter_terms(month) is not None,
+        per_quarter=per_quarter,
         quarter=quarter,
         uncounted_ms=all_of_it.down_ms - figure.down_ms,
         can_recover=can_recover and not quarter,
+        by_requests=uptime.measure == "requests",
+        has_windows=uptime.maintenance.windows is not None,
     )
 
 
-def _is_met_at_best(view: SubscriptionView, month: date, so_far: list[Span], until: int) -> bool:
+def _is_met_at_best(
+    view: SubscriptionView, month: date, uptime: UptimeTerms, so_far: list[Span], until: int
+) -> bool:
     """Whether the month's period keeps the promise if all of it is up from `until` on, as an error budget
     assumes. Announced maintenance is then no time in which uptime could recover."""
     rising = {name: staying_up(timeline, until) for name, timeline in view.targets.items()}
     best = SubscriptionView(view.subscription, rising, view.terms, {})
-    rest = availability_between(best, until, period_bounds(view, month)[1])
-    closing = calendar.add_months(period_of(view, month)[1], -1)
-    figures = month_figures(best, closing, so_far + rest, "")
-    return bool((figures.quarter or figures).met)
+    first, last = period_bounds(view, month)
+    return bool(figures_between(so_far + availability_between(best, until, last), first, last, uptime)[5])
 
 
 def clip_spans(spans: list[Span], start: int, end: int) -> list[Span]:
     """What of `spans` lies in [start, end)."""
     first = max(bisect_right(spans, start, key=lambda span: span[0]) - 1, 0)
     found = []
-    for begins, ends, status in spans[first:]:
+    for begins, ends, status in map(spans.__getitem__, range(first, len(spans))):
         if begins >= end or start >= end:
             break
         if ends > start:

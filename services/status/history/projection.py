@@ -125,6 +125,8 @@ class PageProjection:
 
     def restart(self, state: ProjectionState | None = None) -> None:
         """Begins with `state`; None: as if no event had been applied yet."""
+        self.counted_targets: dict[str, ComponentHistory] = {}
+        """The figures that staff have asked for of targets with counts of requests, which are costly."""
         self.state = state or ProjectionState()
         self._components: list[ComponentHistory] = []
         self._by_target: dict[str, list[ComponentHistory]] = {}
@@ -238,7 +240,7 @@ class PageProjection:
         if terms == self.state.terms:
             return False
         self.state.terms = terms
-        self._mark_changed(self._components, -NEVER)
+        self._mark_changed([*self._components, *self.counted_targets.values()], -NEVER)
         return True
 
     def follow_journal_order(self) -> bool:
@@ -298,8 +300,7 @@ class PageProjection:
             target = self._history(name)  # its first state may wait in another partition
             reported_until = target.timeline.observed_until
             since = extend_observation(target.timeline, through)
-            if since < NEVER and name in self._by_target:
-                self._mark_changed(self._by_target[name], since)
+            if self._mark_target(name, since):
                 has_news |= since < reported_until or reported_until < overdue_before
         return has_news
 
@@ -308,7 +309,13 @@ class PageProjection:
         since = apply_event(target, event)
         if len(target.timeline.changed_at) % _FORGET_EVERY == 0:
             forget_before(target, self._needed_from)
-        public = self._by_target.get(event.target, ())
+        return self._mark_target(event.target, since)
+
+    def _mark_target(self, name: str, since: int) -> bool:
+        """Notes that the target's timeline has changed from `since` on. Returns whether the page shows it."""
+        if name in self.counted_targets:
+            self._mark_changed([self.counted_targets[name]], since)
+        public = self._by_target.get(name, ())
         self._mark_changed(public, since)
         return since < NEVER and bool(public)
 
@@ -320,7 +327,7 @@ class PageProjection:
         except TermsRejected:
             return False
         since = calendar.day_start(event.effective_on, zone) if terms.zone == zone else -NEVER
-        self._mark_changed(self._components, since)
+        self._mark_changed([*self._components, *self.counted_targets.values()], since)
         return True
 
     def _mark_changed(self, components: Iterable[ComponentHistory], since: int) -> None:

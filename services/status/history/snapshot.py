@@ -15,6 +15,7 @@ import structlog
 from services.status.history.projection import PageProjection, ProjectionState
 from services.status.site.config import PageConfig
 from shared.events.codec import encode_state, state_decoder
+from shared.events.terms_forms import LATEST_FORM
 from shared.topics import TERMS_EVENTS
 
 log = structlog.get_logger()
@@ -36,14 +37,15 @@ def open_projection(config: PageConfig, path: Path, now_ms: int, silent_after_ms
     except (ValueError, msgspec.DecodeError, OSError) as error:
         log.warning("status.snapshot.unusable", path=str(path), why=str(error), next="reads all events")
     projection = PageProjection(config, now_ms, silent_after_ms, state)
-    projection.state.journal.terms.knows_v2 = True
+    projection.state.journal.terms.knows_v2 = True  # for an earlier release, after a rollback
+    projection.state.journal.terms.known_form = LATEST_FORM
     return projection
 
 
 def _check_terms(state: ProjectionState) -> ProjectionState:
     """Raises ValueError where an earlier release has skipped a record that may have terms."""
     terms, read = state.journal.terms, state.journal.positions.get(f"{TERMS_EVENTS.name}/0", 0)
-    if not terms.knows_v2 and len(terms.published) < read:
+    if terms.known_form < LATEST_FORM and len(terms.published) < read:
         raise ValueError(f"an earlier release has skipped a record of {TERMS_EVENTS.name}")
     return state
 

@@ -13,6 +13,7 @@ from functools import lru_cache
 import msgspec
 from msgspec import Struct
 
+from services.sla.projections.failed_requests import add_count, check_count
 from services.sla.projections.timeline import (
     NEVER,
     Timeline,
@@ -27,11 +28,14 @@ from shared.events import (
     Evidence,
     MaintenanceAnnounced,
     MaintenanceCancelled,
+    RequestsCounted,
     TargetStateChanged,
 )
 
 Causes = tuple[FailureCause, ...]
-EventOfOneTarget = TargetStateChanged | DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled
+EventOfOneTarget = (
+    TargetStateChanged | DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled | RequestsCounted
+)
 
 _CAUSES = {
     "refused": FailureCause.REFUSED,
@@ -95,7 +99,10 @@ def apply_event(history: TargetHistory, event: EventOfOneTarget) -> int:
             since = announce_maintenance(line, event)
     elif isinstance(event, MaintenanceCancelled) and event.maintenance in line.maintenance:
         since = cancel_maintenance(line, event)
-    history.first_known = min(history.first_known, line.known_since)
+    elif isinstance(event, RequestsCounted) and check_count(event) is None:
+        since = add_count(line, event)
+    counted_since = line.counts[0].starts_at if line.counts else NEVER
+    history.first_known = min(history.first_known, line.known_since, counted_since)
     return since
 
 
@@ -137,6 +144,7 @@ def forget_before(history: TargetHistory, instant: int) -> None:
             msgspec.structs.replace(each, number=numbers[each.number])  # the next one gets their count
             for each in later
         ]
+    del line.counts[: bisect_right(line.counts, instant, key=lambda one: one.ends_at)]
     history.corrections = [each for each in history.corrections if each.ends_at > instant]
     history.imported = [each for each in history.imported if each.ends_at > instant]
     for name in [name for name, planned in line.maintenance.items() if planned.ends_at <= instant]:

@@ -25,11 +25,12 @@ from shared.topics import TERMS_EVENTS
 class TermsRecords(Struct):
     """`published` has the terms on `terms.events` by their offset. `entries` has for every journal partition
     its entries with terms, each with its offset. `knows_v2`: they were not read by a release that skips
-    `TermsPublishedV2`."""
+    `TermsPublishedV2`. `known_form` is the latest form of the terms that their reader knew."""
 
     published: dict[int, AnyTermsPublished] = {}
     entries: dict[int, list[tuple[int, bytes]]] = {}
     knows_v2: bool = False
+    known_form: int = 0
 
 
 class JudgedTerms(Struct):

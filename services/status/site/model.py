@@ -122,6 +122,8 @@ class Month(Struct, frozen=True):
     quarter: Quarter | None = None
     uncounted_ms: int = 0
     can_recover: bool = False
+    by_requests: bool = False
+    has_windows: bool = False
 
 
 class ConditionChange(Struct, frozen=True):

@@ -4,6 +4,7 @@ something, and correct what was measured."""
 from __future__ import annotations
 
 import secrets
+from itertools import islice
 from typing import Annotated, Any
 
 from fastapi import APIRouter, Path, Query, Response
@@ -16,6 +17,7 @@ from services.status.targets.checks import check_timeouts, describe_checks, merg
 from services.status.targets.import_routes import import_routes
 from services.status.targets.latest_results import LatestResults, Results
 from services.status.targets.target_view import TargetView, TargetViews, page_components
+from shared.calendar import local_date
 from shared.clock import Clock
 from shared.contracts.status.requests.targets import (
     NewCorrection,
@@ -38,6 +40,7 @@ from shared.contracts.status.targets import (
 from shared.errors import Conflict, InvalidRequest, NotFound
 from shared.events import DowntimeCorrected, TargetConfigured
 from shared.targets.checks import TRIAL_PREFIX
+from shared.terms.versions import TermsVersions
 from shared.time import MINUTE, Instant, format_instant
 from shared.topics import PROBE_TARGETS, UPTIME_CHANGES
 from shared.user_input.words import matches
@@ -46,6 +49,7 @@ from shared.web.paging import PAGED, CutPage
 
 _TargetId = Annotated[str, Path(min_length=1, max_length=200)]
 _TrialId = Annotated[str, Path(pattern="^[0-9a-f]{1,40}$")]
+_RECENT_COUNTS = 10
 _TRIAL_INTERVAL_S = 120
 """Long enough for any timeout."""
 
@@ -128,6 +132,7 @@ def target_routes(
         view, now = find(target), clock()
         history = views.history(target, now)
         known = projection.state.targets.get(target)
+        counts = known.timeline.counts if known else []
         details = {
             "confirm_down": view.settings and view.settings.confirm_down,
             "confirm_up": view.settings and view.settings.confirm_up,
@@ -141,6 +146,8 @@ def target_routes(
             "outages": history.outages,
             "corrections": known.corrections[::-1] if known else [],
             "imported": known and _imported_period(known.imported),
+            "failed_requests": [*islice((one for one in reversed(counts) if one.failed), _RECENT_COUNTS)],
+            "measured_by_requests": _measures_requests(projection.state.terms, now),
         }
         return TargetDetailsResponse.model_validate(_target_fields(view, views, projection, now) | details)
 
@@ -264,6 +271,11 @@ def _imported_period(imported: list[DowntimeCorrected]) -> dict[str, Any] | None
         "ends_at": max(one.ends_at for one in imported),
     }
     return period | {"author": imported[-1].author, "at": imported[-1].at}
+
+
+def _measures_requests(terms: TermsVersions, now_ms: int) -> bool:
+    plans = (plan for one in terms.since(local_date(now_ms, terms.zone)) for plan in one.terms.of_all_plans())
+    return any(plan.uptime and plan.uptime.measure == "requests" for plan in plans)
 
 
 def _uptime(figure: Figure) -> dict[str, Any]:

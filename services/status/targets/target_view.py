@@ -134,12 +134,18 @@ class TargetViews:
 
     def month(self, target: str, now_ms: int) -> Month | None:
         """The target's uptime in this month so far, counted as for credits."""
-        return refresh_month(self._component(target), self._projection.state.terms, self._time(now_ms))
+        component = self._component(target)
+        if component.targets[0].timeline.counts:
+            return next(iter(self.history(target, now_ms).months), None)
+        return refresh_month(component, self._projection.state.terms, self._time(now_ms))
 
     def history(self, target: str, now_ms: int) -> Component:
         """The target's days, months and outages, as the status page would show them."""
         component = self._component(target)
-        refresh(component, self._projection.state.terms, self._time(now_ms))
+        if component.targets[0].timeline.counts:
+            component = self._projection.counted_targets.setdefault(target, component)
+        if now_ms >= component.refresh_at:
+            refresh(component, self._projection.state.terms, self._time(now_ms))
         assert component.component is not None  # noqa: S101 - refresh has set it
         return component.component
 
@@ -173,7 +179,9 @@ def page_components(projection: PageProjection, target: str) -> Iterable[str]:
 
 
 def _is_known(history: TargetHistory | None) -> bool:
-    return history is not None and bool(history.timeline.changed_at or history.timeline.corrections)
+    return history is not None and bool(
+        history.timeline.changed_at or history.timeline.corrections or history.timeline.counts
+    )
 
 
 def _state_of(history: TargetHistory | None, silent_before: int) -> tuple[Condition, int | None, int | None]:

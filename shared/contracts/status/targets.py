@@ -100,6 +100,15 @@ class ImportedHistoryResponse(Answer):
     at: TimeText
 
 
+class RequestCountResponse(Answer):
+    """An interval of counted requests. What a later count has left of it has the numbers of the whole."""
+
+    starts_at: TimeText
+    ends_at: TimeText
+    total: int
+    failed: int
+
+
 class TargetDetailsResponse(TargetResponse):
     confirm_down: int | None
     confirm_up: int | None
@@ -109,6 +118,10 @@ class TargetDetailsResponse(TargetResponse):
     outages: list[OutageResponse] = Field(description="The newest first")
     corrections: list[CorrectionResponse] = Field(description="The newest first")
     imported: ImportedHistoryResponse | None = None
+    failed_requests: list[RequestCountResponse] = Field(default=[], description="Up to 10, the newest first")
+    measured_by_requests: bool = Field(
+        default=False, description="Whether any plan has `measure: requests`, today or later"
+    )
 
 
 class TrialResponse(Answer):
