@@ -17,7 +17,8 @@ from cli.commands.target_safeguards import UNMONITORED_EFFECT, warn_of_unmonitor
 from cli.format1.published_files import rename_event
 from cli.local.find_broker import connect_kafka
 from cli.publish_terms import check_against_installation, read_terms_line
-from shared.choices import V2_TERMS_WARNING
+from services.sla.projections.failed_requests import check_count
+from shared.choices import COUNTS_WARNING, V2_TERMS_WARNING
 from shared.errors import OperatorError
 from shared.events import (
     ClockAdvanced,
@@ -26,6 +27,7 @@ from shared.events import (
     MaintenanceAnnounced,
     MaintenanceCancelled,
     ProbeResults,
+    RequestsCounted,
     SubscriptionChanged,
     SubscriptionStarted,
     SubscriptionStartedV2,
@@ -85,6 +87,8 @@ def publish_lines(lines: Iterable[bytes]) -> None:
     _warn_of_targets(events)
     if any(isinstance(one, SubscriptionStartedV2) for one in events):
         click.echo(f"warning: {V2_TERMS_WARNING}.", err=True)
+    if any(isinstance(one, RequestsCounted) for one in events):
+        click.echo(f"warning: {COUNTS_WARNING}.", err=True)
     settings = connect_kafka()
     topics = {TOPIC_OF[type(event)].name for event in events}
     writes = tuple(topic for topic in TOPICS if topic.name in topics)
@@ -102,7 +106,9 @@ def _warn_of_targets(events: Iterable[Event]) -> None:
     for event in events:
         if isinstance(event, SubscriptionStarted | SubscriptionChanged):
             covered.update(event.targets or ())
-        elif isinstance(event, DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled):
+        elif isinstance(
+            event, DowntimeCorrected | MaintenanceAnnounced | MaintenanceCancelled | RequestsCounted
+        ):
             named.add(event.target)
         elif isinstance(event, TargetDeclared | TargetStateChanged):
             measured.add(event.target)
@@ -130,6 +136,8 @@ def read_events(lines: Iterable[bytes]) -> list[Event]:
             raise Unpublishable(
                 f"line {number}: only the journal has ClockAdvanced events. Nothing was published."
             )
+        if isinstance(event, RequestsCounted) and (problem := check_count(event)):
+            raise Unpublishable(f"line {number}: {problem}. Nothing was published.")
         for at, reason in _find_left_out(json.loads(line), event):
             key = ".".join(step for step in at if isinstance(step, str))
             mistake = f"line {number}: {key} {reason}"

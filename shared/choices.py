@@ -16,6 +16,10 @@ Term = Literal["year", "half-year", "quarter", "month"]
 TERM_MONTHS: dict[str, int] = {"year": 12, "half-year": 6, "quarter": 3, "month": 1}
 V2_TERMS = ("half-year", "quarter")
 """The billing periods that need the event `SubscriptionStartedV2`, which earlier releases reject."""
+COUNTS_WARNING = (
+    "Garant 0.2.0 and earlier reject RequestsCounted: upgrade all services, and your own consumers of "
+    "uptime.changes and sla.journal"
+)
 V2_TERMS_WARNING = (
     "Earlier releases reject quarterly and half-yearly subscriptions for good. If you are upgrading Garant, "
     "finish that first, including your own programs that read subscriptions"

@@ -10,7 +10,14 @@ from msgspec import Struct
 
 from cli.audit.findings import Difference
 from services.sla.projections.uptime_projection import UptimeEvent
-from shared.events import DowntimeCorrected, Event, TargetObserved, TargetsObserved, TargetStateChanged
+from shared.events import (
+    DowntimeCorrected,
+    Event,
+    RequestsCounted,
+    TargetObserved,
+    TargetsObserved,
+    TargetStateChanged,
+)
 from shared.events.codec import Undecodable, decode_event
 from shared.kafka.blocking_reader import Record
 from shared.kafka.cloudevents import AUTHOR, ORIGIN, Origin, parse_origin
@@ -36,6 +43,8 @@ class PublishedChanges(Struct):
     """A line for each state that somebody has stated, with when it was published (ms)."""
     differences: list[Difference] = []
     """Records that name a probe result as their cause, though none can be."""
+    counts: dict[tuple[str, str], tuple[int, int]] = {}
+    """By target and producer: the index of its line in `stated`, and how many counts of requests it has."""
 
 
 def read_changes(records: Iterable[Record]) -> PublishedChanges:
@@ -81,16 +90,23 @@ def _add_caused(changes: PublishedChanges, record: Record, origin: Origin, event
 
 def _add_stated(changes: PublishedChanges, record: Record, event: Event | None) -> None:
     by = record.headers.get(AUTHOR) or record.headers.get("ce_source") or "an unnamed producer"
+    index = len(changes.stated)
     if isinstance(event, TargetStateChanged):
         what = f"{event.target} is {event.state} from {format_instant(event.at)}"
     elif isinstance(event, DowntimeCorrected):
         span = f"from {format_instant(event.starts_at)} to {format_instant(event.ends_at)}"
         what, by = f"{event.target} was {event.state} {span}", event.author or by
+    elif isinstance(event, RequestsCounted):  # hundreds a day, which must not bury the corrections
+        index, earlier = changes.counts.get((event.target, by), (index, 0))
+        changes.counts[event.target, by] = index, earlier + 1
+        span = f"from {format_instant(event.since)} to {format_instant(event.until)}"
+        what = f"{event.failed} of {event.total} requests to {event.target} failed {span}"
+        what += f" (the last of {earlier + 1} counts)" if earlier else ""
     else:
         return
     line = f"{UPTIME_CHANGES.name}/{record.partition}/{record.offset}: {what}, by {by}"
     printable = "".join(one if one.isprintable() else " " for one in line)
-    changes.stated.append((plausible_instant(record.timestamp_ms), printable))
+    changes.stated[index : index + 1] = [(plausible_instant(record.timestamp_ms), printable)]
 
 
 def targets_of(event: UptimeEvent) -> tuple[str, ...]:

@@ -22,6 +22,7 @@ from services.probe.health import application, server
 from services.probe.icmp import PingNotPermitted, open_socket
 from services.probe.metrics import Metrics
 from services.probe.outbox import Outbox
+from services.probe.prometheus.request_feed import RequestFeed
 from services.probe.publisher import Publisher, encode_record
 from services.probe.schedule import SlotClock
 from services.probe.spool import Spool, has_unconverted_records
@@ -101,6 +102,9 @@ class _AgentProcess:
         kafka = KafkaSettings()
         self._publisher = Publisher(kafka, location)
         self._outbox = Outbox(self._publisher.send, spool)
+        # A producer of its own: if Kafka refuses counts, probe results must not wait behind them.
+        self._count_publisher = Publisher(kafka, location)
+        self._requests = RequestFeed(home / "requests-counted-until", self._count_publisher.send_counts)
         self._declarations = Declarations()
         self._dropped = 0
         self._reader = TargetReader(kafka, home / "targets.jsonl", self._configure, self._try_target)
@@ -117,20 +121,26 @@ class _AgentProcess:
         self._declare(self._file, location)  # the other targets once Kafka has said what they are now
 
     async def run(self, listening: socket.socket, stop: asyncio.Event) -> None:
-        health = server(application(self._agent, self._outbox, self._metrics))
+        health = server(application(self._agent, self._outbox, self._metrics, self._requests))
         agent = asyncio.create_task(self._agent.run())
         outbox = asyncio.create_task(self._outbox.run())
         serving = asyncio.create_task(health.serve(sockets=[listening]))
         watching = asyncio.create_task(self._watch())
         reading = asyncio.create_task(self._reader.run())
+        counting = asyncio.create_task(
+            self._requests.run(
+                self._agent.location, lambda: self._agent.configuration, lambda: self._reader.is_read
+            )
+        )
         stopping = asyncio.create_task(stop.wait())
         log.info("agent.started", location=self._agent.location, waiting=len(self._outbox.spool))
         try:
             await asyncio.wait(
-                {agent, outbox, serving, watching, reading, stopping}, return_when=asyncio.FIRST_COMPLETED
+                {agent, outbox, serving, watching, reading, counting, stopping},
+                return_when=asyncio.FIRST_COMPLETED,
             )
         finally:
-            for task in (watching, reading, stopping, *self._trials):
+            for task in (watching, reading, counting, stopping, *self._trials):
                 task.cancel()
             self._agent.stop()
             await asyncio.wait({agent})
@@ -138,9 +148,10 @@ class _AgentProcess:
             await asyncio.wait({outbox})
             await self._publisher.stop()
             health.should_exit = True
-            await asyncio.wait({serving, watching, reading})
+            await asyncio.wait({serving, watching, reading, counting})
+            await self._count_publisher.stop()
         log.info("agent.stopped", waiting=self._outbox.waiting)
-        for task in (agent, outbox, serving, watching, reading):
+        for task in (agent, outbox, serving, watching, reading, counting):
             if not task.cancelled():
                 task.result()
 

@@ -343,6 +343,11 @@ class Configuration(_Strict):
                 warnings.append(
                     f"{target.target}: `query` is not used: none of its locations is a Prometheus"
                 )
+        if len(counting := [one.location for one in self.prometheus if one.requests]) > 1:
+            warnings.append(
+                f"{', '.join(counting)} count requests: counts of one target replace each other instead of "
+                "adding up; count each target at one location"
+            )
         if not self.references.endpoints and len(self.prometheus) < len(self.locations):
             warnings.append(
                 "references.endpoints: none, so a failure is `down` even when this agent's own network "

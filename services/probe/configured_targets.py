@@ -114,7 +114,7 @@ class TargetReader:
             _RETRY_S,
             lambda why: log.warning("targets.kafka_away", reason=why, targets="stay as they are"),
         )
-        self._is_read = False
+        self.is_read = False
         self.targets: Mapping[str, TargetConfigured] = {}
         try:
             events = [decode_target(line) for line in path.read_bytes().splitlines()]
@@ -140,13 +140,13 @@ class TargetReader:
             self._reconnector.recovered()
             known: dict[str, TargetConfigured] = {}
             while True:
-                for record in await reader.fetch(LONG_WAIT_MS if self._is_read else 1_000):
+                for record in await reader.fetch(LONG_WAIT_MS if self.is_read else 1_000):
                     self._apply(
                         known, record.key or b"", record.value or b"", is_trial_due=record.offset >= end
                     )
                 is_current = reader.positions[partition] >= end
-                if is_current and (known != self.targets or not self._is_read):
-                    self._is_read = True
+                if is_current and (known != self.targets or not self.is_read):
+                    self.is_read = True
                     await self._replace(dict(known))
 
     def _apply(

@@ -12,7 +12,7 @@ from services.probe.check_runner import Probe, probes_of
 from services.probe.config import Configuration, Icmp
 from services.probe.icmp import PingNotPermitted, open_socket
 from services.probe.name_servers import control, query
-from services.probe.prometheus.diagnose import diagnose_prometheus
+from services.probe.prometheus.diagnose import diagnose_prometheus, diagnose_requests
 from shared.runtime.diagnosis import Diagnosis
 
 _MAX_NAMES = 20
@@ -39,6 +39,11 @@ async def _diagnose(configuration: Configuration, location: str | None) -> list[
         diagnose_prometheus(source, probes_of(configuration, source.location), is_agent=is_agent)
         for source in configuration.prometheus
         if source.location in locations
+    ]
+    work += [
+        diagnose_requests(source, source.requests, {one.target for one in configuration.targets})
+        for source in configuration.prometheus
+        if source.requests and source.location in locations
     ]
     if names or (probing and not probes):  # with none in the file, the targets come from the console
         work += [_try_name_servers(), _try_names(names[:_MAX_NAMES], frozenset(configuration.allow))]

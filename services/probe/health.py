@@ -14,6 +14,7 @@ from starlette.routing import Route
 from services.probe.agent import Agent
 from services.probe.metrics import Metrics
 from services.probe.outbox import Outbox
+from services.probe.prometheus.request_feed import RequestFeed
 from shared.runtime.health import Server
 from shared.security.proxies import refuse_public
 from shared.web.limits import limit_bodies
@@ -21,7 +22,9 @@ from shared.web.limits import limit_bodies
 _STUCK_AFTER_S = 10.0
 
 
-def application(agent: Agent, outbox: Outbox, metrics: Metrics) -> Starlette:
+def application(
+    agent: Agent, outbox: Outbox, metrics: Metrics, requests: RequestFeed | None = None
+) -> Starlette:
     """Returns the application. /live is 503 once the agent has stood still for 10 s, /ready while results
     can neither be published nor written to disk."""
 
@@ -51,6 +54,8 @@ def application(agent: Agent, outbox: Outbox, metrics: Metrics) -> Starlette:
         if agent.prometheus_status is not None:
             # It stays ready: its unknown results are published, and a restart would mend nothing.
             body["prometheus"] = agent.prometheus_status
+        if requests is not None and requests.problems is not None:
+            body["request_problems"] = requests.problems
         return JSONResponse(body, 200 if is_ready else 503)
 
     async def read_metrics(request: Request) -> Response:
@@ -60,6 +65,7 @@ def application(agent: Agent, outbox: Outbox, metrics: Metrics) -> Starlette:
         metrics.spooled.set(len(outbox.spool))
         count(metrics.dropped, outbox.spool.dropped + outbox.overflowed)
         count(metrics.torn, outbox.spool.torn)
+        metrics.request_problems.set(len(requests.problems or ()) if requests else 0)
         metrics.kafka_away.set(outbox.away)
         return Response(generate_latest(metrics.registry), media_type=CONTENT_TYPE_LATEST)
 

@@ -96,6 +96,11 @@ class Metrics:
             "How long a query to the location's Prometheus took.",
             registry=self.registry,
         )
+        self.request_problems = Gauge(
+            "garant_probe_request_problems",
+            "Problems with the last count of requests; /ready lists them.",
+            registry=self.registry,
+        )
 
     def observe_query(self, has_succeeded: bool, took_s: float) -> None:
         """Counts a query to the location's Prometheus."""

@@ -14,7 +14,7 @@ from faststream.kafka import KafkaBroker
 
 from services.probe.check_result import SlotResults
 from shared.errors import OperatorError
-from shared.events import Event, ProbeResults, TargetDeclared
+from shared.events import Event, ProbeResults, RequestsCounted, TargetDeclared
 from shared.events.codec import encode, encode_state, state_decoder
 from shared.kafka.cloudevents import event_headers
 from shared.kafka.ordered_producer import (
@@ -24,13 +24,16 @@ from shared.kafka.ordered_producer import (
     partition_of,
     split_by_partition,
 )
+from shared.kafka.permissions import PERMISSION_ERRORS, user
 from shared.kafka.publish import service_broker
 from shared.kafka.security import check_connection
 from shared.runtime.failpoints import failpoint
 from shared.settings import KafkaSettings
-from shared.topics import PROBE_RESULTS
+from shared.topics import PROBE_RESULTS, UPTIME_CHANGES
 
 log = structlog.get_logger()
+
+_COUNTS_WITHIN_S = 30.0
 
 WaitingEvent: TypeAlias = TargetDeclared | SlotResults
 """What the outbox delivers. Results are divided among partitions only when they are sent, because an agent
@@ -81,6 +84,28 @@ class Publisher:
         except BaseException:
             await self.stop()
             raise
+
+    async def send_counts(self, counts: Sequence[RequestsCounted]) -> None:
+        """Publishes counts, and returns once they are acknowledged. Raises OperatorError. It looks the topic
+        up even without any, so that a missing permission shows before the first request fails."""
+        topic = self._settings.topic(UPTIME_CHANGES)
+        try:
+            async with asyncio.timeout(_COUNTS_WITHIN_S):
+                broker = await self._connect()
+                partitions = await count_partitions(broker, topic)
+                outgoing: dict[int, list[OutgoingRecord]] = defaultdict(list)
+                for one in counts:
+                    key = one.target.encode()
+                    outgoing[partition_of(key, partitions)].append(self._outgoing(one, one.until, key))
+                await append_to_partitions(broker, topic, outgoing)
+        except Exception as error:
+            await self.stop()
+            if isinstance(error, PERMISSION_ERRORS):
+                name = user(self._settings, "requests")
+                raise OperatorError(
+                    f"this agent may not write {topic}; run it as the Kafka user {name}"
+                ) from error
+            raise OperatorError(f"Kafka is unavailable ({type(error).__name__})") from error
 
     def _divide(self, event: WaitingEvent, partitions: int) -> Iterator[tuple[int, OutgoingRecord]]:
         """The records that tell the event, each with its partition: that of the targets' keys."""

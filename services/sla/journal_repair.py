@@ -169,6 +169,8 @@ def _subject_of(event: events.Event | None) -> Hashable:
         return "maintenance", event.target, event.maintenance
     if isinstance(event, events.TargetStateChanged | events.DowntimeCorrected):
         return type(event), event.target, event.at
+    if isinstance(event, events.RequestsCounted):
+        return "requests", event.target
     if isinstance(event, events.TermsPublished):
         return "terms", event.effective_on
     return None

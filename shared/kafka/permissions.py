@@ -74,6 +74,12 @@ class Grant(Struct, frozen=True, order=True):
 ACCESSES = (
     Access("probe", "an agent", reads=(PROBE_TARGETS,), writes=(PROBE_RESULTS,)),
     Access(
+        "requests",
+        "an agent that also counts requests",
+        reads=(PROBE_TARGETS,),
+        writes=(PROBE_RESULTS, UPTIME_CHANGES),
+    ),
+    Access(
         "sla",
         "the projections and the journal",
         reads=(

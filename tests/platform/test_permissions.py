@@ -55,7 +55,8 @@ def test_only_the_sla_service_writes_the_journal_and_the_projections_states() ->
 def test_only_these_topics_have_several_writers() -> None:
     writers = {topic.name: [a.service for a in ACCESSES if topic in a.writes] for topic in TOPICS}
     assert {name: services for name, services in writers.items() if len(services) != 1} == {
-        "uptime.changes": ["sla", "status", "operator"],
+        "uptime.changes": ["requests", "sla", "status", "operator"],
+        "probe.results": ["probe", "requests"],
         "terms.events": ["status", "operator"],
         "dead.letters": ["sla", "billing", "support"],
     }

@@ -16,6 +16,8 @@ SELECTOR = re.compile(rf"([A-Za-z_:][\w:]*)\s*(?:\{{({MATCHERS})\}})?", re.ASCII
 """A metric's name and its label matchers, without any operator or function."""
 _OWN_HEADERS = ("host", "content-type", "content-length", "transfer-encoding", "accept-encoding")
 _DEFAULT_SCRAPE_TIMEOUT_S = 10
+_MIN_SCRAPES = 4
+"""`increase` needs two samples in its range, also when a scrape is late or fails."""
 
 
 class _Section(BaseModel):
@@ -108,6 +110,46 @@ class Header(_Section):
         return self
 
 
+class RequestQueries(_Section):
+    """The queries for the `total` and the `failed` requests of an interval. `label` has the target's id."""
+
+    total: Query
+    failed: Query
+    label: Annotated[str, AfterValidator(_label)] = "target"
+    interval_s: Annotated[int, Field(ge=1, le=3_600)] = 300
+
+    @model_validator(mode="after")
+    def _count_one_interval(self) -> RequestQueries:
+        """Any other query would return plausible numbers, too, but wrong ones."""
+        if self.total == self.failed:
+            raise ValueError("`failed` is the same as `total`; select only the requests that failed")
+        for name, query in ("total", self.total), ("failed", self.failed):
+            code = re.sub(rf"{STRING}|#.*|\{{{MATCHERS}\}}", " ", query)
+            ranges = re.findall(r"\[([^]:]*)", code)
+            sums = re.findall(r"\b(?:increase|sum_over_time|count_over_time)\s*\(", code)
+            if not ranges or len(sums) != len(ranges) or re.search(r"(?i)@|\boffset\b", code):
+                raise ValueError(
+                    f"`{name}` must count the requests of one interval, without rate, offset or @; write it "
+                    f"like sum by ({self.label}) (increase(http_requests_total[{self.interval_s}s]))"
+                )
+            for one in ranges:
+                if _duration_s(one) != self.interval_s:
+                    raise ValueError(
+                        f"`{name}` has the range [{one[:30]}], but interval_s is {self.interval_s}; "
+                        f"write [{self.interval_s}s], or change interval_s"
+                    )
+        return self
+
+    def last_end(self, at_ms: int) -> int:
+        """The end of the last whole interval at `at_ms`. Intervals are counted from the epoch."""
+        return at_ms - at_ms % (self.interval_s * 1_000)
+
+
+def _duration_s(text: str) -> int | None:
+    match = re.fullmatch(r"(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?", text.strip())
+    return int(match[1] or 0) * 3_600 + int(match[2] or 0) * 60 + int(match[3] or 0) if match else None
+
+
 class PrometheusLocation(_Section):
     """A location whose results come from a Prometheus."""
 
@@ -124,6 +166,7 @@ class PrometheusLocation(_Section):
     scrape_interval_s: Annotated[int, Field(ge=1, le=300)] = 60
     delay_s: Annotated[float, Field(ge=0, le=600)] | None = None
     timeout_s: Annotated[float, Field(ge=0.1, le=60)] = 10.0
+    requests: RequestQueries | None = None
 
     @model_validator(mode="before")
     @classmethod
@@ -144,6 +187,15 @@ class PrometheusLocation(_Section):
         logins = [one for one in self.headers if one.name.lower() == "authorization"]
         if len(logins) + (self.bearer_token is not None) + (self.basic_auth is not None) > 1:
             raise ValueError("give only one of bearer_token, basic_auth and a header Authorization")
+        return self
+
+    @model_validator(mode="after")
+    def _enough_scrapes(self) -> PrometheusLocation:
+        if self.requests and self.requests.interval_s < (least := _MIN_SCRAPES * self.scrape_interval_s):
+            raise ValueError(
+                f"requests.interval_s must span {_MIN_SCRAPES} scrapes; use {least} or more, or correct "
+                "scrape_interval_s"
+            )
         return self
 
     @property

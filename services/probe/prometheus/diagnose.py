@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from services.probe.check_runner import Probe
 from services.probe.prometheus.client import QueryFailed, run_query
-from services.probe.prometheus.config import PrometheusLocation
+from services.probe.prometheus.config import PrometheusLocation, RequestQueries
 from services.probe.prometheus.credentials import load_server
 from services.probe.prometheus.queries import CheckQuery, add_sample_times
 from services.probe.prometheus.readings import Samples, group_series, read_series, select_series
+from services.probe.prometheus.request_counts import fetch_sums, read_counts
 from shared.runtime.diagnosis import Diagnosis
 
 _WITHIN_S = 8.0
@@ -68,3 +69,24 @@ async def diagnose_prometheus(
         text = f"{len(unknown)} of {len(results)} checks are unknown: {', '.join(unknown[:_MAX_SHOWN])}"
         return [Diagnosis("warning", f"{where} answers, but {text}; check `selector`, `label` and `query`")]
     return [Diagnosis("ok", f"{where} answers; checks with a result: {len(results)}")]
+
+
+async def diagnose_requests(
+    source: PrometheusLocation, queries: RequestQueries, in_file: Collection[str]
+) -> list[Diagnosis]:
+    """Counts the requests of the last interval without publishing. Only the targets `in_file` are known."""
+    where = f"Requests at {source.location}"
+    end = queries.last_end(time.time_ns() // 1_000_000 - source.delay_ms)
+    ends, timeout_s = range(end, end + 1, queries.interval_s * 1_000), min(source.timeout_s, _WITHIN_S / 2)
+    try:
+        totals, failures = await fetch_sums(load_server(source), queries, ends, timeout_s)
+    except QueryFailed as error:
+        return [
+            Diagnosis("error" if str(error).startswith("query failed") else "warning", f"{where}: {error}")
+        ]
+    counts = read_counts(totals, failures, ends, {*totals, *failures} - {""})
+    problems = list(counts.problems)[:_MAX_SHOWN]
+    if others := [repr(one[:100]) for one in counts.read_until if one not in in_file]:
+        problems.append(f"left out unless the console has these targets: {', '.join(others[:_MAX_SHOWN])}")
+    summary = f"{where}: targets counted: {len(counts.read_until)}, with failures: {len(counts.events)}"
+    return [Diagnosis("warning", f"{where}: {one}") for one in problems] or [Diagnosis("ok", summary)]
