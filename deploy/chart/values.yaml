@@ -298,7 +298,7 @@ portal:
     limits: {memory: 512Mi}
 
 probe:
-  # -- The agents, one for each location: `[{location: zurich, zone: ch-zh-1}]`. If empty, a trial has three simulated ones. An agent that reads a Prometheus has the keys of its `prometheusSecret` as files in /etc/garant/prometheus (docs/how-to/prometheus.md).
+  # -- The agents, one for each location: `[{location: zurich, zone: ch-zh-1}]`. If empty, a trial has three simulated ones. An agent that reads a Prometheus has the keys of its `prometheusSecret` as files in /etc/garant/prometheus. One that counts requests logs in to Kafka as `garant-requests`, with its `kafkaSecret` (docs/how-to/prometheus.md).
   agents: []
   # -- What is probed: the agents' file (docs/how-to/probe-your-server.md). Empty in a trial is its demo application.
   config: {}

@@ -408,6 +408,27 @@ operations:
     summary: probe (an agent) writes probe.results
     tags:
     - name: probe
+  requests.receive.probe.targets:
+    action: receive
+    channel:
+      $ref: '#/channels/probe.targets'
+    summary: requests (an agent that also counts requests) reads probe.targets
+    tags:
+    - name: requests
+  requests.send.probe.results:
+    action: send
+    channel:
+      $ref: '#/channels/probe.results'
+    summary: requests (an agent that also counts requests) writes probe.results
+    tags:
+    - name: requests
+  requests.send.uptime.changes:
+    action: send
+    channel:
+      $ref: '#/channels/uptime.changes'
+    summary: requests (an agent that also counts requests) writes uptime.changes
+    tags:
+    - name: requests
   sla.receive.probe.results:
     action: receive
     channel:

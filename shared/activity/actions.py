@@ -57,7 +57,7 @@ _CAUSES = {
     "target.removed": ["DELETE /targets/{}"],
     "target.corrected": ["POST /targets/{}/corrections", "DowntimeCorrected"],
     "target.imported": ["POST /imported-corrections"],
-    "target.measured": ["TargetStateChanged", "TargetObserved", "TargetsObserved"],
+    "target.measured": ["TargetStateChanged", "TargetObserved", "TargetsObserved", "RequestsCounted"],
     "signing.replaced": ["POST /signing-keys/replace"],
     "signing.restored": ["POST /signing-keys/restore"],
     "terms.published": ["POST /terms", "TermsPublished", "TermsPublishedV2", "TermsPublishedV3"],

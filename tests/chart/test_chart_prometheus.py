@@ -2,8 +2,11 @@
 
 import json
 
+import pytest
+
 from services.probe.config import parse
 from tests.chart.rendering import named, render
+from tests.probe.test_request_counts import QUERIES
 
 TOKEN_FILE = "/etc/garant/prometheus/token"  # noqa: S105
 
@@ -33,3 +36,27 @@ def test_that_agent_alone_has_the_credentials_and_the_policy_lets_it_reach_prome
     assert volume["secret"]["secretName"] == "prometheus-login"
     assert "prometheus-login" not in json.dumps(named(objects, "StatefulSet", "garant-probe-zurich"))
     assert rule in named(objects, "NetworkPolicy", "garant-probe")["spec"]["egress"]
+
+
+def test_only_the_agent_that_counts_requests_logs_in_as_the_user_who_may():
+    def render_with(**agent):
+        values = {
+            "probe.agents": [{"location": "zurich"}, {"location": "prom", **agent}],
+            "probe.config.locations": ["zurich", "prom"],
+            "probe.config.prometheus": [{"location": "prom", "url": "http://prom", "requests": QUERIES}],
+        }
+        return render("production", *(f"--set-json={name}={json.dumps(one)}" for name, one in values.items()))
+
+    with pytest.raises(AssertionError, match="prom, which counts requests: set its kafkaSecret"):
+        render_with()
+    objects = render_with(kafkaSecret="counting")
+    counting, other = (
+        json.dumps(named(objects, "StatefulSet", f"garant-probe-{one}")) for one in ("prom", "zurich")
+    )
+    for text in (
+        'garant-requests"',
+        '"secretName": "counting"',
+        '"name": "counting", "key": "kafka-username"',
+    ):
+        assert text in counting
+        assert text not in other

@@ -10,12 +10,13 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from shared.calendar import day_start
+from shared.clock import wall_clock
 from shared.contracts.client import BILLING, STATUS
-from shared.events import DowntimeCorrected
-from shared.events.codec import decode_event
+from shared.events import DowntimeCorrected, RequestsCounted
+from shared.events.codec import decode_event, encode
 from shared.kafka.blocking_reader import read_topic
 from shared.settings import KafkaSettings
-from shared.time import HOUR, MINUTE, format_instant
+from shared.time import HOUR, MINUTE, Instant, format_instant
 from shared.topics import UPTIME_CHANGES
 from tests.console.conftest import find_accessibility_problems, public_page
 from tests.garant_up import garant_in
@@ -211,3 +212,15 @@ def test_removing_a_target_first_names_its_subscriptions(olga: Page, installatio
     removed = garant("target", "remove", "ledger")
     assert removed.startswith("removed: ledger\n")
     assert "bank-1" in removed  # on standard error
+
+
+def test_a_target_shows_its_failed_requests_and_that_the_terms_ignore_them(olga, installation, tmp_path):
+    file = tmp_path / "counts.jsonl"
+    file.write_bytes(encode(RequestsCounted("counted", Instant(wall_clock() - HOUR), wall_clock(), 800, 30)))
+    assert "counted is not monitored" in garant_in(installation)("publish", str(file))
+    eventually(lambda: "counted" in STATUS.get("/measuring"))
+    olga.goto("/targets/counted")
+    card = olga.get_by_role("region", name="Recent failed requests")
+    expect(card).to_contain_text("30 of 800")
+    expect(card).to_contain_text("Your terms measure uptime by time")
+    expect(olga.get_by_text("needs probes too")).to_have_count(0)

@@ -34,6 +34,7 @@ from services.probe.check_result import SlotResults
 from services.probe.publisher import Publisher, encode_record
 from services.sla.audit.evidence.replay_file import fetch_evidence
 from services.sla.audit.quick_explanation import explain_progressively
+from shared.errors import OperatorError
 from shared.events import (
     CheckOutcome,
     MaintenanceAnnounced,
@@ -114,6 +115,14 @@ def test_a_user_may_do_what_the_table_says_and_nothing_else(
         assert admin.alter_configs([retention]).resources[0][0] == TopicAuthorizationFailedError.errno
     finally:
         admin.close()
+
+
+async def test_an_agent_learns_that_it_may_not_count_requests_before_any_fails(secure, idle):
+    refused, allowed = (Publisher(secure.settings(one, idle), "geneva") for one in ("probe", "requests"))
+    with pytest.raises(OperatorError, match="run it as the Kafka user idle-garant-requests"):
+        await refused.send_counts([])
+    await allowed.send_counts([])
+    await allowed.stop()
 
 
 def allow_terms(secure: SecureKafka, prefix: str, name: str) -> None:

@@ -70,7 +70,7 @@
 {{- if hasPrefix "SASL_" $protocol }}
 - name: kafka
   secret:
-    secretName: {{ include "garant.secret" (dict "root" .root "component" .user) }}
+    secretName: {{ .kafkaSecret | default (include "garant.secret" (dict "root" .root "component" .user)) }}
     defaultMode: 0440
     items:
       - {key: {{ include "garant.kafkaSecretKey" . }}, path: {{ include "garant.kafkaSecretKey" . }}}
@@ -79,7 +79,7 @@
 {{- if eq $protocol "SSL" }}
 - name: kafka-cert
   secret:
-    secretName: {{ include "garant.kafkaCert" . }}
+    secretName: {{ .kafkaSecret | default (include "garant.kafkaCert" .) }}
     defaultMode: 0440
 {{- end }}
 {{- end -}}

@@ -61,7 +61,7 @@
 {{- else }}
 - name: GARANT_KAFKA_USERNAME
   valueFrom:
-    secretKeyRef: {name: {{ include "garant.secret" (dict "root" .root "component" .user) }}, key: kafka-username, optional: true}
+    secretKeyRef: {name: {{ .kafkaSecret | default (include "garant.secret" (dict "root" .root "component" .user)) }}, key: kafka-username, optional: true}
 - {name: GARANT_KAFKA_DEFAULT_USERNAME, value: {{ printf "%sgarant-%s" .root.Values.kafka.prefix .user | quote }}}
 {{- end }}
 - {name: GARANT_KAFKA_PASSWORD_FILE, value: /etc/garant/kafka/kafka-password}

@@ -122,6 +122,11 @@ commonLabels has {{ $label }}, which the chart sets: remove it
 {{- end }}
 {{- $seen := dict }}
 {{- range $agent := $agents }}
+{{- range $v.probe.config.prometheus }}
+{{- if and .requests (eq .location $agent.location) (not $agent.kafkaSecret) (ne (include "garant.kafkaProtocol" $) "PLAINTEXT") }}
+probe.agents has location {{ .location }}, which counts requests: set its kafkaSecret to a Secret with the login of the Kafka user {{ $v.kafka.prefix }}garant-requests
+{{- end }}
+{{- end }}
 {{- if not (has $agent.location $known) }}
 probe.agents has location {{ $agent.location }}, which probe.config does not: add it to probe.config.locations ({{ join ", " $known }}), or remove the agent
 {{- end }}
@@ -266,6 +271,9 @@ secrets:
 {{- end }}
 {{- end }}
 {{- end }}
+{{- range $v.probe.agents }}{{ with .kafkaSecret }}
+  - {value: probe.agents.kafkaSecret, name: {{ . }}, keys: [{{ ternary "tls.crt, tls.key" (include "garant.kafkaSecretKey" (dict "root" $)) (eq $v.kafka.security.protocol "SSL") }}]}
+{{- end }}{{ end }}
 {{- if and $v.otlp.endpoint $v.otlp.headersSecret }}
   - {value: otlp.headersSecret, name: {{ $v.otlp.headersSecret }}, keys: [headers]}
 {{- end }}

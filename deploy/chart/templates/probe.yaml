@@ -3,6 +3,7 @@
 {{- /* An agent takes a changed file by itself, and refuses a wrong one: it is not restarted for it. */}}
 {{- range $agent := (include "garant.probeAgents" . | fromYaml).agents }}
 {{- $c := dict "root" $root "component" "probe" "user" "probe" "values" (mergeOverwrite (deepCopy $root.Values.probe) (deepCopy $agent)) }}
+{{- with $agent.kafkaSecret }}{{ $c = mergeOverwrite $c (dict "user" "requests" "kafkaSecret" .) }}{{ end }}
 {{- $short := $agent.name | default (lower $agent.location) }}
 {{- $labels := printf "garant.ch/location: %s" $short }}
 ---

@@ -53,7 +53,8 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: Changes of targets' states, how far they were observed, maintenance and corrections.
+    garant.ch/what: Changes of targets' states, how far they were observed, maintenance, corrections and request
+      counts.
     garant.ch/key: target
 spec:
   topicName: uptime.changes
@@ -229,7 +230,7 @@ metadata:
     strimzi.io/cluster: garant
     app.kubernetes.io/part-of: garant
   annotations:
-    garant.ch/what: 'First responses: due, at risk, met, missed, late.'
+    garant.ch/what: 'First responses and resolutions: due, at risk, met, missed, late.'
     garant.ch/key: account
 spec:
   topicName: sla.deadlines

@@ -40,6 +40,50 @@ spec:
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
 metadata:
+  name: garant-requests
+  labels:
+    strimzi.io/cluster: garant
+    app.kubernetes.io/part-of: garant
+  annotations:
+    garant.ch/what: an agent that also counts requests
+spec:
+  authentication:
+    type: scram-sha-512
+  authorization:
+    type: simple
+    acls:
+    - type: allow
+      resource:
+        type: topic
+        name: probe.results
+        patternType: literal
+      operations:
+      - Write
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: probe.targets
+        patternType: literal
+      operations:
+      - Read
+      host: '*'
+    - type: allow
+      resource:
+        type: topic
+        name: uptime.changes
+        patternType: literal
+      operations:
+      - Write
+      host: '*'
+  quotas:
+    producerByteRate: 8388608
+    consumerByteRate: 1048576
+    requestPercentage: 100
+---
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaUser
+metadata:
   name: garant-sla
   labels:
     strimzi.io/cluster: garant

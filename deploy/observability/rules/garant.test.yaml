@@ -369,6 +369,19 @@ tests:
         eval_time: 61m
         exp_samples: [{labels: '{alertname="GarantCheckWarning",namespace="bad"}', value: 1}]
 
+  - name: GarantRequestsUncounted
+    interval: 1m
+    input_series:
+      - {series: 'garant_probe_request_problems{namespace="bad"}', values: '1x40'}
+      - {series: 'garant_probe_info{namespace="bad",location="monitoring"}', values: '1x40'}
+      - {series: 'garant_probe_request_problems{namespace="good"}', values: '1x5 0x35'}
+      - {series: 'garant_probe_info{namespace="good",location="monitoring"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m, exp_samples: []}
+      - expr: *firing
+        eval_time: 31m
+        exp_samples: [{labels: '{alertname="GarantRequestsUncounted",namespace="bad"}', value: 1}]
+
   - name: GarantCertificateExpires (in ten days, and in twenty)
     interval: 1m
     input_series:

@@ -252,6 +252,17 @@ groups:
           summary: "{{ $labels.target }} is up, with a warning: {{ $labels.reason }}."
           description: Browsers can use it, so it is no outage. Other clients may fail.
           runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantCheckWarning.md
+      - alert: GarantRequestsUncounted
+        expr: |-
+          max by (namespace, location) (
+            garant_probe_request_problems * on (job, namespace, instance) group_left (location) garant_probe_info
+          ) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The agent at {{ $labels.location }} cannot count all requests."
+          description: Failed requests that are not counted earn no credit. The agent's /ready says why.
+          runbook_url: https://github.com/garant/garant/blob/main/docs/operations/runbooks/GarantRequestsUncounted.md
       - alert: GarantCertificateExpires
         expr: min by (namespace, target, check) (garant_probe_certificate_ends_timestamp_seconds) - time() < 14 * 86400
         for: 1h
