@@ -53,7 +53,7 @@ class ResponseTerms(Struct, frozen=True):
             allowance = self.hours.between(start, self.hours.next_closing(start))
         else:
             allowance = minutes_of_allowance(written, self.terms) * MINUTE
-        at_risk = allowance * self.terms.at_risk_percent // 100
+        at_risk = -(-allowance * self.terms.at_risk_percent // 100)
         if severity in self.terms.always_open:
             return start + allowance, start + at_risk
         return self.hours.after(start, allowance), self.hours.after(start, at_risk)
