@@ -28,7 +28,7 @@ def apply_caps(history: History, subscription: str, credits: dict[str, Credit]) 
                 if total > most - used:
                     history.reached.add(f"{'shared ' if used else ''}cap per {cap['per']}")
                     total = max(0, most - used)
-        capped[name] = replace(credit, total=total)
+        capped[name] = replace(credit, total=total, uncapped=credit.total if total < credit.total else None)
     return capped
 
 

@@ -52,6 +52,7 @@ def next_day(day: date) -> date:
     return day + timedelta(days=1)
 
 
+@cache
 def month_first(day: date) -> date:
     return day.replace(day=1)
 
@@ -71,6 +72,7 @@ def later(origin: date, months: int) -> date:
     return date(year, month + 1, min(origin.day, calendar.monthrange(year, month + 1)[1]))
 
 
+@cache
 def dates(first: date, after: date) -> list[date]:
     return [first + timedelta(days=number) for number in range((after - first).days)]
 

@@ -20,7 +20,9 @@ def comparable(event: Event) -> Event:
     position = {name: value for name, value in event["journal"].items() if name != "digest"}
     kept = {**{name: value for name, value in event.items() if name not in left_out}, "journal": position}
     calculation = event["calculation"] if event.get("total", "0.00") != "0.00" else {}
-    conditions = {name: calculation[name] for name in ("plan", "claim", "at_end") if name in calculation}
+    conditions = {
+        name: calculation[name] for name in ("plan", "claim", "at_end", "uncapped") if name in calculation
+    }
     return {**kept, "calculation": conditions} if conditions else kept
 
 

@@ -30,6 +30,7 @@ class Credit:
     terms: Terms
     last_day: date  # of its period or outage
     at: int  # the instant to which it belongs under caps
+    uncapped: int | None = None  # where a cap lowered it
 
     def rules(self) -> tuple[Any, str]:
         """Whether, and within how many days, it has to be claimed, and what becomes of it at the end."""
@@ -37,7 +38,7 @@ class Credit:
         return rules.get("claim"), rules.get("at_end", "owed")
 
     def conditions(self) -> dict[str, Any]:
-        """What billing reads in the calculation: `plan`, `claim` and `at_end`, each where it applies."""
+        """What billing reads in the calculation: `plan`, `claim`, `at_end`, `uncapped`, where they apply."""
         rules, conditions = self.terms.body.get("credits", {}), dict[str, Any]()
         if self.terms.plan is not None:
             conditions["plan"] = self.terms.plan
@@ -47,6 +48,8 @@ class Credit:
             conditions["claim"] = {"until": until}
         if rules.get("at_end") == "forfeited":
             conditions["at_end"] = "forfeited"
+        if self.uncapped:
+            conditions["uncapped"] = money(self.uncapped)
         return conditions
 
 
@@ -73,10 +76,11 @@ class SubscriptionView:
 
     def __init__(self, history: History, subscription: str, now: int, end: int, closed: set[date]) -> None:
         self.history, self.subscription, self.closed = history, subscription, sorted(closed)
-        self.stretches: list[Stretch] = subscription_stretches(history, subscription, end)
+        self.stretches: list[Stretch] = subscription_stretches(history, subscription, now, end)
         ends = window(history, subscription)[1]
         outages = map(self._counted, find_outages(self.stretches, ends is not None and ends <= now))
         self.outages = [outage for outage in outages if outage is not None]
+        self.figures: dict[Period, dict[str, Any]] = {}
         self.failing = [(one.start, one.end) for one in self.stretches if one.state == "failing"]
 
     def _counted(self, outage: Outage) -> CountedOutage | None:
@@ -132,6 +136,11 @@ class SubscriptionView:
         return bool(days) and month_first(days[-1]) == first
 
     def _figures(self, period: Period, terms: Terms) -> dict[str, Any]:
+        if period not in self.figures:
+            self.figures[period] = self._measure(period, terms)
+        return self.figures[period]
+
+    def _measure(self, period: Period, terms: Terms) -> dict[str, Any]:
         uptime = terms.body["uptime"]
 
         def time(parts: Parts) -> int:

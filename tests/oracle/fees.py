@@ -4,7 +4,7 @@ from datetime import date
 from fractions import Fraction
 
 from tests.oracle.clock import month_first, next_month, term_dates
-from tests.oracle.history import MONTHS_BILLED, History, active, in_force, starts_on
+from tests.oracle.history import MONTHS_BILLED, History, active, ends_on, in_force, starts_on
 from tests.oracle.terms import Body
 
 
@@ -26,8 +26,19 @@ def daily_rate(history: History, subscription: str, day: date, basis: str = "day
 
 def fee_of(history: History, subscription: str, days: list[date], basis: str) -> Fraction:
     """The fee of those of `days` that are in service."""
-    in_service = [day for day in days if active(history, subscription, day)]
-    return sum((daily_rate(history, subscription, day, basis) for day in in_service), Fraction(0))
+    key = (
+        subscription,
+        len(history.changes.get(subscription, [])),
+        ends_on(history, subscription),
+        basis,
+        *days,
+    )
+    if key not in history.fees:
+        in_service = [day for day in days if active(history, subscription, day)]
+        history.fees[key] = sum(
+            (daily_rate(history, subscription, day, basis) for day in in_service), Fraction(0)
+        )
+    return history.fees[key]
 
 
 def share(rule: Body, fee: Fraction, rate: Fraction) -> Fraction:

@@ -71,6 +71,7 @@ class History:
     published_terms: list[Terms] = field(default_factory=list)
     tickets: dict[str, Ticket] = field(default_factory=dict)
     highest_prices: dict[Any, list[str]] = field(default_factory=dict)  # cached by `support`
+    fees: dict[Any, Fraction] = field(default_factory=dict)  # cached by `fees`
     reached: set[str] = field(default_factory=set)  # rules that had an effect: random histories need them all
 
     @property

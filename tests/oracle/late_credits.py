@@ -37,13 +37,13 @@ def late_credits(history: History, subscription: str, now: int, missed: set[str]
     tickets = creditable_tickets(history, subscription)
     plans = {name: ResponsePlan(ticket) for name, ticket in tickets.items()}
     for name, plan in sorted(plans.items(), key=lambda item: (item[1].due, item[0])):
-        if (until := _late_until(history, plan, now, name in missed)) is None:
+        ends = plan.ticket.instants("FirstResponseSent") + plan.ticket.instants("TicketWithdrawn")
+        if not (min(ends) > plan.due if ends else name in missed):
             continue
-        rule, terms, day = (
-            plan.ticket.support()["late_credit"],
-            plan.ticket.terms,
-            history.local_date(plan.due),
-        )
+        horizon = _judged_until(history, plan.ticket, now)
+        until = min(*ends, horizon, closed_at([event for _, event in plan.ticket.events]) or NO_DEADLINE)
+        rule, terms = plan.ticket.support()["late_credit"], plan.ticket.terms
+        day = history.local_date(plan.due)
         kind, times = "once", 1
         if every := rule.get("every_minutes"):
             kind, times = "every", plan.support_hours.between(plan.due, until) // (every * MINUTE)
@@ -54,25 +54,17 @@ def late_credits(history: History, subscription: str, now: int, missed: set[str]
                 times, counted = 1, []
         days = Period(month_first(day), 1).days()
         fee = fee_of(history, subscription, days, terms.fee_basis)
-        if total := rounded(times * share(rule, fee, daily_rate(history, subscription, day))):
-            history.reached.add(f"late credit {kind}")
+        total = rounded(times * share(rule, fee, daily_rate(history, subscription, day)))
+        if total and plan.due < horizon:
+            history.reached |= {f"late credit {kind}", "answered" if horizon == NO_DEADLINE else "unanswered"}
             credits[f"{subscription}/response/{name}"] = Credit(total, terms, days[-1], plan.due)
     return credits
 
 
-def _late_until(history: History, plan: ResponsePlan, now: int, was_missed: bool) -> int | None:
-    """The end of a ticket's lateness; None unless its miss is concluded."""
-    ticket = plan.ticket
-    responses = ticket.instants("FirstResponseSent")
-    ends = responses + ticket.instants("TicketWithdrawn")
-    if not (min(ends) > plan.due if ends else was_missed):
-        return None
-    if not responses:
-        horizon = window(history, ticket.subscription)[1]
-        if horizon is None or horizon > now:
-            horizon = max((end for _, end in month_closes(history, ticket.subscription, now)), default=0)
-        if plan.due >= horizon:
-            return None
-        history.reached.add("unanswered at a close")
-        ends.append(horizon)
-    return min(*ends, closed_at([event for _, event in ticket.events]) or NO_DEADLINE)
+def _judged_until(history: History, ticket: Ticket, now: int) -> int:
+    """An unanswered ticket is judged up to the end of the service, or of the last month that has closed."""
+    if ticket.instants("FirstResponseSent"):
+        return NO_DEADLINE
+    if (ends := window(history, ticket.subscription)[1]) is not None and ends <= now:
+        return ends
+    return max((end for _, end in month_closes(history, ticket.subscription, now)), default=0)

@@ -328,7 +328,9 @@ class Oracle:
             granted[credit] = [revision + 1, total, rules]
             _, cause, period = credit.removeprefix(view.subscription).split("/", 2)
             terms, at = view.locate_credit(cause, period)
-            order[credit] = (total >= before, at) if self.history.has_caps() else cause == "response"
+            order[credit] = (
+                (total >= before, at) if self.history.has_caps() else (at if cause == "response" else 0)
+            )
             conditions = expected_credits[credit].conditions() if total else {}
             emitted.append(
                 {

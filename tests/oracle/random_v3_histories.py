@@ -5,6 +5,8 @@ from random import Random
 
 from tests.oracle.clock import DAY, HOUR, parse, show
 from tests.oracle.history import START_EVENTS, Event, History, is_valid, record_event
+from tests.oracle.maintenance_windows import standing_windows
+from tests.oracle.periods import month_terms
 from tests.oracle.random_histories import MINUTE, HistoryBuilder, Line
 from tests.oracle.random_plan_histories import ALL_LINES, add_plans_and_outages
 from tests.oracle.random_support_histories import BESIDE, REPORT_DELAYS
@@ -36,6 +38,8 @@ def v3_history(seed: int) -> list[Line]:
             start["starts_on"] = (builder.opens - timedelta(days=rng.choice((0, 1, 17)))).isoformat()
     for _ in range(rng.choice((0, 2, 4))):
         _counts(builder)
+    for _ in range(rng.choice((0, 1, 2))):
+        _outage_at_a_window(builder, rng.choice(starts))
     for burst in range(rng.choice((0, 1, 2, 3))):
         start, received = rng.choice(starts), builder.instant()
         for number in range(rng.choice((1, 2, 3))):
@@ -59,6 +63,30 @@ def _terms(builder: HistoryBuilder) -> None:
         builder.record(at, type=f"TermsPublishedV{form}", **about)
 
 
+def _so_far(builder: HistoryBuilder) -> History:
+    history = History()
+    for at, event in sorted(builder.recorded, key=lambda one: one[0]):
+        if is_valid(history, event, at):
+            record_event(history, event, at)
+    return history
+
+
+def _outage_at_a_window(builder: HistoryBuilder, start: Event) -> None:
+    """An outage that ends in or beside a standing window, while each target is observed at its own pace."""
+    rng, month = builder.rng, builder.month()
+    uptime = month_terms(_so_far(builder), start["subscription"], month).body["uptime"]
+    if not uptime or not (windows := standing_windows(uptime["maintenance"], builder.zone, month)):
+        return
+    (opens, closes), target = rng.choice(windows), rng.choice(builder.targets)
+    ends = rng.choice((opens, opens + MINUTE, opens + MINUTE, closes))
+    for at, state in ((opens - rng.choice((2, 13, 26)) * HOUR, "down"), (ends, "up")):
+        about = {"target": target, "at": show(at), "state": state, "confirmed_at": show(at)}
+        builder.record(at + MINUTE, type="TargetStateChanged", **about, because=[])
+    for through in (opens - HOUR, opens, opens + HOUR, closes, closes + HOUR, closes + 2 * HOUR):
+        targets = rng.sample(builder.targets, rng.randint(1, len(builder.targets)))
+        builder.record(through + MINUTE, type="TargetsObserved", targets=targets, through=show(through))
+
+
 def _counts(builder: HistoryBuilder) -> None:
     """Counts that touch or overlap, often around a correction or a maintenance; a few are invalid."""
     rng = builder.rng
@@ -79,10 +107,7 @@ def _ticket(builder: HistoryBuilder, start: Event, ticket: str, received: int) -
     opened = received + rng.choice((0, 0, 0, 2000, HOUR, 40 * DAY))
     about = {"subscription": start["subscription"], "severity": rng.choice(SEVERITIES), "kind": "account"}
     builder.record(opened, type="TicketOpened", **ids, **about, received_at=show(received))
-    history = History()
-    for at, event in sorted(builder.recorded, key=lambda one: one[0]):
-        if is_valid(history, event, at):
-            record_event(history, event, at)
+    history = _so_far(builder)
     planned = plan_events(history.tickets[ticket]) + plan_resolution(history.tickets[ticket])
     near = [received, *(parse(one.event["due_at"]) for one in planned if "due_at" in one.event)]
     story = [kind for kind in rng.choice(TICKET_STORIES) if rng.random() < 0.85]

@@ -7,6 +7,7 @@ state of a stretch is that of its first millisecond.
 from bisect import bisect_right
 from dataclasses import dataclass, replace
 from datetime import date, timedelta
+from functools import lru_cache
 from itertools import pairwise
 from typing import Any
 
@@ -121,7 +122,7 @@ def excluded_windows(history: History, target: str) -> list[tuple[int, int, int]
     return [(start, end, notice) for start, end, notice in windows.values() if start < end]
 
 
-def subscription_stretches(history: History, subscription: str, until: int) -> list[Stretch]:
+def subscription_stretches(history: History, subscription: str, now: int, until: int) -> list[Stretch]:
     """The service window of a subscription, up to `until` where it is open or ends later."""
     opens, ends = window(history, subscription)
     until = until if ends is None else min(until, ends)
@@ -133,13 +134,15 @@ def subscription_stretches(history: History, subscription: str, until: int) -> l
     starts = {target: [part.start for part in timeline] for target, timeline in timelines.items()}
     maintenance = {target: excluded_windows(history, target) for target in timelines}
 
-    edges = {opens, until} | {
+    edges = {opens, now} | {
         history.day_start(date.fromisoformat(change["effective_on"])) for change in changes
     }
     edges |= {edge for timeline in timelines.values() for part in timeline for edge in (part.start, part.end)}
     edges |= {edge for windows in maintenance.values() for start, end, _ in windows for edge in (start, end)}
     counts = [count for target in targets for count in history.counts.get(target, [])]
     edges |= {parse(count[edge]) for count in counts for edge in ("from", "until")}
+    until = min(until, max(edges - {FAR_AHEAD}) + HOUR)  # nothing is known or judged beyond
+    edges.add(until)
     rules, standing, by_requests = {}, {}, {}  # of each month
     first = month_first(history.local_date(opens))
     while history.day_start(first) < until:
@@ -148,7 +151,7 @@ def subscription_stretches(history: History, subscription: str, until: int) -> l
         standing[first] = standing_windows(rules[first], history.zone, first)
         by_requests[first] = uptime.get("measure") == "requests"
         edges.update([history.day_start(first)], *standing[first])
-        if by_requests[first] or (rules[first].get("limit") or {}).get("per") == "week":
+        if (by_requests[first] and counts) or (rules[first].get("limit") or {}).get("per") == "week":
             edges.update(map(history.day_start, Period(first, 1).days()))
         first = next_month(first)
 
@@ -171,12 +174,13 @@ def subscription_stretches(history: History, subscription: str, until: int) -> l
             if in_window and part.state == "down":
                 history.reached.add("down in a window")
         pieces.append((start, end, statuses))
-    if any(by_requests.values()):
+    if counts and any(by_requests.values()):
         pieces = spread_failures(history, pieces)
-    return _within_limit(history, [_combine(*piece) for piece in pieces], rules)
+    return _within_limit(history, [_combine(start, end, *statuses) for start, end, statuses in pieces], rules)
 
 
-def _combine(start: int, end: int, statuses: list[TargetStatus]) -> Stretch:
+@lru_cache(maxsize=4_096)
+def _combine(start: int, end: int, *statuses: TargetStatus) -> Stretch:
     """The worst state among the targets is that of the subscription."""
     states = ["excluded" if one.excluded else one.state for one in statuses]
     state = min(states, key=("down", "failing", "excluded", "unmeasured", "up").index, default="none")
@@ -205,7 +209,7 @@ def _within_limit(history: History, stretches: list[Stretch], rules: dict[date, 
         firsts = {"month": month, "quarter": quarter_first(month), "year": month.replace(month=1)}
         firsts["week"] = day - timedelta(days=day.weekday())
         since = history.day_start(firsts[limit["per"]])
-        used = sum(one.end - one.start for one in result if one.uses_limit and one.start >= since)
+        used = sum(one.end - max(one.start, since) for one in result if one.uses_limit and one.end > since)
         used_up_at = min(part.end, part.start + max(0, limit["hours"] * HOUR - used))
         if part.start < used_up_at:
             result.append(replace(part, end=used_up_at))
