@@ -12,6 +12,7 @@ from shared.terms import model
 from shared.terms.fields import kinds
 
 if TYPE_CHECKING:
+    from shared.locales.locale import Locale
     from shared.terms.wording.locale import TermsLocale
     from shared.terms.wording.sections import Block, SectionKey
 
@@ -56,6 +57,17 @@ class Description(Struct, frozen=True):
     """A section of the SLA page, and what it says about the value."""
     explanation: tuple[str, Callable[[Any], str]] | None = None
     """The name and the text of a row in the explanation of a credit."""
+
+    # The console's widgets
+    preset: str = ""
+    """The choice that is selected at first. Default: the first one."""
+    item: str = ""
+    """What a row of a list is called. With "cap", the button for another row has the text "add_cap"."""
+    least_rows: int = 1
+    describe: Callable[[Any, Locale], str] | None = None
+    """The value, or one row of a list, in the console's words. Default: as its kind says."""
+    can_follow_base: bool = False
+    """Whether a plan with support of its own can still take this field from the base."""
 
 
 def _promise(title: str, if_null: str) -> Description:
@@ -102,7 +114,10 @@ _SECTIONS = {
     "credits": Description(kinds.SECTION, label="credit_conditions", heading="credit_conditions"),
 }
 
-_SHARE = {"percent_of_fee": Description(kinds.PERCENT), "hours_of_fee": Description(kinds.HOURS_OF_FEE)}
+_SHARE = {
+    "percent_of_fee": Description(kinds.PERCENT, input_name="fee", label="credit"),
+    "hours_of_fee": Description(kinds.HOURS_OF_FEE),
+}
 
 DESCRIPTIONS: dict[type, dict[str, Description]] = {
     TermsPublished: {
@@ -161,6 +176,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "time, or requests: down by the share of requests that failed",
             example="requests",
             synonyms={"requests": ("error rate",)},
+            hint="measure_hint",
             explanation=("measured by", lambda _: "the share of failed requests, where they were counted"),
         ),
         "whole_period": Description(
@@ -170,7 +186,13 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             explanation=("days out of service", lambda _: "count as up"),
         ),
         "termination": _option(
-            kinds.ROWS, "customers may terminate after so many missed {period}s", "[{missed: 2, of: 3}]"
+            kinds.ROWS,
+            "customers may terminate after so many missed {period}s",
+            "[{missed: 2, of: 3}]",
+            prefix="termination_",
+            hint="termination_hint",
+            item="condition",
+            describe=kinds.describe_termination,
         ),
         "close_after_hours": Description(
             kinds.HOURS,
@@ -208,6 +230,8 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.WEEK,
             "excluded every week, without an announcement",
             "{sun: 02:00-04:00}",
+            prefix="window_",
+            hint="windows_hint",
             explanation=("maintenance windows", _explain_windows),
         ),
         "counts_as_up": Description(
@@ -224,6 +248,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.CHOICE,
             synonyms={one: (f"calendar {one}",) for one in ("week", "month", "quarter", "year")},
             label="limit_per",
+            preset="month",
         ),
     },
     model.Exact: {
@@ -231,7 +256,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
     },
     model.PerDay: {
         "longer_than_minutes": Description(kinds.MINUTES, "each date that a longer outage touches earns"),
-        "hours_of_fee": Description(kinds.HOURS_OF_FEE, "the fee for so many hours", label="hours_per_day"),
+        "hours_of_fee": Description(kinds.HOURS_OF_FEE, "the fee for so many hours", label="credit_per_day"),
         "percent_of_fee": Description(kinds.PERCENT, "this much of the period's fee"),
         "even_if_met": Description(
             kinds.YES_OR_NO, "true: also in a period that met the commitment", example="true"
@@ -241,34 +266,49 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
         "tiers": Description(
             kinds.TIERS,
             "the lowest one reached counts; each has percent_of_fee or hours_of_fee",
-            prefix="tier_",
+            item="tier",
+            least_rows=4,
             label="credit",
         )
     },
     model.Tier: {
-        "below_percent": Description(kinds.PERCENT, label="tier_below"),
+        "below_percent": Description(kinds.PERCENT, label="tier_below", input_name="below"),
         **_SHARE,
     },
     model.Cap: {
-        "per": Description(kinds.CHOICE, synonyms={"term": ("billing period",), "12-months": ("12 months",)}),
+        "per": Description(
+            kinds.CHOICE,
+            synonyms={"term": ("billing period",), "12-months": ("12 months",)},
+            label="cap_per",
+            preset="period",
+        ),
         **_SHARE,
     },
     model.LateCredit: {
         **_SHARE,
-        "every_minutes": Description(kinds.MINUTES, "for each full span of lateness, instead of once"),
-        "after": _option(kinds.INLINE_GROUP, "only after repeated misses", "{missed: 3, days: 30}"),
+        "every_minutes": Description(
+            kinds.MINUTES, "for each full span of lateness, instead of once", hint="every_minutes_hint"
+        ),
+        "after": _option(
+            kinds.INLINE_GROUP, "only after repeated misses", "{missed: 3, days: 30}", label="after_misses"
+        ),
     },
-    model.RepeatedMisses: {"missed": Description(kinds.COUNT), "days": Description(kinds.DAYS)},
+    model.RepeatedMisses: {
+        "missed": Description(kinds.COUNT, label="missed_responses"),
+        "days": Description(kinds.DAYS, label="within_days"),
+    },
     model.Termination: {
-        "missed": Description(kinds.COUNT),
-        "of": Description(kinds.COUNT),
-        "below_percent": Description(kinds.PERCENT),
+        "missed": Description(kinds.COUNT, label="missed_periods"),
+        "of": Description(kinds.COUNT, label="of_periods"),
+        "below_percent": Description(kinds.PERCENT, label="tier_below"),
     },
     model.OutageTerms: {
         "longer_than_hours": Description(
             kinds.HOURS, "a single longer outage is credited, whatever the uptime"
         ),
-        "longer_than_minutes": Description(kinds.MINUTES, "added to the hours", example="30"),
+        "longer_than_minutes": Description(
+            kinds.MINUTES, "added to the hours", example="30", label="plus_minutes", hint="plus_minutes_hint"
+        ),
         "credit": Description(
             kinds.RULE, "started-day or exact", input_name="outage_rule", prefix="outage_", label="credit"
         ),
@@ -279,11 +319,13 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             "such as 08:00-12:00, 13:00-17:00, or closed",
             hint="hours_hint",
             heading="support_hours",
+            can_follow_base=True,
         ),
         "holidays": Description(
             kinds.HOLIDAYS,
             "a date each, with hours for a half day: 2027-12-24 08:00-12:00",
             hint="holidays_hint",
+            can_follow_base=True,
         ),
         "first_response": Description(
             kinds.ALLOWANCE_TABLE,
@@ -291,12 +333,20 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             heading="first_response",
         ),
         "late_credit": _option(
-            kinds.INLINE_GROUP, "the credit for each missed first response", "{percent_of_fee: 2}"
+            kinds.INLINE_GROUP,
+            "the credit for each missed first response",
+            "{percent_of_fee: 2}",
+            prefix="late_",
+            heading="first_response",
+            describe=kinds.describe_late_credit,
         ),
         "resolution": _option(
             kinds.ALLOWANCE_TABLE,
             "the time until a ticket is closed",
             "{cloud: &times {down: 8h, serious: 16h, moderate: null, limited: null}, on-premises: *times}",
+            prefix="resolution-",
+            hint="resolution_hint",
+            heading="resolution",
         ),
         "always_open": Description(
             kinds.SEVERITY_LIST,
@@ -314,9 +364,15 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             input_name="support_zone",
             hint="support_zone_hint",
             heading="support_hours",
+            can_follow_base=True,
+            words={None: "zone_of_terms"},
         ),
         "business_day_minutes": Description(
-            kinds.DAY_LENGTH, "the length of 1bd", input_name="business_day_hours", heading="fine_points"
+            kinds.DAY_LENGTH,
+            "the length of 1bd",
+            input_name="business_day_hours",
+            heading="fine_points",
+            can_follow_base=True,
         ),
         "at_risk_percent": Description(
             kinds.WHOLE_PERCENT,
@@ -342,6 +398,7 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             if_empty="write a time like 4h, or null for no deadline",
             if_null="no deadline",
             label=f"severity_{one}",
+            words={None: "no_deadline"},
         )
         for one in model.Allowances.__struct_fields__
     },
@@ -355,6 +412,9 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.PRICES,
             "the annual fee for an hour, by currency; others have no quota",
             "{CHF: 1000, EUR: 1100}",
+            prefix="quota_",
+            hint="per_hour_hint",
+            item="currency",
         ),
         "warn_percent": Description(kinds.PERCENTAGES, "customers are warned when they have used this much"),
     },
@@ -374,12 +434,17 @@ DESCRIPTIONS: dict[type, dict[str, Description]] = {
             kinds.ROWS,
             "the most that is credited per outage, period, term or 12-months",
             "[{per: period, percent_of_fee: 50}]",
+            prefix="cap_",
+            hint="caps_hint",
+            item="cap",
+            describe=kinds.describe_cap,
             explanation=("caps", _explain_caps),
         ),
         "minimum": Description(
             kinds.PRICE,
             "a credit must be above this amount, in any currency",
             example="1",
+            hint="minimum_hint",
             statement=("caps", lambda locale, n: locale.paragraph("credit_minimum", amount=locale.number(n))),
             explanation=("minimum", "a credit of {} or less is not given".format),
         ),

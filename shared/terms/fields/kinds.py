@@ -9,7 +9,20 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
-from shared.terms.model import Claim, Exact, Interval, PerDay, Share, StartedDay, Tier, Tiers
+from shared.terms.model import (
+    NEXT_BUSINESS_DAY,
+    Cap,
+    Claim,
+    Exact,
+    Interval,
+    LateCredit,
+    PerDay,
+    Share,
+    StartedDay,
+    Termination,
+    Tier,
+    Tiers,
+)
 from shared.user_input import terms_values as values
 from shared.user_input.numbers import read_percent, read_whole_number
 from shared.user_input.terms_values import format_decimal, format_hours
@@ -67,6 +80,8 @@ def describe_hours(hours: tuple[Interval, ...] | None, locale: Locale) -> str:
 
 def describe_allowance(allowance: str, locale: Locale) -> str:
     """ "30 min", "4 h" or "2 business days"."""
+    if allowance == NEXT_BUSINESS_DAY:
+        return locale.text("next_business_day")
     if allowance.endswith("bd"):
         return locale.count("business_days", int(allowance[:-2]))
     return f"{allowance[:-1]}\u00a0{'h' if allowance.endswith('h') else 'min'}"
@@ -90,8 +105,10 @@ def _describe_rule(rule: StartedDay | Exact | Tiers | PerDay, locale: Locale) ->
             tiers = [_describe_tier(one, locale) for one in rule.tiers]
             return ", ".join([locale.text("rule_tiers"), *tiers]) if tiers else locale.text("rule_none")
         case PerDay():
-            hours, minutes = format_decimal(rule.hours_of_fee), rule.longer_than_minutes
-            return locale.text("per_day_credit", hours=hours, minutes=minutes)
+            text = locale.text(
+                "per_day_credit", fee=_describe_share(rule, locale), minutes=rule.longer_than_minutes
+            )
+            return f"{text}, {locale.text('even_if_met_true')}" if rule.even_if_met else text
         case Exact() if rule.times != 1:
             return f"{locale.text('rule_exact')} ×\u00a0{format_decimal(rule.times)}"
     return locale.text(f"rule_{rule.__struct_config__.tag}")
@@ -110,8 +127,39 @@ def _describe_tier(tier: Tier, locale: Locale) -> str:
     if tier.hours_of_fee is None:
         fee = locale.percent(str(tier.percent_of_fee))
     else:
-        fee = locale.text("fee_for_hours", hours=format_decimal(tier.hours_of_fee))
+        fee = _describe_share(tier, locale)
     return locale.text("tier", below=locale.percent(str(tier.below_percent)), fee=fee)
+
+
+def _describe_share(share: Share, locale: Locale) -> str:
+    if share.hours_of_fee is None:
+        return locale.text("share_of_fee", percent=locale.percent(str(share.percent_of_fee)))
+    return locale.text("fee_for_hours", hours=format_decimal(share.hours_of_fee))
+
+
+def describe_cap(cap: Cap, locale: Locale) -> str:
+    """A cap as "50% of the fee per billing period"."""
+    return f"{_describe_share(cap, locale)} {locale.text(f'per_{cap.per}')}"
+
+
+def describe_termination(rule: Termination, locale: Locale) -> str:
+    """A right to terminate as "below 99% in 2 of the last 3 periods"."""
+    below = (
+        locale.text("the_commitment")
+        if rule.below_percent is None
+        else locale.percent(str(rule.below_percent))
+    )
+    return locale.text(
+        "below_once" if rule.of == 1 else "below_often", below=below, n=rule.missed, of=rule.of
+    )
+
+
+def describe_late_credit(credit: LateCredit, locale: Locale) -> str:
+    """The credit for late responses as "2% of the fee for each late response"."""
+    fee = _describe_share(credit, locale)
+    if (after := credit.after) and after.missed > 1:
+        return locale.text("late_after", fee=fee, n=after.missed, days=after.days)
+    return locale.text("late_every" if credit.every_minutes else "late_once", fee=fee, n=credit.every_minutes)
 
 
 def _describe_claim(claim: Claim, locale: Locale) -> str:
@@ -122,6 +170,7 @@ def _describe_claim(claim: Claim, locale: Locale) -> str:
 
 # Single values
 TEXT = ValueKind(str)
+CURRENCY = ValueKind(str)
 ZONE = ValueKind(str)
 DATE = ValueKind(values.read_day)
 YES_OR_NO = ValueKind(lambda text: read_choice(text, _YES_OR_NO) == "true")
@@ -146,7 +195,7 @@ ALLOWANCE = ValueKind(
 # Lists
 ROWS = ValueKind(is_rows=True)
 TIERS = ValueKind(is_rows=True)
-HOLIDAYS = ValueKind()
+HOLIDAYS = ValueKind(describe=lambda holidays, locale: locale.count("holiday_count", len(holidays)))
 BUSINESS_HOURS = ValueKind(format=lambda hours: format_hours(hours) or "closed", describe=describe_hours)
 PERCENTAGES = ValueKind(describe=lambda percentages, _: ", ".join(map(str, percentages)))
 SEVERITY_LIST = ValueKind(

@@ -7,7 +7,8 @@ from decimal import Decimal
 from typing import Any
 
 import msgspec
-from msgspec import Struct
+from msgspec import NODEFAULT, Struct
+from msgspec.structs import replace
 
 from services.console.screens.terms import field_values
 from services.console.screens.terms.field_values import Kind
@@ -27,20 +28,23 @@ _WIDGETS = {
     kinds.HOLIDAYS: "text",
     kinds.ALLOWANCE: "allowance",
     kinds.SEVERITY_LIST: "severities",
-    kinds.TIERS: "tiers",
+    kinds.CURRENCY: "text",
+    kinds.PRICES: "rows",
     kinds.RULE: "rule",
     kinds.CLAIM: "claim",
     kinds.WEEK: "week",
     kinds.ALLOWANCE_TABLE: "allowances",
 }
-"""Any other kind is a "group" of controls, or a number: "decimal" or "numeric"."""
+"""Any other kind is "rows", a "group" of controls, or a number: "decimal" or "numeric"."""
 _TEXTS = {
     kinds.ZONE: field_values.ZONE,
     kinds.DAY_LENGTH: field_values.DAY_LENGTH,
     kinds.BUSINESS_HOURS: field_values.BUSINESS_HOURS,
     kinds.PERCENTAGES: field_values.PERCENTAGES,
     kinds.HOLIDAYS: field_values.HOLIDAYS,
+    kinds.CURRENCY: field_values.CURRENCY,
 }
+_SHARE = ("percent_of_fee", "hours_of_fee")
 
 
 class Control(Struct, frozen=True, eq=False):
@@ -52,16 +56,48 @@ class Control(Struct, frozen=True, eq=False):
     parts: dict[str, Control]
 
     @property
+    def switch(self) -> str:
+        """The name of the checkbox that turns on an optional list or group; "" for any other control."""
+        is_block = self.widget == "rows" or (
+            self.field.kind.is_group and self.field.kind is not kinds.SECTION
+        )
+        return f"has-{self.name}" if is_block and not self.field.is_required else ""
+
+    @property
+    def ordered_parts(self) -> list[Control]:
+        return _in_order(self.parts.values())
+
+    def row(self, number: int) -> Control:
+        """A row of this list as a group. The names of its inputs end with its number, as in "fee-2"."""
+        parts = {key: replace(one, name=f"{one.name}-{number}") for key, one in self.parts.items()}
+        return Control(replace(self.field, default=NODEFAULT), f"{self.name}-{number}", "group", parts)
+
+    def rows(self, fields: Mapping[str, str]) -> list[Control]:
+        """The rows that the form has for this list, and a new one if its button was pressed."""
+        first, most = self.ordered_parts[0].name, self.field.max_length
+        count = max([self.field.least_rows, *(n for n in range(most + 1) if f"{first}-{n}" in fields)])
+        count += fields.get("then") == self.field.item
+        return [self.row(number + 1) for number in range(min(count, most))]
+
+    def used_rows(self, fields: Mapping[str, str]) -> list[Control]:
+        """The rows that are not blank; if all are, the first, which then has to be filled in."""
+        return [row for row in self.rows(fields) if row.is_used(fields)] or [self.row(1)]
+
+    def follows_base(self, fields: Mapping[str, str]) -> bool:
+        """Whether the plan in the form takes this field from the base terms."""
+        return "open_plan" in fields and f"follows-{self.name}" in fields
+
+    @property
     def shown(self) -> list[Control]:
         """The controls that are drawn for this one: those in a group, or else itself."""
-        if self.widget != "group":
+        if self.widget != "group" or self.switch:
             return [self]
-        return [one for part in _in_order(self.parts.values()) for one in part.shown]
+        return [one for part in self.ordered_parts for one in part.shown]
 
     @property
     def options(self) -> list[Control]:
         """The optional fields in this group and in the groups that it requires."""
-        parts = _in_order(self.parts.values()) if self.widget == "group" else []
+        parts = self.ordered_parts if self.widget == "group" else []
         return [one for part in parts for one in (part.options if part.field.is_required else [part])]
 
     @property
@@ -81,7 +117,7 @@ class Control(Struct, frozen=True, eq=False):
     def rules(self) -> dict[str, list[Control]]:
         """The controls of each rule for credits, by its name. "none" stands for tiers without any tier."""
         rules = {
-            str(rule.__struct_config__.tag): [self.parts[key] for key in fields_of(rule)]
+            str(rule.__struct_config__.tag): [self.parts[key] for key in fields_of(rule) if key in self.parts]
             for rule in self.field.classes
         }
         return rules | {"none": []} if "tiers" in rules else rules
@@ -124,7 +160,9 @@ class Control(Struct, frozen=True, eq=False):
 
     def has_error(self, errors: Mapping[str, str]) -> bool:
         """Whether this control, or one inside it, has an error."""
-        return self.name in errors or any(part.has_error(errors) for part in self.parts.values())
+        # An error in a row, or at a switch, has "-2" after the name or "has-" before it.
+        is_wrong = any(self.name in (name, *name.split("-")) for name in errors)
+        return is_wrong or any(part.has_error(errors) for part in self.parts.values())
 
     def has_advanced_error(self, errors: Mapping[str, str]) -> bool:
         """Whether an error is in one of the `options` or `advanced` fields, which may be folded away."""
@@ -136,9 +174,11 @@ class Control(Struct, frozen=True, eq=False):
 
     def is_used(self, fields: Mapping[str, str]) -> bool:
         """Whether somebody has filled in this control, or one inside it."""
+        if self.switch:
+            return self.switch in fields
         if self.widget == "severities":
             return any(f"{self.name}-{one}" in fields for one in self.field.choices)
-        if self.parts and self.widget != "claim":
+        if self.parts and self.widget not in ("claim", "share"):
             return any(part.is_used(fields) for part in self.parts.values())
         return not self.is_preset and bool(fields.get(self.name, "").strip())
 
@@ -154,11 +194,27 @@ def _in_order(controls: Iterable[Control]) -> list[Control]:
 
 def _build_control(field: TermsField, prefix: str = "") -> Control:
     number = "decimal" if Decimal in unpack_type(field.annotation) else "numeric"
-    widget = _WIDGETS.get(field.kind, "group" if field.parts else number)
-    inner = () if widget == "text" else field.parts.values()
-    parts = [_build_control(part, prefix + field.prefix) for part in inner]
+    widget = _WIDGETS.get(field.kind, "rows" if field.kind.is_rows else "group" if field.parts else number)
+    inner = [] if widget == "text" else [*field.parts.values()]
+    if field.kind is kinds.PRICES:
+        inner = [
+            replace(field, kind=kind, key=key, input_name=key, label=f"price_{key}", default=NODEFAULT)
+            for key, kind in (("currency", kinds.CURRENCY), ("amount", kinds.PRICE))
+        ]
+    inner_prefix = field.prefix if widget == "rows" else prefix + field.prefix
+    parts = _join_share([_build_control(part, inner_prefix) for part in inner])
     parts.sort(key=lambda one: bool(one.parts) or one.widget == "severities")  # single inputs are read first
     return Control(field, prefix + field.input_name, widget, {one.field.key: one for one in parts})
+
+
+def _join_share(parts: list[Control]) -> list[Control]:
+    """Makes one control, a number and its unit, of the two fields of a share of the fee. The first of them
+    gives it its name, its label and its default unit."""
+    if not (units := {one.field.key: one for one in parts if one.field.key in _SHARE}):
+        return parts
+    first = next(iter(units.values()))
+    share = Control(replace(first.field, default=NODEFAULT), first.name, "share", units)
+    return [*(one for one in parts if one.field.key not in units), share]
 
 
 CONTROLS = {name: _build_control(section) for name, section in fields_of(Plan).items()}

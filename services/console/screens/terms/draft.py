@@ -16,22 +16,29 @@ from services.console.access.people import Role
 from services.console.background.terms_comparisons import ComparisonTask, TermsComparisons
 from services.console.screens.terms.controls import CONTROLS
 from services.console.screens.terms.field_values import ZONE, read_field
-from services.console.screens.terms.findings import describe_warnings, show_mistakes, show_refusal
+from services.console.screens.terms.findings import (
+    check_open_part,
+    group_warnings,
+    show_mistakes,
+    show_refusal,
+)
 from services.console.screens.terms.holiday_picker import add_public_holidays, suggest_regions
 from services.console.screens.terms.plan_switch import go_to_other_part, wants_other_part
-from services.console.screens.terms.review import describe_rows, fingerprint
+from services.console.screens.terms.review import describe_changes, describe_rows, fingerprint
 from services.console.screens.terms.screen import SCREEN
-from services.console.screens.terms.section_fields import SEVERITIES, TIERS_LIMIT, count_tiers
+from services.console.screens.terms.section_fields import SEVERITIES
 from services.console.screens.terms.subscription_checks import is_plan_in_use, is_zone_fixed
 from services.console.screens.terms.terms_fields import (
     find_open_plan,
     list_hidden_fields,
     name_open_plan,
+    read_base,
+    read_followed,
     read_plans,
     read_terms,
     write_fields,
 )
-from services.console.screens.terms.wording import describe_differences
+from services.console.screens.terms.wording import describe_differences, describe_followable, name_plans
 from services.console.staff.request import RequestContext, StaffRequest
 from services.sla.audit.terms_comparison import Comparison
 from shared.calendar import add_months, list_zones, local_date, month_of
@@ -46,6 +53,7 @@ from shared.money import format_amount
 from shared.terms.drafts.draft_json import DraftInvalid, read_draft
 from shared.terms.drafts.preview import Preview, check_terms, preview_terms, request_body
 from shared.terms.drafts.shapes import SHAPES, shape_terms
+from shared.terms.fields.lookup import all_fields
 from shared.terms.model import BUILT_IN_VERSION, WEEKDAYS
 from shared.terms.versions import no_terms
 from shared.user_input.errors import UnreadableValue
@@ -55,6 +63,7 @@ PUBLISHERS = (Role.OPERATIONS, Role.BILLING)
 _WAIT_S = 1.0
 """How long a request for the result of a comparison waits. The browser asks again."""
 _NAMED_MOST = 200
+_ROW_BUTTONS = {field.item for field in all_fields() if field.item}
 _NOT_TYPED = ("form", "sent", "key", "then", "shown")
 
 
@@ -78,16 +87,18 @@ def begin(request: StaffRequest, like: str = "", shape: str = "") -> Response:
 
 @SCREEN.post("/new", *PUBLISHERS)
 def submit(request: StaffRequest) -> Response:
-    """Adds public holidays or a tier to the form, goes to another plan, compares its terms with last year,
+    """Adds public holidays or a row to the form, goes to another plan, compares its terms with last year,
     shows them for review, or publishes what was reviewed."""
     form, then = request.form, request.form.values.get("then", "")
-    if then in ("edit", "tier"):
+    if then == "edit" or then in _ROW_BUTTONS:
         return _render(request)
     has_region = form.values.get("region", "").strip() and form.values.get("has-support", "own") == "own"
     if then == "holidays" or has_region:  # also for Enter in that field
         today, home = local_date(request.now, request.zone), request.profile.country or "CH"
         return _render(request, added=add_public_holidays(form, today, request.locale.language, home))
     with form.sending():
+        if then != "remove_plan":
+            check_open_part(form, request.locale)
         if not wants_other_part(form):
             return _check_draft(request, then) or _render(request)
         go_to_other_part(form)
@@ -173,7 +184,8 @@ def _render(
     day = suggested = _next_quarter(local_date(request.now, request.zone))
     with suppress(UnreadableValue):
         day = read_day(fields.get("effective_on", ""))
-    tiers = min(count_tiers(fields) + (fields.get("then") == "tier"), TIERS_LIMIT)
+    base = {} if plan is None else read_base(fields)
+    followed = read_followed(fields, {"plans": plans})
     response = request.render(
         "draft.html",
         fields=fields,
@@ -187,12 +199,13 @@ def _render(
         can_choose_zone=can_choose_zone,
         plan=plan,
         is_plan_in_use=plan is not None and is_plan_in_use(request.status, versions, plan, day),
-        plans={name: describe_differences(one, request.locale) for name, one in plans.items()},
+        plans={
+            name: describe_differences(one, request.locale, followed.get(name)) for name, one in plans.items()
+        },
         suggested=suggested,
         weekdays=list(zip(WEEKDAYS, request.locale.translations["weekdays"], strict=True)),
         severities=SEVERITIES,
-        tiers=range(1, tiers + 1),
-        can_add_tier=tiers < TIERS_LIMIT,
+        base_values=describe_followable(base.get("support"), request.locale),
         regions=suggest_regions(request.locale.language, request.profile.country or "CH"),
         added=added,
         **(comparison or _comparison_values("", None)),
@@ -210,7 +223,9 @@ def _render_review(request: RequestContext, draft: str, preview: Preview) -> Res
         terms=terms,
         preview=preview,
         sections=describe_rows(preview, request.locale),
-        warnings=describe_warnings(preview.warnings, request.locale),
+        changes=describe_changes(preview, request.locale),
+        name_plans=name_plans,
+        warnings=group_warnings(preview.warnings, request.locale),
         customers=named,
         waiting=sum(not one.addresses for one in customers),
         replaced=request.who_and_when(old.author, old.published_at or request.now),

@@ -19,7 +19,7 @@ from shared.user_input import terms_values as values
 from shared.user_input.durations import read_duration
 from shared.user_input.errors import AmbiguousValue, UnreadableValue
 from shared.user_input.holiday_lines import Holiday, find_order, format_holiday, read_holiday
-from shared.user_input.numbers import read_whole_number
+from shared.user_input.numbers import read_currency, read_whole_number
 from shared.user_input.words import clean_text
 
 Number = TypeVar("Number", int, Decimal)
@@ -143,6 +143,13 @@ def _read_business_hours(typed: str) -> Any:
         raise _Refused("hours_order" if problem.kind == "hours_order" else "hours_format") from None
 
 
+def _read_currency(typed: str) -> str:
+    try:
+        return read_currency(typed[:_LONGEST])
+    except UnreadableValue:
+        raise _Refused("form_currency_code") from None
+
+
 def _read_percentages(typed: str) -> list[int]:
     with suppress(UnreadableValue):
         found = sorted(set(values.read_whole_percents(typed))) if len(typed) <= _LONGEST else [0]
@@ -188,5 +195,6 @@ DAY_LENGTH = Kind(_read_day_length, lambda minutes: f"{minutes / 60:.2f}".rstrip
 BUSINESS_HOURS = Kind(_read_business_hours, values.format_hours)
 PERCENTAGES = Kind(_read_percentages, lambda percentages: ", ".join(map(str, percentages)))
 HOLIDAYS = Kind(_read_holidays, _write_holidays)
+CURRENCY = Kind(_read_currency)
 ZONE = Kind(partial(_read_name, most=field_at("zone").max_length))
 NAME = Kind(partial(_read_name, most=200), _in_one_line)

@@ -4,24 +4,28 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import date
 from decimal import Decimal
 from typing import Any
 
+import msgspec
+
 from services.console.pages.forms import Form
 from services.console.screens.terms.plan_switch import show_part
 from services.console.screens.terms.section_fields import SECTIONS, find_field
-from services.console.screens.terms.terms_fields import find_open_plan, name_open_plan
-from services.console.screens.terms.wording import find_label
+from services.console.screens.terms.terms_fields import find_open_plan, name_open_plan, read_terms
+from services.console.screens.terms.wording import find_label, name_plans
 from shared.contracts.client import RequestRefused
 from shared.locales.locale import Locale
-from shared.terms.drafts.draft_json import Mistake
+from shared.terms.drafts.draft_json import DraftInvalid, Mistake, read_draft
 from shared.terms.drafts.findings import MONEY, Finding
 from shared.terms.fields.kinds import describe_allowance
+from shared.terms.model import Plan
 from shared.user_input.terms_values import format_decimal
 from shared.user_input.unknown_keys import KeyPath
 
-_NAMED_MOST = 5
+_NO_PROMISES = {"zone": "UTC", "uptime": None, "outage": None, "support": None, "quota": None}
 
 
 def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake], locale: Locale) -> None:
@@ -42,6 +46,33 @@ def show_mistakes(form: Form, terms: dict[str, Any], mistakes: Sequence[Mistake]
             form.errors.setdefault(find_field(form, path) if is_in_section else "plan_name", text)
 
 
+def check_open_part(form: Form, locale: Locale) -> None:
+    """Shows the contradictions that keep the base or plan in the form from being put aside while another is
+    edited. All others wait for the review."""
+    terms = read_terms(form, "")
+    if form.errors:
+        return
+    plan = name_open_plan(form.values, terms)
+    part = terms if plan is None else terms["plans"][plan]
+    for section in ({name: part[name]} for name in SECTIONS if name in part):
+        for one in _find_invalid_fields(section):
+            text = describe_finding(one.finding, locale) if one.finding else one.reason
+            form.errors.setdefault(find_field(form, one.path[1:]), text)
+
+
+def _find_invalid_fields(section: dict[str, Any]) -> list[Mistake]:
+    with suppress(msgspec.ValidationError):
+        msgspec.convert(section, Plan)
+        return []
+    try:
+        read_draft(
+            {"version": "1", "effective_on": date.max, "major": False, "terms": _NO_PROMISES | section}
+        )
+    except DraftInvalid as error:
+        return error.mistakes
+    return []
+
+
 def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> bool:
     """Puts what the status service has against the zone or the plans beside them. False for anything else."""
     if "zone" in refusal.fields and "zone" in form.values:
@@ -55,23 +86,19 @@ def show_refusal(form: Form, terms: dict[str, Any], refusal: RequestRefused) -> 
 
 def describe_warnings(warnings: Sequence[Finding], locale: Locale) -> list[str]:
     """Each warning after the field that it is about; once, where several plans have the same."""
-    plans = defaultdict[tuple[str, bool], list[str]](list)
+    plans = defaultdict[str, list[str | None]](list)
     for one in warnings:
         text, (_, path) = describe_finding(one, locale), _split(one.draft_path)
         if path:
             text = f"{find_label('.'.join(map(str, path)), locale)[1]}: {text}"
-        plans[text, one.plan is None].append(locale.text("quoted", name=one.plan))
-    return [
-        text if is_base else f"{_name_plans(names, locale)} · {text}"
-        for (text, is_base), names in plans.items()
-    ]
+        plans[text].append(one.plan)
+    return [name_plans(names, text, locale) for text, names in plans.items()]
 
 
-def _name_plans(quoted: list[str], locale: Locale) -> str:
-    if len(quoted) == 1:
-        return f"{locale.text('plan')} {quoted[0]}"
-    named = quoted if len(quoted) <= _NAMED_MOST else [*quoted[:_NAMED_MOST], f"… ({len(quoted)})"]
-    return f"{locale.text('plans')} {', '.join(named)}"
+def group_warnings(warnings: Sequence[Finding], locale: Locale) -> list[list[str]]:
+    """The warnings of each kind, such as one for each currency of the subscriptions."""
+    codes = dict.fromkeys(one.code for one in warnings)
+    return [describe_warnings([one for one in warnings if one.code == code], locale) for code in codes]
 
 
 def describe_finding(finding: Finding, locale: Locale) -> str:

@@ -10,6 +10,7 @@ from services.console.screens.terms.terms_fields import (
     PLANS_MOST,
     find_open_plan,
     read_base,
+    read_followed,
     read_plans,
     read_terms,
     write_fields,
@@ -31,6 +32,7 @@ def go_to_other_part(form: Form) -> None:
     then, plan = form.values.get("then", ""), None
     if then == "remove_plan" and (removed := find_open_plan(form.values)) is not None:
         kept = {name: one for name, one in read_plans(form.values).items() if name != removed}
+        form.values = {name: value for name, value in form.values.items() if name != "open_plan"}
         show_part(form, read_base(form.values) | {"plans": kept}, None)
         return
     terms = read_terms(form, "")
@@ -54,4 +56,4 @@ def go_to_other_part(form: Form) -> None:
 def show_part(form: Form, terms: dict[str, Any], plan: str | None) -> None:
     """Fills the form with the base of `terms`, or with one of their plans."""
     kept = {name: value for name, value in form.values.items() if name in _OF_ALL_PARTS}
-    form.values = {**write_fields(terms, plan), **kept, "then": "moved"}
+    form.values = {**write_fields(terms, plan, read_followed(form.values, terms)), **kept, "then": "moved"}

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from hashlib import sha256
 
 import msgspec
 from msgspec import UNSET, Struct
 
-from services.console.screens.terms.wording import describe_value, find_label
+from services.console.screens.terms.wording import describe_value, find_label, name_plans
 from shared.events import TermsPublished
 from shared.locales.locale import Locale
-from shared.terms.drafts.preview import Preview
+from shared.terms.drafts.preview import Preview, Row
 from shared.terms.fields.kinds import describe_hours
+from shared.terms.fields.lookup import field_at
+from shared.terms.model import Allowances, FirstResponseTerms
 
 _SECTIONS = (
     "general",
@@ -21,6 +24,7 @@ _SECTIONS = (
     "support",
     "support_hours",
     "first_response",
+    "resolution",
     "quota",
     "credit_conditions",
     "fine_points",
@@ -33,6 +37,7 @@ class ReviewRow(Struct, frozen=True):
     old: str
     new: str
     is_changed: bool
+    is_holiday: bool = False
 
 
 def fingerprint(draft: TermsPublished, preview: Preview) -> str:
@@ -45,26 +50,47 @@ def fingerprint(draft: TermsPublished, preview: Preview) -> str:
 
 def describe_rows(preview: Preview, locale: Locale) -> dict[str, list[ReviewRow]]:
     """Every field, and each holiday that differs, under the headings of the form; the base first."""
-    parts: dict[str | None, dict[str, list[ReviewRow]]] = defaultdict(
-        lambda: {name: [] for name in _SECTIONS}
-    )
-    for row in preview.rows:
-        if row.new is UNSET:  # the row of its section says that it is gone
-            continue
+    return _group_rows((([plan], section, row) for plan, section, row in _list_rows(preview, locale)), locale)
+
+
+def describe_changes(preview: Preview, locale: Locale) -> dict[str, list[ReviewRow]]:
+    """The rows that changed. A change that several plans have is listed once, under all their names."""
+    plans = defaultdict[tuple[str, ReviewRow], list[str | None]](list)
+    for plan, section, row in _list_rows(preview, locale):
+        if row.is_changed:
+            plans[section, row].append(plan)
+    return _group_rows(((names, section, row) for (section, row), names in plans.items()), locale)
+
+
+def _list_rows(preview: Preview, locale: Locale) -> Iterator[tuple[str | None, str, ReviewRow]]:
+    # Where a field is gone, the row of its section says so.
+    for row in (part for one in preview.rows if one.new is not UNSET for part in _split_table(one)):
         section, label = find_label(row.path, locale)
         old, new = (describe_value(row.path, value, locale) for value in (row.old, row.new))
-        parts[row.plan][section].append(ReviewRow(label, old, new, row.is_changed))
+        label = label.removeprefix(f"{locale.text(section)} · ")
+        yield row.plan, section, ReviewRow(label, old, new, row.is_changed)
     for one in preview.holidays:
         old, new = (describe_hours(hours, locale) for hours in (one.old, one.new))
-        parts[one.plan]["holidays"].append(ReviewRow(locale.day(one.day), old, new, True))
-    return {
-        _name_heading(plan, name, locale): rows
-        for plan, sections in parts.items()
-        for name, rows in sections.items()
-        if rows
-    }
+        yield one.plan, "holidays", ReviewRow(locale.day(one.day), old, new, True, is_holiday=True)
 
 
-def _name_heading(plan: str | None, section: str, locale: Locale) -> str:
-    heading = locale.text(section)
-    return heading if plan is None else f"{locale.text('plan_named', name=plan)} · {heading}"
+def _split_table(row: Row) -> Iterator[Row]:
+    """A row for each allowance of an optional table; any other row as it is."""
+    if not isinstance(row.old or row.new, FirstResponseTerms | Allowances):
+        yield row
+        return
+    for key, field in field_at(row.path).parts.items():
+        old, new = (getattr(one, field.attribute, None) for one in (row.old, row.new))
+        yield from _split_table(Row(f"{row.path}.{key}", old, new, row.plan))
+
+
+def _group_rows(
+    rows: Iterable[tuple[list[str | None], str, ReviewRow]], locale: Locale
+) -> dict[str, list[ReviewRow]]:
+    listed, groups = list(rows), defaultdict[str, list[ReviewRow]](list)
+    order = list(dict.fromkeys([None, *(plans[0] for plans, _, _ in listed)]))
+    for plans, section, row in sorted(
+        listed, key=lambda one: (order.index(one[0][0]), _SECTIONS.index(one[1]))
+    ):
+        groups[name_plans(plans, locale.text(section), locale)].append(row)
+    return dict(groups)

@@ -16,7 +16,8 @@ from services.console.screens.terms.field_values import (
     whole,
     write_field,
 )
-from shared.terms.model import Allowances, Interval
+from shared.terms.fields import kinds
+from shared.terms.model import NEXT_BUSINESS_DAY, Allowances, Interval
 
 Section = dict[str, Any]
 """As the API has it."""
@@ -24,9 +25,9 @@ Section = dict[str, Any]
 SECTIONS = tuple(CONTROLS)
 SEVERITIES = Allowances.__struct_fields__
 _TIERS = CONTROLS["uptime"].parts["credit"].parts["tiers"]
-_THRESHOLD = _TIERS.parts["below_percent"].kind
-_TIER_FEES = {key: one.required_kind for key, one in _TIERS.parts.items() if one.field.is_nullable}
-TIERS_MOST = 4
+_WITHOUT_NUMBER = {NEXT_BUSINESS_DAY: NEXT_BUSINESS_DAY, "none": None}
+"""The allowances that are chosen in place of a unit."""
+TIERS_MOST = _TIERS.field.least_rows
 """Rows for tiers, unless the terms have more."""
 TIERS_LIMIT = _TIERS.field.max_length
 
@@ -43,18 +44,17 @@ def read_section(form: Form, name: str) -> Section:
 
 def find_field(form: Form, path: Sequence[str | int]) -> str:
     """The field nearest to a place in the sections of `form`, such as ("uptime", "credit", "tiers", 0)."""
-    match path:
-        case ["uptime", "credit", "tiers", int(index), *key]:
-            return f"{'fee' if key and key[0] in _TIER_FEES else 'below'}-{_used_tiers(form)[index]}"
     control = section = CONTROLS[str(path[0])]
     for step in path[1:]:
-        if (part := control.parts.get(str(step))) is None or part is _TIERS:
-            break
-        control = part
-    if control is section:
-        return f"has-{path[0]}"
-    while control.parts and control.widget not in ("rule", "claim"):
-        control = next(iter(control.parts.values()))
+        shares = {unit: one for one in control.parts.values() if one.widget == "share" for unit in one.parts}
+        if control.widget == "rows" and isinstance(step, int):
+            control = control.used_rows(form.values)[step]
+        else:
+            control = (control.parts | shares).get(str(step), control)
+    if control is section or control.switch:
+        return f"has-{control.name}"
+    while control.parts and control.widget not in ("rule", "claim", "share"):
+        control = control.row(1) if control.widget == "rows" else control.ordered_parts[0]
     return control.name
 
 
@@ -65,15 +65,23 @@ def read_week(form: Form) -> dict[str, tuple[Interval, ...]]:
 
 def count_tiers(fields: Mapping[str, str]) -> int:
     """How many rows for tiers the form has."""
-    rows = range(TIERS_MOST, TIERS_LIMIT + 1)
-    return max(number for number in rows if number == TIERS_MOST or f"below-{number}" in fields)
+    return len(_TIERS.rows(fields))
 
 
 def _write(control: Control, value: Any) -> dict[str, str]:
-    name, fields = control.name, {}
+    name, fields = control.name, {control.switch: "on"} if control.switch else {}
     match control.widget:
-        case "tiers":
-            return _write_tiers(value)
+        case "rows":
+            if isinstance(value, dict):
+                value = [dict(zip(control.parts, pair, strict=True)) for pair in value.items()]
+            for number, row in enumerate(value, 1):
+                fields |= _write(control.row(number), row)
+            return fields
+        case "share":
+            unit = next(key for key in control.parts if value.get(key) is not None)
+            return write_field(name, control.parts[unit].required_kind, value[unit]) | {f"{name}-unit": unit}
+        case "allowance" if value in _WITHOUT_NUMBER.values():
+            return {f"{name}-unit": value or "none"}
         case "allowance":
             unit = value.lstrip("0123456789")
             return write_field(name, _allowance_kind(unit), value.removesuffix(unit)) | {f"{name}-unit": unit}
@@ -88,7 +96,9 @@ def _write(control: Control, value: Any) -> dict[str, str]:
         case _ if not control.parts:
             return write_field(name, control.kind, value)
     for key, part in control.parts.items():
-        if value.get(key) is not None:
+        if part.widget == "share" and any(value.get(unit) is not None for unit in part.parts):
+            fields |= _write(part, value)
+        elif value.get(key) is not None or part.widget == "allowance":
             fields |= _write(part, value[key])
     return fields
 
@@ -96,15 +106,15 @@ def _write(control: Control, value: Any) -> dict[str, str]:
 def _read(form: Form, control: Control) -> Any:
     name = control.name
     match control.widget:
-        case "tiers":
-            return [_read_tier(form, number) for number in _used_tiers(form) or [1]]
+        case "rows":
+            return _read_rows(form, control)
+        case "share":
+            unit = read_field(form, f"{name}-unit", optional(choice(*control.parts), control.field.key))
+            return {unit: unit and read_field(form, name, control.parts[unit].required_kind)}
         case "allowance":
-            unit = form.choice(f"{name}-unit", ("m", "h", "bd"))
-            number = read_field(form, name, _allowance_kind(unit))
-            if unit == "bd" and f"always_open-{control.field.key}" in form.values:
-                # Such a section could not even be put aside while another plan is edited.
-                form.refuse(name, "finding_always_open_in_business_days")
-            return f"{number}{unit}"
+            if (unit := form.choice(f"{name}-unit", ("m", "h", "bd", *_WITHOUT_NUMBER))) in _WITHOUT_NUMBER:
+                return _WITHOUT_NUMBER[unit]
+            return f"{read_field(form, name, _allowance_kind(unit))}{unit}"
         case "severities":
             ticked = " ".join(severity for severity in SEVERITIES if f"{name}-{severity}" in form.values)
             return read_field(form, name, in_order(SEVERITIES), ticked)
@@ -120,40 +130,28 @@ def _read(form: Form, control: Control) -> Any:
 
 
 def _read_parts(form: Form, parts: Iterable[Control]) -> Section:
-    values, has_error = {}, False
+    values, has_error = Section(), False
     for one in parts:
         is_left_out = one.parts and not one.field.is_required and not one.is_used(form.values)
         # A select such as "per month" means nothing beside a number that could not be read.
-        if not is_left_out and not (one.is_preset and has_error):
-            values[one.field.key] = _read(form, one)
+        if not is_left_out and not (one.is_preset and has_error) and not one.follows_base(form.values):
+            value = _read(form, one)
+            values |= value if one.widget == "share" else {one.field.key: value}
             has_error |= one.name in form.errors
     return values
 
 
-def _write_tiers(tiers: Iterable[Section]) -> dict[str, str]:
-    fields: dict[str, str] = {}
-    for number, tier in enumerate(tiers, 1):
-        unit = next(key for key in _TIER_FEES if tier.get(key) is not None)
-        fields |= write_field(f"below-{number}", _THRESHOLD, tier["below_percent"])
-        fields |= write_field(f"fee-{number}", _TIER_FEES[unit], tier[unit]) | {f"fee-{number}-unit": unit}
-    return fields
-
-
-def _used_tiers(form: Form) -> list[int]:
-    """The numbers of the rows for tiers that are not empty."""
-    return [
-        number
-        for number in range(1, count_tiers(form.values) + 1)
-        if any(form.values.get(f"{name}-{number}", "").strip() for name in ("below", "fee"))
-    ]
-
-
-def _read_tier(form: Form, number: int) -> Section:
-    unit = read_field(form, f"fee-{number}-unit", optional(choice(*_TIER_FEES), "percent_of_fee"))
-    return {
-        "below_percent": read_field(form, f"below-{number}", _THRESHOLD),
-        unit: unit and read_field(form, f"fee-{number}", _TIER_FEES[unit]),
-    }
+def _read_rows(form: Form, control: Control) -> Any:
+    rows = control.used_rows(form.values)
+    if control.field.kind is not kinds.PRICES:
+        return [_read(form, row) for row in rows]
+    prices = {}
+    for row in rows:
+        currency, amount = _read(form, row).values()
+        if currency in prices:
+            form.refuse(row.parts["currency"].name, "currency_twice")
+        prices[currency] = amount
+    return prices
 
 
 def _allowance_kind(unit: str | None) -> Kind:

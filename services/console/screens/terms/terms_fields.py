@@ -14,6 +14,7 @@ import msgspec
 
 from services.console.pages.forms import Form
 from services.console.screens.terms.field_values import NAME, read_field, write_field
+from services.console.screens.terms.followed_fields import FOLLOWABLE, Followed, find_followed, follow_base
 from services.console.screens.terms.section_fields import (
     SECTIONS,
     read_section,
@@ -24,19 +25,28 @@ from shared.terms.fields.lookup import field_at
 from shared.terms.model import BUILT_IN, Plan
 
 PLANS_MOST = field_at("plans").max_length
-_HIDDEN = re.compile(r"base|open_plan|plan-\d+|.*_exact")
+_HIDDEN = re.compile(r"base|follows|open_plan|plan-\d+|.*_exact")
 
 Hours = list[tuple[str, str]]
 
 
-def write_fields(terms: dict[str, Any], plan: str | None = None) -> dict[str, str]:
+def write_fields(
+    terms: dict[str, Any], plan: str | None = None, followed: Followed | None = None
+) -> dict[str, str]:
     """The values of all fields for terms as the API has them, showing the base or `plan`. The fields of a
     section that is not used are ready for when it is added: with the base's values, or the built-in ones."""
     base = {name: terms.get(name, {}) for name in SECTIONS}
     plans, built_in = terms.get("plans", {}), msgspec.to_builtins(BUILT_IN)
     shown = base if plan is None else plans[plan]
     fields = {f"plan-{number}": json.dumps(one) for number, one in enumerate(plans.items(), 1)}
+    followed = find_followed(terms) | (followed or {})
+    fields["follows"] = json.dumps(followed)
     if plan is not None:
+        fields |= {
+            f"follows-{one.name}": "on"
+            for key, one in FOLLOWABLE.items()
+            if key in followed[plan] and base["support"]
+        }
         fields |= {"base": json.dumps(base), "open_plan": str(list(plans).index(plan) + 1)}
         fields |= write_field("plan_name", NAME, plan)
     for name in SECTIONS:
@@ -51,13 +61,24 @@ def read_terms(form: Form, zone: str) -> dict[str, Any]:
     hidden field is damaged."""
     plans, open_plan = read_plans(form.values), find_open_plan(form.values)
     typed = _read_sections(form, is_plan=open_plan is not None)
-    if open_plan is None:
-        return {"zone": zone, **typed, "plans": plans}
-    name = read_field(form, "plan_name", NAME)
-    if name != open_plan and name in plans:
-        form.refuse("plan_name", "plan_exists")
-    renamed = dict((name, typed) if one == open_plan else (one, plans[one]) for one in plans)
-    return {"zone": zone, **read_base(form.values), "plans": renamed}
+    terms: dict[str, Any] = {"zone": zone, **typed, "plans": plans}
+    if open_plan is not None:
+        name = read_field(form, "plan_name", NAME)
+        if name != open_plan and name in plans:
+            form.refuse("plan_name", "plan_exists")
+        renamed = dict((name, typed) if one == open_plan else (one, plans[one]) for one in plans)
+        terms = {"zone": zone, **read_base(form.values), "plans": renamed}
+    if not form.errors:
+        follow_base(terms, read_followed(form.values, terms))
+    return terms
+
+
+def read_followed(fields: Mapping[str, str], terms: dict[str, Any]) -> Followed:
+    """What the plans with support of their own follow, in the `terms` that were read from `fields`."""
+    followed: Followed = _decode(fields.get("follows", "{}"), Followed)
+    if (plan := name_open_plan(fields, terms)) is not None:
+        followed[plan] = [key for key, one in FOLLOWABLE.items() if one.follows_base(fields)]
+    return {name: keys for name, keys in followed.items() if terms["plans"].get(name, {}).get("support")}
 
 
 def read_base(fields: Mapping[str, str]) -> dict[str, Any]:

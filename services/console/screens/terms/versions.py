@@ -14,6 +14,7 @@ from services.console.screens.terms.wording import (
     describe_differences,
     describe_options,
     describe_value,
+    describe_week,
 )
 from services.console.staff.request import RequestContext, StaffRequest
 from shared.calendar import local_date
@@ -23,7 +24,7 @@ from shared.contracts.status.terms import (
 )
 from shared.terms.drafts.preview import terms_in
 from shared.terms.fields.kinds import describe_hours
-from shared.terms.model import BUILT_IN, WEEKDAYS, HolidayHours, Terms, Week
+from shared.terms.model import BUILT_IN, HolidayHours, Terms, Week
 from shared.user_input.holiday_lines import date_and_hours
 
 _HOLIDAYS_NOTICE = timedelta(days=90)
@@ -109,19 +110,7 @@ def _group_of(version: TermsResponse) -> str:
 
 def _describe_week(request: RequestContext, week: Week) -> list[OpenDays]:
     """The support hours, with neighbouring days that have the same together."""
-    locale, groups = request.locale, list[tuple[list[str], str]]()
-    for name, weekday in zip(WEEKDAYS, locale.translations["weekdays"], strict=True):
-        hours = describe_hours(getattr(week, name), locale)
-        if groups and groups[-1][1] == hours:
-            groups[-1][0].append(weekday)
-        else:
-            groups.append(([weekday], hours))
-    return [
-        OpenDays(
-            days[0] if len(days) == 1 else locale.text("days_from_to", first=days[0], last=days[-1]), hours
-        )
-        for days, hours in groups
-    ]
+    return [OpenDays(*one) for one in describe_week(week, request.locale)]
 
 
 def _describe_holiday(request: RequestContext, holiday: date | HolidayHours) -> str:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from itertools import groupby
 from typing import Any
 
-from msgspec import UNSET, Struct, structs
+from msgspec import UNSET, Struct, convert, structs
 
+from services.console.screens.terms.followed_fields import FOLLOWABLE
 from shared.locales.locale import Locale
 from shared.terms.fields import kinds
 from shared.terms.fields.lookup import (
@@ -19,9 +21,21 @@ from shared.terms.fields.lookup import (
 from shared.terms.model import (
     WEEKDAYS,
     Plan,
+    SupportTerms,
+    Week,
 )
 
 HEADINGS = {name: section.heading for name, section in fields_of(Plan).items()}
+_NAMED_MOST = 5
+
+
+def name_plans(plans: Collection[str | None], text: str, locale: Locale) -> str:
+    """`text` after the names of the plans that it is about. None is the base, which alone needs no name."""
+    if not (quoted := [locale.text("quoted", name=one) for one in dict.fromkeys(plans) if one is not None]):
+        return text
+    named = quoted if len(quoted) <= _NAMED_MOST else [*quoted[:_NAMED_MOST], f"… ({len(quoted)})"]
+    noun = "plan" if len(quoted) == 1 else "plans"
+    return f"{locale.text(f'base_and_{noun}' if None in plans else noun)} {', '.join(named)} · {text}"
 
 
 def find_label(path: str, locale: Locale) -> tuple[str, str]:
@@ -34,6 +48,8 @@ def find_label(path: str, locale: Locale) -> tuple[str, str]:
     label = _label(fields[-1], locale)
     if fields[-1].kind is kinds.ALLOWANCE:
         label += f", {_label(fields[-2], locale)}"
+    if outer := next((one for one in fields[1:-1] if not one.is_required), None):
+        label = f"{_label(outer, locale)} · {label}"
     return next((one.heading for one in reversed(fields) if one.heading), "general"), label
 
 
@@ -55,8 +71,11 @@ def describe_options(
     ]
 
 
-def describe_differences(plan: Plan | Mapping[str, Any], locale: Locale) -> str:
-    """The sections that a plan has of its own."""
+def describe_differences(
+    plan: Plan | Mapping[str, Any], locale: Locale, followed: Collection[str] | None = None
+) -> str:
+    """The sections that a plan has of its own. Given the keys that it has `followed`, also whether its hours
+    and holidays are those of the base."""
     sections = structs.asdict(plan) if isinstance(plan, Plan) else plan
     names = [
         locale.text("without", section=locale.text(heading))
@@ -65,7 +84,31 @@ def describe_differences(plan: Plan | Mapping[str, Any], locale: Locale) -> str:
         for name, heading in HEADINGS.items()
         if sections.get(name, UNSET) is not UNSET
     ]
+    if followed is not None:
+        names += [
+            locale.text(f"follows_{key}" if key in followed else f"own_{key}") for key in ("week", "holidays")
+        ]
     return " · ".join(names) or locale.text("as_in_base")
+
+
+def describe_followable(support: Mapping[str, Any] | None, locale: Locale) -> dict[str, str]:
+    """The base's value of each field that a plan can follow, by the name of its input."""
+    if support is None:
+        return {}
+    base = convert(support, SupportTerms)
+    return {one.name: _describe(one.field, getattr(base, key), locale) for key, one in FOLLOWABLE.items()}
+
+
+def describe_week(week: Week, locale: Locale) -> list[tuple[str, str]]:
+    """Days and their hours, such as "Monday to Friday", "08:00–17:00"."""
+    hours = {
+        name: getattr(week, day) for day, name in zip(WEEKDAYS, locale.translations["weekdays"], strict=True)
+    }
+    runs = [(list(days), kinds.describe_hours(same, locale)) for same, days in groupby(hours, hours.get)]
+    return [
+        (locale.text("days_from_to", first=days[0], last=days[-1]) if days[1:] else days[0], text)
+        for days, text in runs
+    ]
 
 
 def _label(field: TermsField, locale: Locale) -> str:
@@ -79,6 +122,14 @@ def _describe(field: TermsField, value: Any, locale: Locale) -> str:
         return locale.text(field.words[value]) if value in field.words else "–"
     if field.kind in (kinds.CHOICE, kinds.YES_OR_NO):
         return locale.text(field.choices[value])
+    if isinstance(value, Week):
+        days = [one for one in describe_week(value, locale) if one[1] != locale.text("closed")]
+        return "; ".join(map(" ".join, days)) or "–"
+    if field.describe:
+        return (
+            "; ".join(field.describe(one, locale) for one in (value if field.kind.is_rows else [value]))
+            or "–"
+        )
     if field.kind.is_group and isinstance(value, Struct):
         return "; ".join(
             f"{_label(part, locale)}: {_describe(part, one, locale)}" for part, one in values_in(value)

@@ -1,0 +1,35 @@
+"""The fields that a plan with support of its own still takes from the base terms, such as the holidays.
+
+Published terms have only values, so a plan starts out following wherever it equals the base. From then on,
+the form's hidden field `follows` has the keys that each plan follows."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.json import encode
+
+from services.console.screens.terms.controls import CONTROLS
+
+FOLLOWABLE = {key: one for key, one in CONTROLS["support"].parts.items() if one.field.can_follow_base}
+
+Followed = dict[str, list[str]]
+"""The keys of the followed fields, by plan."""
+
+
+def find_followed(terms: dict[str, Any]) -> Followed:
+    """The fields in which each plan equals the base. For a plan without support of its own, that is all."""
+    base = terms.get("support")
+    supports = {name: plan.get("support") or base for name, plan in terms.get("plans", {}).items()}
+    return {
+        name: [key for key in FOLLOWABLE if base and encode(own.get(key)) == encode(base.get(key))]
+        for name, own in supports.items()
+    }
+
+
+def follow_base(terms: dict[str, Any], followed: Followed) -> None:
+    """Copies the followed fields from the base into the plans. If the base no longer promises support, the
+    plans keep the values that they had."""
+    for name, plan in terms["plans"].items():
+        if terms.get("support") and plan.get("support"):
+            plan["support"] |= {key: terms["support"].get(key) for key in followed.get(name, ())}
