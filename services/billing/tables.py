@@ -414,7 +414,7 @@ ledger_entries = Table(
     Column("document", String(200)),
     author_column(),
     UniqueConstraint("journal_partition", "journal_offset", "journal_index", name="one_entry_per_record"),
-    UniqueConstraint("subscription", "cause", "period", "revision", name="one_entry_per_revision"),
+    UniqueConstraint("credit", "revision", name="one_entry_per_revision"),
     UniqueConstraint("subscription", "settlement_key", name="one_settlement_per_key"),
     Index("one_deduction_per_line", "invoice", "invoice_line", "kind", unique=True),
     Index(  # with all that a balance needs, so that sums over the ledger read no records

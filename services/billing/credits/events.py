@@ -26,7 +26,8 @@ from shared.time import Instant
 
 def publish_approved(connection: Connection, balance: CreditBalance, clock: Clock) -> None:
     """Publishes what invoices may deduct of a credit, if that has changed and it waits for nobody. Where a
-    credit needs a claim again, that is only what they have deducted already.
+    credit needs a claim again, that is only what they have deducted already. A decrease is published even
+    while the credit is held: under a cap, another credit may be approved in its place.
 
     A restored database books revisions again that were approved before; those publish nothing. The caller
     holds the lock of the subscription.
@@ -37,7 +38,7 @@ def publish_approved(connection: Connection, balance: CreditBalance, clock: Cloc
 def publish_all_approved(connection: Connection, balances: Sequence[CreditBalance], clock: Clock) -> None:
     """`publish_approved` for each of `balances` in their order; a credit may be among them several times."""
     queue_credits(connection, (), [one for one in balances if one.is_unclaimed], clock)
-    complete = (one for one in balances if not (one.held or one.incomplete or one.is_declined))
+    complete = (one for one in balances if not (one.incomplete or one.is_declined))
     deductible = [one for one in complete if one.was_automatic or not one.is_unclaimed]
     if not deductible:
         return
@@ -45,7 +46,8 @@ def publish_all_approved(connection: Connection, balances: Sequence[CreditBalanc
     for balance in deductible:
         earlier, revision = approved[balance.subscription, balance.credit], max(balance.revisions)
         before = sum(one.amount for one in earlier)
-        total = min(before, balance.granted - balance.claimable) if balance.is_unclaimed else balance.granted
+        is_waiting = balance.is_unclaimed or balance.held
+        total = min(before, balance.granted - balance.claimable) if is_waiting else balance.granted
         if total != before and all(one.revision <= revision for one in earlier):
             event = CreditApproved(
                 account=balance.account,

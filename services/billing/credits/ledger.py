@@ -1,9 +1,8 @@
 """The credit ledger in the database: books each credit that the SLA service grants once, and reads the
 entries.
 
-Two unique keys rule out a second booking: the credit's position in the SLA service's journal, and its
-subscription, cause, period and revision. Entries are never deleted, so a record that is repeated after years
-is still recognised.
+Two unique keys rule out a second booking: the credit's position in the SLA service's journal, and its id and
+revision. Entries are never deleted, so a record that is repeated after years is still recognised.
 """
 
 from __future__ import annotations
@@ -57,6 +56,7 @@ from shared.database.consumer_offsets import advance_offsets
 from shared.events import Credit
 from shared.money import Amount
 from shared.runtime.failpoints import failpoint
+from shared.terms.credit_periods import split_credit_id
 from shared.time import Instant
 
 BookingResult = Literal["booked", "held", "repeat", "quarantined"]
@@ -163,7 +163,7 @@ def _select_by_key(value: str, key: Sequence[str]) -> Select[Any]:
 
 
 _RECORDS_BY_POSITION = _select_by_key("record", _POSITION)
-_RECORDS_BY_REVISION = _select_by_key("record", ("subscription", "cause", "period", "revision"))
+_RECORDS_BY_REVISION = _select_by_key("record", ("credit", "revision"))
 _SEQUENCES_BY_POSITION = _select_by_key("sequence", _POSITION)
 
 
@@ -310,7 +310,7 @@ def _position(credit: Credit) -> _Key:
 
 
 def _unique_keys(credit: Credit) -> tuple[_Key, _Key]:
-    return _position(credit), (credit.subscription, credit.cause, credit.period, credit.revision)
+    return _position(credit), (credit.credit, credit.revision)
 
 
 def _read_by_key(connection: Connection, query: Select[Any], wanted: Sequence[_Key]) -> dict[_Key, Any]:
@@ -354,7 +354,10 @@ def _read_granted(
 
 def _find_contradiction(credit: Credit, entries: Sequence[LedgerEntry]) -> str | None:
     """Why a new revision cannot be booked after these `entries` of its credit; None where it can."""
-    if credit.credit != f"{credit.subscription}/{credit.cause}/{credit.period}":
+    if credit.cause == "response":
+        if split_credit_id(credit.credit)[:2] != (credit.subscription, credit.cause):
+            return "its id does not name its subscription, cause and ticket"
+    elif credit.credit != f"{credit.subscription}/{credit.cause}/{credit.period}":
         return "its id does not name its subscription, cause and period"
     if credit.revision < 1 or (credit.revision == 1 and credit.amount != credit.total):
         return "its revision, amount and total contradict each other"

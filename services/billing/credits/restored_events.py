@@ -38,6 +38,7 @@ from shared.database import insert_missing
 from shared.events import CreditApproved, CreditSettled
 from shared.events.billing import SettledBy
 from shared.events.codec import decode_billing_event
+from shared.terms.credit_periods import split_credit_id
 from shared.time import Instant
 
 _OFFSET = "offset/"
@@ -85,9 +86,8 @@ def book_restored_events(connection: Connection, subscription: str, credit: str)
 
 
 def split_credit(credit: str) -> tuple[str, str]:
-    """The cause and the period in a credit's id, which is `SUBSCRIPTION/CAUSE/PERIOD`."""
-    rest, _, period = credit.rpartition("/")
-    return rest.rpartition("/")[2], period
+    """The cause, and the period or ticket, in a credit's id."""
+    return split_credit_id(credit)[1:]
 
 
 def find_voided_deduction(connection: Connection, event: CreditSettled) -> Row[Any] | None:
@@ -169,7 +169,8 @@ def _settle(
         if key is None or connection.execute(with_key).first() is not None:
             key = f"{RESTORED}{sequence}"
         entry = {"kind": "settlement", "settlement_key": key, "note": note, "document": document}
-    cause, period = split_credit(event.credit)
+    booked = select(*ledger_entries.c["cause", "period"]).where(*_of_credit(event.subscription, event.credit))
+    cause, period = connection.execute(booked).first() or split_credit(event.credit)
     same = {name: getattr(event, name) for name in ("account", "subscription", "credit", "currency")}
     connection.execute(
         insert(ledger_entries).values(

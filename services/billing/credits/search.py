@@ -22,6 +22,7 @@ from services.billing.customers.store import has_name
 from services.billing.tables import credit_conditions, ledger_entries, releases, write_offs
 from shared.choices import CreditStatus
 from shared.errors import NotFound
+from shared.terms.credit_periods import split_credit_id
 
 
 def find_credits(
@@ -104,8 +105,8 @@ def read_credit(connection: Connection, credit: str) -> tuple[CreditBalance, lis
 
 
 def credit_subscription(credit: str) -> str:
-    """The subscription in a credit's id, which is `SUBSCRIPTION/CAUSE/PERIOD`."""
-    return credit.rsplit("/", 2)[0]
+    """The subscription in a credit's id."""
+    return split_credit_id(credit)[0]
 
 
 def list_releases(connection: Connection, subscription: str, credit: str) -> Sequence[Row[Any]]:

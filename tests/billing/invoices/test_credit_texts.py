@@ -62,3 +62,21 @@ def test_a_quarter_begins_on_its_first_day_and_has_the_vat_of_most_of_its_days()
     assert credit_rate(rates, "2027-Q2", "UTC", date.min) == "8.1"
     assert credit_rate(rates, "2027-04", "UTC", date.max) == "7.7"
     assert [credit_day(one, "UTC") for one in ("2027-Q5", "2027-13", "9999-12")] == [None] * 3
+
+
+LATE = {"rule": "late-response", "percent_of_fee": "2"}
+CAP = {"per": "period", "from": "2027-04-01", "until": "2027-07-01", "limit": "240.00", "used": "0.00"}
+
+
+@pytest.mark.parametrize(
+    ("calculation", "detail"),
+    [
+        (LATE | {"times": "3"}, "3 × 2 % of the monthly fee"),
+        (LATE | {"after": {"missed": 3}}, "3 late responses: 2 % of the monthly fee"),
+        ({"rule": "late-response", "hours_of_fee": "12", "days": [{}], "times": "3"}, "the fee for 3 × 12 h"),
+        (LATE | {"cap": CAP}, "capped at CHF 240.00 for the quarter"),
+        (TIER | {"rule": "per-day", "uptime_percent": "99.900", "times": "2"}, "2 × 10 % of the monthly fee"),
+    ],
+)
+def test_the_detail_adds_up_to_the_amount(calculation, detail):
+    assert describe("2027-05", calculation)[1] == detail

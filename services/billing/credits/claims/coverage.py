@@ -2,13 +2,13 @@
 
 A customer asks about a period or an outage, not about an id. So a claim counts for a credit that was not
 granted yet, and for one that takes the place of the claimed one: a correction has moved the outage's start,
-or a change of plan has turned months into a quarter.
+a change of plan has turned months into a quarter, or another ticket now completes a series of late responses.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from msgspec import json
@@ -18,7 +18,7 @@ from sqlalchemy import Connection, Row, select
 from services.billing.credits.balances import CreditBalance
 from services.billing.tables import claims, ledger_entries
 from shared.database import insert_all
-from shared.terms.credit_periods import period_dates
+from shared.terms.credit_periods import period_dates, split_credit_id
 from shared.time import Instant
 
 
@@ -37,17 +37,24 @@ def apply_claims(
         recorded[claim.subscription].append(claim)
     outages = {one.subscription for one in waiting if one.cause == "outage"} & recorded.keys()
     ends = _read_outage_ends(connection, outages) if outages else {}
+    late = {one.subscription for one in waiting if one.cause == "response"} & recorded.keys()
+    series = _read_series(connection, late) if late else {}
     claimed, rows = [], []
     for balance in waiting:
-        if counting := [one for one in recorded[balance.subscription] if _counts_for(one, balance, ends)]:
+        its = recorded[balance.subscription]
+        if counting := [one for one in its if _counts_for(one, balance, ends, series)]:
             claimed.append(replace(balance, claimed=True))
             rows.append(_accept(counting[0], balance.credit, now))
     insert_all(connection, claims, rows)
     return claimed
 
 
-def _counts_for(claim: Row[Any], balance: CreditBalance, outage_ends: Mapping[str, str]) -> bool:
-    period: str = claim.credit.rpartition("/")[2]
+def _counts_for(
+    claim: Row[Any], balance: CreditBalance, outage_ends: Mapping[str, str], series: Mapping[str, set[str]]
+) -> bool:
+    _, cause, period = split_credit_id(claim.credit)
+    if "response" in (cause, balance.cause):
+        return bool(series.get(claim.made_for or claim.credit, set()) & series.get(balance.credit, set()))
     if balance.cause == "outage":
         # Instants are written so that their texts are in the order of time.
         ends = outage_ends.get(claim.credit, ""), outage_ends.get(balance.credit, "")
@@ -61,11 +68,27 @@ def _counts_for(claim: Row[Any], balance: CreditBalance, outage_ends: Mapping[st
 
 def _read_outage_ends(connection: Connection, subscriptions: Collection[str]) -> dict[str, str]:
     """The latest end that any revision gives each outage, by credit."""
-    c, ends = ledger_entries.c, dict[str, str]()
-    of_outages = c.subscription.in_(subscriptions), c.cause == "outage", c.kind == "credit"
-    for credit, record in connection.execute(select(c.credit, c.record).where(*of_outages)):
-        ends[credit] = max(ends.get(credit, ""), str(json.decode(record)["calculation"].get("ends_at", "")))
+    ends = dict[str, str]()
+    for credit, calculation in _read_calculations(connection, subscriptions, "outage"):
+        ends[credit] = max(ends.get(credit, ""), str(calculation.get("ends_at", "")))
     return ends
+
+
+def _read_series(connection: Connection, subscriptions: Collection[str]) -> dict[str, set[str]]:
+    """The tickets that any revision counts towards each credit for repeated late responses."""
+    series = defaultdict[str, set[str]](set)
+    for credit, calculation in _read_calculations(connection, subscriptions, "response"):
+        series[credit].update(calculation.get("after", {}).get("tickets", ()))
+    return series
+
+
+def _read_calculations(
+    connection: Connection, subscriptions: Collection[str], cause: str
+) -> Iterator[tuple[str, dict[str, Any]]]:
+    c = ledger_entries.c
+    of_cause = c.subscription.in_(subscriptions), c.cause == cause, c.kind == "credit"
+    for credit, record in connection.execute(select(c.credit, c.record).where(*of_cause)):
+        yield credit, json.decode(record)["calculation"]
 
 
 def _accept(claim: Row[Any], credit: str, now: Instant) -> dict[str, Any]:

@@ -59,6 +59,7 @@ def record_claim(engine: Engine, subscription: str, claim: Claim, key: str, zone
                 f"quarter can be claimed before its credit is granted, as in "
                 f"{subscription}/uptime/{today:%Y-%m}"
             )
+        period = period if balance is None else balance.period
         if not (credit_day(period, zone) or date.min) <= asked_on <= today:
             raise InvalidRequest(
                 f"the customer cannot have asked on {asked_on}; give a date from the first day of {period} "

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import date, timedelta
+from decimal import Decimal
 from functools import cache
 from typing import Any, Literal
 
@@ -23,7 +24,7 @@ from shared.contracts.support.profile import Brand
 from shared.locales.durations import format_started_minutes
 from shared.locales.locale import LANGUAGES, Language, Locale, read_translations
 from shared.money import Amount, format_amount, has_minor_unit
-from shared.terms.credit_periods import credit_day, is_quarter
+from shared.terms.credit_periods import credit_day, is_quarter, split_credit_id
 from shared.time import MINUTE
 
 _DAY = timedelta(days=1)
@@ -292,7 +293,9 @@ def describe_credit(
     """What a credit is for, and how it was calculated: "Outage of 10 November", "30 h: 2 days' price"."""
     period = line.period or ""
     day = credit_day(period, zone)
-    if day is None:
+    if line.cause == "response":
+        text = locale.text("line_response", ticket=split_credit_id(line.credit or "")[2])
+    elif day is None:
         text = line.credit or ""
     elif line.cause == "outage":
         text = locale.text("line_outage", day=locale.day(day))
@@ -306,10 +309,16 @@ def describe_credit(
     details = list[str]()
     if line.cause == "outage" and "down_ms" in calculation:
         details.append(format_started_minutes(calculation["down_ms"]))
-    elif calculation.get("uptime_percent"):
-        uptime, target = map(locale.decimal, (calculation["uptime_percent"], calculation["target_percent"]))
+    elif "after" in calculation and calculation["after"]["missed"] > 1:
+        details.append(locale.text("late_responses", n=calculation["after"]["missed"]))
+    elif (percent := calculation.get("uptime_percent")) and Decimal(percent) < Decimal(
+        calculation["target_percent"]
+    ):
+        uptime, target = map(locale.decimal, (percent, calculation["target_percent"]))
         details.append(locale.text("uptime_missed", uptime=uptime, target=target))
-    if rate := _describe_rate(calculation, period, locale):
+    if "cap" in calculation:
+        details.append(_describe_cap(calculation["cap"], currency, locale))
+    elif rate := _describe_rate(calculation, period, locale):
         details.append(rate)
     detail = locale.text("colon").join(details)
     total = credit.get("total")
@@ -319,18 +328,29 @@ def describe_credit(
     return text, detail
 
 
+def _describe_cap(cap: Mapping[str, str], currency: str, locale: Locale) -> str:
+    """How a cap gives the amount. The amount before the cap is left out: it can change without a revision."""
+    span = cap["per"]
+    if span == "period":
+        span = "month" if str(next_month(date.fromisoformat(cap["from"]))) == cap["until"] else "quarter"
+    text = locale.text(f"capped_{span}", limit=locale.money(cap["limit"], currency))
+    used = locale.money(cap["used"], currency)
+    return locale.text("cap_used", capped=text, used=used) if Decimal(cap["used"]) else text
+
+
 def _describe_rate(calculation: Mapping[str, Any], period: str, locale: Locale) -> str:
     """How much of the fee a credit is; "" where the downtime says it all."""
-    rule = calculation.get("rule")
+    rule, times = calculation.get("rule"), calculation.get("times", "1")
     if rule == "started-day":
         return locale.count("daily_prices", len(calculation["days"]))
     if "hours_of_fee" in calculation:
-        days = len(calculation["days"])
+        days = len(calculation["days"]) * int(times)
         key = "hours_per_day" if days > 1 else "hours_of_fee"
         return locale.text(key, n=calculation["hours_of_fee"], days=days)
-    if rule == "tiers":
+    if "percent_of_fee" in calculation:
         key = "percent_of_quarter" if is_quarter(period) else "percent_of_fee"
         share = locale.text(key, n=locale.decimal(calculation["percent_of_fee"]))
+        share = share if times == "1" else f"{times} × {share}"
         return locale.text("by_twelfth", share=share) if calculation.get("fee_basis") == "twelfth" else share
     return (
         locale.text("times_downtime", n=locale.decimal(calculation["times"]))
