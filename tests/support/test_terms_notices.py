@@ -22,7 +22,7 @@ from shared.database import migrate, open_engine, wall_clock
 from shared.events.codec import encode
 from shared.events.terms import terms_event
 from shared.locales.locale import LANGUAGES
-from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Plan
+from shared.terms.model import BUILT_IN, BUILT_IN_SUPPORT, BUILT_IN_UPTIME, Cap, CreditTerms, Plan
 from shared.terms.wording.describe import describe_terms
 from shared.time import MINUTE
 from shared.topics import NOTICES
@@ -132,6 +132,12 @@ def test_first_terms_are_compared_with_the_built_in_ones_only_if_those_applied(
     support.consume(on_plan(None), replace(notice(), effective_on=day))
     (id,) = support.write()
     assert ("99.5" in support.emails()[id].text) == is_compared
+
+
+def test_it_tells_of_a_new_cap(support):
+    capped = replace(BUILT_IN, credits=CreditTerms(caps=(Cap("period", Decimal(30)),)))
+    changes, _ = email(support, BUILT_IN, capped, on_plan(None))
+    assert "credits for a calendar month will not exceed 30% of the monthly fee" in changes
 
 
 def test_it_shows_the_rows_that_differ_and_promises_that_end(support):

@@ -10,11 +10,20 @@ from msgspec import Struct
 from services.billing.statements.statement import Statement
 from services.billing.statements.wording import name_credit
 from shared.contracts.billing.statements import CreditPart, StatementCredit
-from shared.contracts.status.account_month import FirstResponse, Outage, Quota, SubscriptionMonth, Uptime
+from shared.contracts.status.account_month import (
+    FirstResponse,
+    Outage,
+    Quota,
+    Resolution,
+    SubscriptionMonth,
+    TerminationRight,
+    Uptime,
+)
 from shared.figures.late_wording import late_locale, word_late_fact
 from shared.locales.durations import format_minutes
 from shared.locales.locale import Locale
 from shared.money import format_amount
+from shared.terms.credit_periods import is_quarter, period_dates, split_credit_id
 
 _LONGEST_SUBJECT = 120
 _MOST_TARGETS = 10
@@ -58,6 +67,11 @@ def write_sections(statement: Statement, locale: Locale) -> list[Section]:
 class _Writer:
     def __init__(self, statement: Statement, locale: Locale) -> None:
         self._statement, self._locale, self._text = statement, locale, locale.text
+        self._zero_credits = {
+            f"{one.subscription}/{each.cause}/{each.name}": each.reason
+            for one in statement.subscriptions
+            for each in one.zero_credits
+        }
 
     def write(self) -> list[Section]:
         subscriptions = self._statement.subscriptions
@@ -65,11 +79,30 @@ class _Writer:
             "uptime": [self._uptime()],
             "credits": list(self._credits()),
             "outages": [part for one in subscriptions for part in self._outages(one)],
-            "responses": [self._responses()],
+            "responses": [self._responses(), *self._resolutions()],
             "quota": [self._quota(one, quota) for one in subscriptions for quota in one.quotas],
         }
         sections = [Section(self._text(name), its) for name, its in parts.items() if its]
-        return [*sections[:2], self._late_facts(), *sections[2:]] if self._statement.late_facts else sections
+        if self._statement.late_facts:
+            sections.insert(2, self._late_facts())
+        if rights := [
+            self._termination(one.subscription, one.termination) for one in subscriptions if one.termination
+        ]:
+            sections.insert(1, Section(self._text("termination"), [Part(notes=rights)]))
+        return sections
+
+    def _termination(self, subscription: str, right: TerminationRight) -> str:
+        locale = self._locale
+        periods = [
+            (locale.quarter if is_quarter(one) else locale.month)(dates[0])
+            for one in right.periods
+            if (dates := period_dates(one))
+        ]
+        key = "below_promise" if right.below_percent is None else "below_percent"
+        below = self._text(key, percent=locale.percent(right.below_percent))
+        return self._text(
+            "may_terminate", subscription=subscription, below=below, periods=locale.listing(periods)
+        )
 
     def _late_facts(self) -> Section:
         language, rows = self._locale.language, []
@@ -123,6 +156,8 @@ class _Writer:
                 for key, ms in (
                     ("excluded", one.uptime.excluded_ms),
                     ("unmeasured", one.uptime.unmeasured_ms),
+                    ("failed_requests", one.uptime.failed_requests_ms),
+                    ("out_of_service", (one.quarter or one.uptime).out_of_service_ms),
                 )
                 if ms
             ]
@@ -141,7 +176,9 @@ class _Writer:
 
     def _credits(self) -> Iterator[Part]:
         statement, columns = self._statement, self._columns(credit=72, amount=-30, state=68)
+        booked = {one.credit for one in statement.credits}
         own = [self._credit(one) for one in statement.credits if one.is_of_month]
+        own += [self._zero_credit(one) for one in self._zero_credits if one not in booked]
         others = [self._credit(one) for one in statement.credits if not one.is_of_month]
         outcomes = {part.outcome for one in statement.credits for part in one.parts}
         notes = [self._text("unbooked")] if statement.has_unbooked_credit else []
@@ -160,7 +197,9 @@ class _Writer:
     def _credit(self, credit: StatementCredit) -> list[Cell]:
         locale, currency = self._locale, credit.currency
         name, how = name_credit(credit.credit, credit.calculation, currency, locale, self._statement.zone)
-        states = [self._outcome(one, credit) for one in credit.parts] or [self._text("outcome_withdrawn")]
+        states = [self._outcome(one, credit) for one in credit.parts]
+        if not credit.total and (reason := self._zero_credits.get(credit.credit)):
+            how = self._text(f"zero_{reason}")
         revisions = [
             self._text(
                 "revised" if one.revision > 1 else "booked",
@@ -177,11 +216,16 @@ class _Writer:
                 is_strong=not credit.is_under_review,
             ),
             Cell(
-                "; ".join(states),
+                "; ".join(states) or self._text("outcome_withdrawn"),
                 "; ".join(revisions) if len(revisions) > 1 else "",
                 is_strong=any(one.outcome == "claimable" for one in credit.parts),
             ),
         ]
+
+    def _zero_credit(self, credit: str) -> list[Cell]:
+        name, _ = name_credit(credit, {}, "", self._locale, self._statement.zone)
+        reason = self._text(f"zero_{self._zero_credits[credit]}")
+        return [Cell(name, split_credit_id(credit)[0]), Cell("–"), Cell(reason)]
 
     def _outcome(self, part: CreditPart, credit: StatementCredit) -> str:
         key = part.outcome.replace("-", "_")
@@ -231,19 +275,33 @@ class _Writer:
 
     def _responses(self) -> Part:
         responses = self._statement.responses
-        judged = [one.outcome for one in responses if one.outcome in ("met", "late", "missed")]
-        notes = [self._text("in_time", met=judged.count("met"), all=len(judged))] if judged else []
+        notes = self._count_in_time("in_time", [one.outcome for one in responses])
         columns = self._columns(ticket=52, received=40, responded=42, result=36)
-        rows = [self._response(one) for one in responses]
+        rows = [self._deadline(one, one, one.responded_at) for one in responses]
         return Part("", columns, rows, notes if responses else [self._text("no_tickets")])
 
-    def _response(self, one: FirstResponse) -> list[Cell]:
+    def _resolutions(self) -> Iterator[Part]:
+        """A table like that of the first responses, for the tickets that have to be resolved in time."""
+        tickets = [(one, one.resolution) for one in self._statement.responses if one.resolution]
+        if tickets:
+            columns = self._columns(ticket=52, received=40, resolved=42, result=36)
+            rows = [self._deadline(one, its, its.resolved_at) for one, its in tickets]
+            notes = self._count_in_time("resolved_in_time", [its.outcome for _, its in tickets])
+            yield Part(self._text("resolutions"), columns, rows, notes)
+
+    def _count_in_time(self, key: str, outcomes: Sequence[str]) -> list[str]:
+        judged = [one for one in outcomes if one in ("met", "late", "missed")]
+        return [self._text(key, met=judged.count("met"), all=len(judged))] if judged else []
+
+    def _deadline(
+        self, ticket: FirstResponse, one: FirstResponse | Resolution, done_at: int | None
+    ) -> list[Cell]:
         due = "" if one.due_at is None else self._text("due_at", time=self._instant(one.due_at))
-        taken = None if one.responded_at is None else one.responded_at - one.received_at
+        taken = None if done_at is None else done_at - ticket.received_at
         return [
-            self._ticket(one.ticket),
-            Cell(self._instant(one.received_at), self._text(f"severity_{one.severity}")),
-            Cell(self._instant(one.responded_at), due),
+            self._ticket(ticket.ticket),
+            Cell(self._instant(ticket.received_at), self._text(f"severity_{ticket.severity}")),
+            Cell(self._instant(done_at), due),
             Cell(
                 self._text(f"response_{one.outcome.replace('-', '_')}"),
                 self._locale.duration(taken) if taken else "",

@@ -10,6 +10,7 @@ import asyncio
 from contextlib import suppress
 from datetime import date
 
+from msgspec import json
 from pydantic import Field, ValidationError
 from sqlalchemy import Connection, Engine, select
 
@@ -97,8 +98,8 @@ def _add_ledger(
         if figures.signed_list:
             _check_same_totals(connection, figures.signed_list, credits)
         c = quarantine.c
-        unbooked = connection.scalars(select(c.credit).where(c.account == account, c.resolved_at.is_(None)))
-        has_unbooked = any(is_for_month(one.rpartition("/")[2], month, zone) for one in unbooked.all())
+        unbooked = connection.scalars(select(c.record).where(c.account == account, c.resolved_at.is_(None)))
+        has_unbooked = any(is_for_month(json.decode(one)["period"], month, zone) for one in unbooked.all())
         seller, customer = _find_seller(connection, rules), _find_customer(connection, account)
         brand = BRANDS.read(connection)
     spoken = [one.started.language[:2] for one in known.in_service(month)]

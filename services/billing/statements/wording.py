@@ -10,6 +10,7 @@ from services.billing.invoices.documents.document import describe_credit, invoic
 from services.billing.invoices.draft import InvoiceLine
 from shared.locales.locale import Language, Locale, read_translations
 from shared.money import Amount
+from shared.terms.credit_periods import split_credit_id
 
 
 @cache
@@ -27,6 +28,6 @@ def name_credit(
     calculation = {
         name: one for name, one in calculation.items() if name not in ("uptime_percent", "down_ms")
     }
-    _, cause, period = credit.rsplit("/", 2)
+    _, cause, period = split_credit_id(credit)
     line = InvoiceLine("deduction", Amount(0), credit=credit, cause=cause, period=period)
     return describe_credit(line, {"calculation": calculation}, locale, currency, zone)

@@ -6,6 +6,7 @@ from datetime import date
 from email import message_from_bytes, policy
 
 import pytest
+from msgspec.structs import replace
 from sqlalchemy import select, update
 
 from services.billing import metrics
@@ -223,6 +224,16 @@ async def test_credits_that_come_together_are_one_email_and_revisions_another(po
     again = CreditApproved("A-1", "S-1", NOVEMBER, 2, 600, 600, "CHF", "uptime", "2026-11")
     post.in_billing(queue_credits, [again], (), billing.clock)
     assert not await post.send()
+
+
+async def test_a_late_credit_is_told_with_its_ticket_and_its_cap(post, billing):
+    post.switch(credits=True)
+    post.close_november()
+    cap = {"per": "term", "limit": "5.00", "used": "0.00"}
+    late = credit("5.00", cause="response", period="2026-11-05T08:00:00.000Z", cap=cap)
+    billing.book(replace(late, credit="S-1/response/desk/7"))
+
+    assert "late response to ticket desk/7 (capped at CHF 5.00 for the billing period)" in await post.text()
 
 
 async def test_a_held_credit_is_told_when_it_is_released(post, billing):

@@ -15,7 +15,7 @@ from sqlalchemy import Connection, Engine, Row, delete, select, update
 
 from services.billing.credits.balances import CreditBalance, compute_balances
 from services.billing.credits.ledger import read_entries
-from services.billing.credits.search import credit_subscription
+from services.billing.credits.search import credit_subscription, read_last_revisions
 from services.billing.customers.email_switches import find_switched_on
 from services.billing.statements.credits import is_under_review
 from services.billing.statements.emails.handover import ATTEMPT_MS, hand_over, read_entered_at
@@ -76,8 +76,9 @@ def _write_email(engine: Engine, rows: Sequence[Row[Any]], zone: str, now: int) 
     today = local_date(now, zone)
     with read_transaction(engine) as connection:
         subscriptions = read_subscriptions(connection, list({credit_subscription(one) for one in before}))
+        records = read_last_revisions(connection, before)
         credits = [
-            _announce(one, subscriptions[one.subscription], before[one.credit], zone)
+            _announce(one, subscriptions[one.subscription], before[one.credit], records[one.credit], zone)
             for one in _without_history(connection, list(subscriptions), zone)
             if one.credit in before
             and one.account == subscriptions[one.subscription].started.account
@@ -110,7 +111,17 @@ def _is_worth_telling(balance: CreditBalance, today: date) -> bool:
     return not (balance.incomplete or balance.held or is_lost)
 
 
-def _announce(balance: CreditBalance, subscription: Subscription, before: int, zone: str) -> AnnouncedCredit:
+def _announce(
+    balance: CreditBalance, subscription: Subscription, before: int, record: dict[str, Any], zone: str
+) -> AnnouncedCredit:
+    # The cap explains an amount that is lower than the customer expects.
+    cap = None if is_under_review(balance) else record["calculation"].get("cap")
+    names = {
+        one: name_credit(
+            balance.credit, {"cap": cap} if cap else {}, balance.currency, statement_locale(one), zone
+        )
+        for one in LANGUAGES
+    }
     outcome: CreditOutcome = "open" if balance.open > 0 else "to-take-back" if balance.open < 0 else "settled"
     if outcome == "open" and subscription.ends_on is not None:
         outcome = "forfeits" if balance.forfeits else "ending"
@@ -118,10 +129,7 @@ def _announce(balance: CreditBalance, subscription: Subscription, before: int, z
         credit=balance.credit,
         subscription=balance.subscription,
         revision=max(balance.revisions),
-        names={
-            one: name_credit(balance.credit, {}, balance.currency, statement_locale(one), zone)[0]
-            for one in LANGUAGES
-        },
+        names={language: f"{name} ({how})" if how else name for language, (name, how) in names.items()},
         currency=balance.currency,
         total=None if is_under_review(balance) else balance.granted,
         approved_before=before,

@@ -1,0 +1,46 @@
+"""A statement has late credits, caps, resolution times, failed requests and the right to terminate."""
+
+from msgspec.structs import replace
+
+from shared.events import TicketClosed
+from shared.terms.model import Termination
+from tests.billing.credits.test_late_and_capped_credits import capped_terms, late
+from tests.billing.statement_services import statement_services
+from tests.billing.statements.test_statements import read
+from tests.sla.other_terms import publish
+from tests.sla.projections.test_failed_requests import counted
+from tests.sla.story import instant, started
+from tests.stored_terms import store_terms
+
+
+def test_it_says_what_each_promise_came_to(billing, tmp_path_factory):
+    terms = capped_terms(measure="requests", whole_period=True, termination=(Termination(1, 1),))
+    support = replace(terms.support, resolution=terms.support.first_response)
+    terms = replace(
+        terms, support=replace(support, late_credit=replace(support.late_credit, every_minutes=10))
+    )
+    store_terms(billing.engine, terms, "t")
+    with statement_services(billing, tmp_path_factory.mktemp("support")) as services:
+        services.story.record(publish(terms))
+        services.subscribe(started(price="3000.00", term="month", starts_on="2026-11-16"))
+        services.story.observe("2026-11-01 00:00", "2026-12-01 00:00")
+        services.story.record(
+            counted("2026-11-20 10:00", 600, 100, 20),
+            *late("T-1", "T-2"),
+            TicketClosed("A-1", "T-1", instant("2026-11-27 16:45")),
+        )
+        services.pass_time("2026-12-01 07:00")
+        text = read(services.http)
+    for part in (
+        "failed requests account for 2 h of the downtime",
+        "did not run (15 days) counts as uptime",
+        "you may terminate S-1: its uptime was lower than promised in November 2026",
+        "Credit: late response to ticket T-1",
+        "3 × 2 % of the monthly fee",
+        "capped at CHF 120.00 for the month",
+        "Credit: uptime in November 2026",
+        "No credit: the SLA’s cap is reached",
+        "27 Nov 2026, 16:45",
+        "Resolved on time: 0 of 2.",
+    ):
+        assert part in text
