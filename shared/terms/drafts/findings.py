@@ -90,7 +90,7 @@ TRAPS = {
     "plan_same_as_base": "promises the same as the base. A section that a plan leaves out is that of the "
     "base; null is no promise",
     "plan_bridge_ignored": "is ignored: plans share targets, so the base's {bridge_hours} hours apply",
-    "allowance_of_nothing": "a response is due at once, so every such ticket misses its deadline",
+    "allowance_of_nothing": "the deadline is at once, so every such ticket misses it",
     "worse_ticket_waits_longer": "a {severity} ticket may wait {allowance}, longer than the "
     "{milder_allowance} of a {milder} one",
     "business_day_differs": "1bd is {business_day_minutes} minutes of open time, but the closest that a day "
@@ -123,6 +123,8 @@ TRAPS = {
     "`zone: base`",
     "plan_lacks_holidays": "lacks {count} of the base's holidays, such as {day}, so deadlines run on them; "
     "to follow the base, write `holidays: base`",
+    "plan_lacks_promise": "the base promises this, but the plan's own section leaves it out; to follow the "
+    "base, add `{key}: base`",
     "needs_upgrade": "these terms need the event TermsPublishedV3. If you are upgrading Garant, finish "
     "that everywhere first: an older SLA service rejects them for good",
     "needs_request_counts": "needs counts from a Prometheus location with `requests`, or RequestsCounted "

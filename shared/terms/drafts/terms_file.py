@@ -36,7 +36,7 @@ from shared.user_input.errors import UnreadableValue
 from shared.user_input.holiday_lines import Holiday, find_order, read_holiday
 from shared.user_input.numbers import find_currency, read_currency
 from shared.user_input.unknown_keys import KeyPath
-from shared.user_input.words import fold_text, read_choice
+from shared.user_input.words import fold_text, plain_text, read_choice
 from shared.user_input.yaml_document import TAG, Document, as_written, find_line, parse_document
 from shared.user_input.yaml_text import read_file
 
@@ -230,7 +230,7 @@ class _Reader:
                 "credits, write `credit: none` under `uptime`",
             )
         return self.read_struct(
-            field.kind.expand(written) if isinstance(written, str) else written, classes, at
+            field.kind.expand(plain_text(written)) if isinstance(written, str) else written, classes, at
         )
 
     def _read_plans(self, written: Any, at: KeyPath) -> Any:

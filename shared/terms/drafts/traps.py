@@ -40,6 +40,7 @@ from shared.user_input.unknown_keys import KeyPath
 
 _TIERS = ("uptime", "credit", "tiers")
 _LONGEST_HOURS = {"week": 7 * 24 + 1, "month": 31 * 24 + 1, "quarter": 92 * 24 + 1, "year": 366 * 24}
+_OPTIONAL_PROMISES = (("uptime", "termination"), ("support", "late_credit"), ("support", "resolution"))
 _FIXED_OFFSET = re.compile(r"EST|MST|Etc/GMT[+-][1-9]\d?")
 
 
@@ -290,6 +291,10 @@ def _check_plans(terms: Terms) -> Iterator[Finding]:
         if own.uptime is not None and own.uptime.bridge_hours != terms.bridge_hours:
             path = ("plans", name, "uptime", "bridge_hours")
             yield Finding("plan_bridge_ignored", path, {"bridge_hours": terms.bridge_hours}, name)
+        for section, key in _OPTIONAL_PROMISES:
+            in_base, in_plan = getattr(base, section), getattr(own, section)
+            if in_base and in_plan and getattr(in_base, key) and not getattr(in_plan, key):
+                yield Finding("plan_lacks_promise", ("plans", name, section, key), {"key": key}, name)
 
 
 def _check_plan_hours(terms: Terms, earlier: Sequence[Terms]) -> Iterator[Finding]:

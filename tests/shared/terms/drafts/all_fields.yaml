@@ -51,6 +51,7 @@ terms:
         maintenance: {excluded: base, notice_hours: 72}
         credit: {rule: tiers, tiers: [{below_percent: 99.95, percent_of_fee: 25}]}
         measure: requests
+        termination: base
       outage: null
       support:
         week: base
@@ -62,4 +63,5 @@ terms:
         first_response: base
         always_open: base
         late_credit: {hours_of_fee: 1, every_minutes: 60}
+        resolution: base
       quota: base

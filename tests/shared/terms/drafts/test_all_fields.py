@@ -43,7 +43,7 @@ def test_every_field_is_read_and_written(read):
 
 
 def test_base_stands_for_the_value_of_the_base_and_a_field_left_out_does_not(read):
-    terms = read(TERMS).terms
+    terms = read(TERMS.replace("resolution: base", "")).terms
     gold = terms.plans["gold"]
     own = {"at_risk_percent": 50, "resolution": None, "late_credit": gold.support.late_credit}
     assert (gold.support, gold.quota) == (replace(terms.support, **own), UNSET)
@@ -64,8 +64,8 @@ def test_the_plans_of_a_template_follow_the_hours_of_its_base(read, form):
         ("CHF: 1000", "CHF: EUR 1000", 36, "as an amount in CHF"),
         ("CHF: 1000", "eur: 1000", 37, "must be given once"),
         ("CHF: 1000", "CHX: 1000", 36, "is not a currency"),
-        ("always_open: base", "always_opn: base", 63, "did you mean `always_open`"),
-        ("quota: base", "quota: {chf_per_hour: base}", 65, "the base does not have this field"),
+        ("always_open: base", "always_opn: base", 64, "did you mean `always_open`"),
+        ("quota: base", "quota: {chf_per_hour: base}", 67, "the base does not have this field"),
         ("missed: 2", "missed: 4", 18, "can never be missed"),
         ("99.5}", "99.91}", 18, "is above the target"),
         (
@@ -76,16 +76,16 @@ def test_the_plans_of_a_template_follow_the_hours_of_its_base(read, form):
         ),
         ("down: 8h", "down: 59m", 31, "ends before the 1h"),
         ("moderate: 5bd", "moderate: 8h", 31, "ends before the nbd"),
-        ("first_response: base", f"first_response: {NO_DEADLINES}", 64, "none is ever late"),
-        ("quota: base", "credits: {caps: base}", 65, "limits only the credits of `outage`"),
-        ("outage: null", "outage: base", 54, "requests has no outages"),
+        ("first_response: base", f"first_response: {NO_DEADLINES}", 65, "none is ever late"),
+        ("quota: base", "credits: {caps: base}", 67, "limits only the credits of `outage`"),
+        ("outage: null", "outage: base", 55, "requests has no outages"),
         ("zone: Europe/Berlin", "always_open: [down]", 32, "2bd is in business days"),
         ("whole_period: true", "period: yearly", 16, "does not cover yearly periods"),
     ],
 )
 def test_a_mistake_is_refused_with_its_line(read, old, new, line, reason):
     with pytest.raises(ConfigurationInvalid) as refused:
-        read(TERMS.replace(old, new))
+        read(TERMS.replace(old, new).replace("resolution: base", "").replace("termination: base", ""))
     [mistake] = refused.value.mistakes
     assert mistake.startswith(f"f:{line}: ")
     assert reason in mistake
@@ -121,6 +121,7 @@ def test_a_refusal_of_json_has_a_code_and_a_plan_for_the_console(read, path, val
     [
         ("week: base", f"week: {dict.fromkeys(WEEKDAYS[:5], '8-17')}", "plan_keeps_old_hours"),
         ("holidays: base", "holidays: []", "plan_lacks_holidays"),
+        ("resolution: base", "", "plan_lacks_promise"),
         ("zone: base", "", "plan_lacks_zone"),
         ("percent_of_fee: 100", "percent_of_fee: 24", "cap_below_tier"),
         ("quota: base", "credits: {}", "late_credit_without_cap"),

@@ -18,7 +18,7 @@ from services.support.api import build_api as build_support_api
 from services.support.settings import SupportSettings
 from shared.contracts.client import STATUS, RequestRefused
 from shared.database import wall_clock
-from shared.events import TermsPublishedV2, terms_event
+from shared.events import TermsPublishedV3, terms_event
 from shared.events.codec import decode_event, encode
 from shared.terms.drafts.preview import request_body
 from shared.terms.model import BUILT_IN, CreditTerms
@@ -130,7 +130,7 @@ def test_terms_with_plans_are_published_fetched_and_published_again(published, w
     assert ["plans.enterprise.support.always_open", "none", "down,", "serious"] in changes(shown)
     assert "fix the time zone for good: Pacific/Auckland" in shown
     assert shown.count("warning") == shown.count("need the event TermsPublishedV3") == 1
-    assert type(published[0]).__name__ == "TermsPublishedV3"
+    assert type(published[0]) is TermsPublishedV3
     assert garant("terms show 2025-01-01") == garant("terms template plans --yaml --effective-on 2025-01-01")
     assert json.loads(garant("terms show 2025-01-01 --json")) == json.loads(
         json.dumps(request_body(published[0]))
@@ -151,16 +151,26 @@ def test_terms_with_plans_are_published_fetched_and_published_again(published, w
     )
 
 
+def test_many_holidays_are_folded_and_a_plan_without_any_is_named(published, write):
+    file = write(
+        "plans --effective-on 2030-01-01 --holidays France --years 2030", "holidays: base", "holidays: []"
+    )
+    shown = garant("terms publish --dry-run", file)
+    assert "closed on 11 dates from 2030-01-01 to 2030-12-25" in shown
+    assert "No holidays are listed for 2030 in plan 'enterprise'" in shown
+
+
 def test_traps_are_warned_of_and_do_not_stop_publishing(published, write):
     file = write("tiers --effective-on 2099-01-01", "null  ", "{longer_than_hours: 24, credit: exact}", 1)
     body = request_body(read_terms(Path(file)))
     warnings = STATUS.post("/terms/warnings", body)
     assert [(one["code"], one["path"]) for one in warnings] == [
         ("longer_outage_pays_less", ["terms", "outage"]),
+        ("needs_upgrade", ["terms"]),
         ("built_in_terms_apply_before", ["effective_on"]),
     ]
     shown = garant("terms publish --dry-run", file)
-    assert f"warning: {file}:2: effective_on: {warnings[1]['message']}" in shown
+    assert f"warning: {file}:2: effective_on: {warnings[2]['message']}" in shown
     assert "24 h 0 min earns 750.00, and one that lasts a minute more only 100.07" in shown
     assert STATUS.post("/terms", body)["warnings"] == warnings
     assert len(published) == 1
