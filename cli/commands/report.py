@@ -145,6 +145,12 @@ def _list_columns(total: ReportFigures) -> dict[str, Callable[[ReportFigures], s
         columns["responses_in_time"] = lambda row: _responses(row.responses)
     if total.quota.included_minutes or total.quota.used_minutes:
         columns["support_hours"] = lambda row: _quota(row.quota)
+    if total.resolutions:
+        columns["resolved_in_time"] = lambda row: _responses(row.resolutions) if row.resolutions else "-"
+    if any(one.late_credits for one in total.credits):
+        columns["late_credits"] = _late_credits
+    if total.uptime.termination_rights:
+        columns["rights_to_terminate"] = lambda row: str(row.uptime.termination_rights or "-")
     return columns
 
 
@@ -158,6 +164,10 @@ def _share(good: int, bad: int) -> str:
 
 def _credits(one: ReportCredits) -> str:
     return f"{one.currency} {one.credits} ({_percent(one.percent_of_fees)})"
+
+
+def _late_credits(row: ReportFigures) -> str:
+    return ", ".join(f"{one.currency} {one.late_credits}" for one in row.credits if one.late_credits) or "-"
 
 
 def _responses(responses: ReportResponses) -> str:

@@ -28,7 +28,7 @@ from services.status.api import build_api, only_when
 from services.status.evidence.builder import EvidenceBuilder
 from services.status.evidence.file_api import evidence_routes, portal_evidence_routes
 from services.status.evidence.signer import Signer
-from services.status.figures.account_api import account_routes, late_fact_routes
+from services.status.figures.account_api import account_routes, consequence_routes, late_fact_routes
 from services.status.figures.budget_api import account_budget_routes, budget_routes, keep_budgets
 from services.status.figures.follow_journal import follow_journal
 from services.status.figures.report_api import keep_report_ready, report_routes
@@ -175,6 +175,7 @@ async def _run(
         preview_routes(engine, projection, lambda: writer.site, clock),
         account_routes(replica, clock, signer),
         late_fact_routes(replica),
+        consequence_routes(replica, clock),
         report_routes(report, clock),
         account_budget_routes(replica, clock),
         budget_routes(budgets, lambda target: name_of_target(projection.state, target)),

@@ -22,22 +22,21 @@ def write_report_csv(report: Report, by: str, names: Mapping[str, str], csv_form
     """A row for each month, or `by` customer, of an answer of `GET /report`. Each currency has columns of its
     own, and there is no row of totals, so the sum of any column of amounts is right."""
     delimiter, decimal_mark = CSV_FORMATS[csv_format]
-    currencies = [one.currency for one in report.total.credits]
     text = io.StringIO()
     writer = csv.writer(text, delimiter=delimiter)
     head = ("month", "provisional") if by == "month" else ("account", "name")
-    writer.writerow([*head, *(name for name, _ in _figures(report.total, currencies))])
+    writer.writerow([*head, *(name for name, _ in _figures(report.total, report.total))])
     for row in report.months if by == "month" else report.customers:
         if isinstance(row, MonthReport):
             head = row.month, "yes" if row.is_provisional else "no"
         else:
             head = as_text_cell(row.account), as_text_cell(names.get(row.account, ""))
-        numbers = ("" if value is None else str(value) for _, value in _figures(row, currencies))
+        numbers = ("" if value is None else str(value) for _, value in _figures(row, report.total))
         writer.writerow([*head, *(number.replace(".", decimal_mark) for number in numbers)])
     return text.getvalue().encode("utf-8-sig")  # without the mark, Excel garbles accents
 
 
-def _figures(row: ReportFigures, currencies: list[str]) -> Iterator[tuple[str, str | int | None]]:
+def _figures(row: ReportFigures, total: ReportFigures) -> Iterator[tuple[str, str | int | None]]:
     """The name and the value of each column."""
     yield "uptime_percent", row.uptime.uptime_percent
     yield "promised_percent", row.uptime.promised_percent
@@ -48,6 +47,7 @@ def _figures(row: ReportFigures, currencies: list[str]) -> Iterator[tuple[str, s
     yield "months_open", row.uptime.months_open
     yield "measured_seconds", row.uptime.measured_ms // 1_000
     yield "down_seconds", -(-row.uptime.down_ms // 1_000)
+    currencies = [one.currency for one in total.credits]
     credits = {one.currency: one for one in row.credits}
     for currency in currencies:
         one = credits.get(currency)
@@ -61,6 +61,13 @@ def _figures(row: ReportFigures, currencies: list[str]) -> Iterator[tuple[str, s
     yield "quota_used_minutes", row.quota.used_minutes
     yield "quota_included_minutes", row.quota.included_minutes
     yield "quota_years_exceeded", row.quota.years_exceeded
+    # All or none of these, so that each keeps its place.
+    if total.resolutions or total.uptime.termination_rights or any(one.late_credits for one in total.credits):
+        yield "termination_rights", row.uptime.termination_rights
+        yield from _outcomes("resolutions", row.resolutions)
+        for currency in currencies:
+            one = credits.get(currency)
+            yield f"late_credits_{currency}", (one.late_credits or "0.00") if one else None
 
 
 def _outcomes(prefix: str, responses: ReportResponses | None) -> Iterator[tuple[str, int]]:

@@ -10,10 +10,11 @@ from services.console.pages.renderer import read_locale
 from shared.contracts.client import RequestRefused, ServiceClient
 from shared.contracts.endpoint import Endpoint
 from shared.contracts.status.budgets import Budget, BudgetCause
+from shared.figures.late_wording import late_locale
+from shared.figures.month_wording import name_period
 from shared.locales.durations import format_downtime_nowrap
 from shared.locales.locale import Language
 from shared.money import format_amount
-from shared.terms.credit_periods import is_quarter, period_dates
 from shared.time import MINUTE
 
 TIGHT: dict[str, Any] = {"used_percent": 50, "or_down": True}
@@ -55,9 +56,7 @@ class BudgetWording:
         return self._locale.money(format_amount(hundredths), currency)
 
     def period(self, period: str) -> str:
-        if (dates := period_dates(period)) is None:
-            return period
-        return self._locale.quarter(dates[0]) if is_quarter(period) else self._locale.month(dates[0])
+        return name_period(period, self._locale)
 
     def tone(self, one: Budget | BudgetCause) -> str:
         is_down = one.is_down if isinstance(one, Budget) else one.down_since is not None
@@ -93,6 +92,8 @@ class BudgetWording:
         if budget.used_by:
             parts = [f"{each.target} ({self.time(each.down_ms)})" for each in budget.used_by]
             yield self.text("used_by", targets=self._locale.listing(parts))
+        if failed_ms := budget.failed_requests_ms:
+            yield late_locale(self._locale.language).text("failed_requests", time=self.time(failed_ms))
         if not budget.down_targets and (longest := budget.longest_outage_ms or 0) >= budget.left_ms + MINUTE:
             yield self.text("longest_outage", time=self.time(longest))
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, timedelta
 
+from services.sla.figures.replica import JournalReplica
 from services.sla.projections.availability import SubscriptionView, month_bounds
 from services.sla.projections.caps import apply_caps
 from services.sla.projections.credit_amounts import CreditAmount
@@ -21,9 +22,31 @@ from services.sla.projections.subscriptions import SubscriptionHistory
 from services.sla.projections.termination import right_to_terminate
 from services.sla.projections.uptime import shortfall_credit
 from shared import calendar
-from shared.contracts.status.account_month import TerminationRight, ZeroCredit
+from shared.contracts.status.account_month import Consequences, TerminationRight, ZeroCredit
 from shared.terms.model import PerDay
 from shared.terms.versions import TermsVersions
+
+
+def read_consequences(replica: JournalReplica, account: str, now: int) -> list[Consequences]:
+    """Lists the account's subscriptions that have any at `now` (ms). Raises Unavailable."""
+    found = []
+    with replica.reading() as histories:
+        for number, ids in replica.ids_of(account).items():
+            history, cache = histories[number], dict[object, object]()
+            months = recent_months(now, history.terms.zone)
+            for name in ids.subscriptions:
+                view = SubscriptionView(history.subscriptions[name], history.targets, history.terms, cache)
+                right = next(filter(None, (termination_right(view, each) for each in reversed(months))), None)
+                zeros = [credit for each in months for credit in zero_credits(view, each)]
+                if right or zeros:
+                    found.append(Consequences(subscription=name, termination=right, zero_credits=zeros))
+    return found
+
+
+def recent_months(now: int, zone: str) -> list[date]:
+    """The month of `now` (ms) and the twelve before it, the oldest first."""
+    present = calendar.month_of(calendar.local_date(now, zone))
+    return [calendar.add_months(present, count) for count in range(-12, 1)]
 
 
 def period_key(view: SubscriptionView, month: date) -> CreditKey:
@@ -63,12 +86,12 @@ def termination_right(view: SubscriptionView, month: date) -> TerminationRight |
 def zero_credits(view: SubscriptionView, month: date) -> list[ZeroCredit]:
     """The month's credits of which a cap or the minimum has left nothing. No event tells of those."""
     subscription, promise = view.subscription, view.terms_of(month).terms.uptime
-    if not has_credit_limits(view.terms, subscription):
+    if month < calendar.month_of(subscription.starts_on) or not has_credit_limits(view.terms, subscription):
         return []
     (start, end), now = month_bounds(view, month), subscription.evaluated_at
     earned = late_credits(view, start, now) if subscription.late_tickets else {}
     # Findings are slow with thousands of counts of requests, so they are read only where they can matter.
-    if promise and promise.measure == "time":
+    if any(view.terms_on(month + timedelta(days)).terms.outage for days in range(31)):
         outages = findings_since(view, start, now)[2].long_outages
         earned |= {outage_key(each[0][0]): outage_credit(view, each) for each in outages}
     earned = {key: amount for key, amount in earned.items() if start <= key.at < end}

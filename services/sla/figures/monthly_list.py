@@ -8,9 +8,10 @@ from datetime import date
 
 from services.sla.projections.availability import SubscriptionView, availability_between, month_bounds
 from services.sla.projections.credit_amounts import clip, total_ms
+from services.sla.projections.credit_keys import granted_credits
 from services.sla.projections.findings import findings_since
 from services.sla.projections.history import History
-from services.sla.projections.outages import find_outages, outage_period
+from services.sla.projections.outages import find_outages
 from services.sla.projections.periods import month_name
 from shared.calendar import quarter_name
 from shared.contracts.status.monthly_list import MonthlyList, SignedCredit, SignedOutage, SignedVerdict
@@ -62,17 +63,15 @@ def _verdicts(view: SubscriptionView, month: date | None) -> Iterator[SignedVerd
                     down_ms=figures.down_ms,
                     uptime_percent=figures.uptime_percent,
                     met=figures.met,
+                    may_terminate=closed.figures.may_terminate and figures.met is not None,
                 )
 
 
 def _credits(view: SubscriptionView, month: date | None) -> Iterator[SignedCredit]:
     subscription = view.subscription
-    for cause, period, granted in (
-        *(("uptime", month_name(day), one) for day, one in subscription.uptime_credits.items()),
-        *(("uptime", quarter_name(day), one) for day, one in (subscription.quarter_credits or {}).items()),
-        *(("outage", outage_period(at), one) for at, one in subscription.outage_credits.items()),
-    ):
+    for key, granted in granted_credits(view):
+        period = key.period
         is_wanted = month is None or is_for_month(period, month, view.zone)
         if granted.total and is_wanted and is_credit_promised(view.terms, period, subscription.starts_on):
-            credit = f"{subscription.subscription}/{cause}/{period}"
+            credit = f"{subscription.subscription}/{key.cause}/{key.name}"
             yield SignedCredit(credit=credit, total=granted.total, currency=subscription.currency)

@@ -10,11 +10,11 @@ from fractions import Fraction
 from services.sla.audit.period_figures import month_of_period
 from services.sla.figures.replica import JournalReplica
 from services.sla.figures.report_tally import COUNTED_OUTCOMES, Tally, add_count
-from services.sla.figures.responses import response_outcome
+from services.sla.figures.responses import resolution_of, response_outcome
 from services.sla.projections.availability import SubscriptionView
+from services.sla.projections.credit_keys import granted_credits
 from services.sla.projections.history import History
-from services.sla.projections.outages import outage_period
-from services.sla.projections.periods import has_window, month_name
+from services.sla.projections.periods import has_window
 from services.sla.projections.quota import count_work
 from services.sla.projections.subscriptions import SubscriptionHistory, daily_rate
 from shared import calendar
@@ -47,7 +47,7 @@ def tally_account(replica: JournalReplica, account: str, present: date) -> Month
                 view = SubscriptionView(subscription, history.targets, history.terms.as_promised())
                 _add_uptime(months, view, present)
                 _add_fees(months, subscription, present)
-                _add_credits(months, subscription, history.terms)
+                _add_credits(months, view, history.terms)
                 _add_quota(months, history, subscription)
         for start in range(0, len(tickets), _TICKETS_AT_ONCE):
             with replica.reading():
@@ -82,6 +82,7 @@ def _add_uptime(months: Months, view: SubscriptionView, present: date) -> None:
         tally = months[month]
         measured_ms = measured_time(figures, excluded_is_up(promise))
         add_count(tally.measured_ms, f"{promise.target_percent.normalize():f}", measured_ms)
+        tally.termination_rights += figures.may_terminate
         tally.down_ms += figures.down_ms
         if figures.uptime_percent is not None:
             add_count(tally.percents, figures.uptime_percent, 1)
@@ -105,16 +106,14 @@ def _add_fees(months: Months, subscription: SubscriptionHistory, present: date) 
         counted = total
 
 
-def _add_credits(months: Months, subscription: SubscriptionHistory, terms: TermsVersions) -> None:
-    zone = terms.zone
-    by_period = {
-        **{month_name(month): one for month, one in subscription.uptime_credits.items()},
-        **{calendar.quarter_name(first): one for first, one in (subscription.quarter_credits or {}).items()},
-        **{outage_period(start): one for start, one in subscription.outage_credits.items()},
-    }
-    for period, credit in by_period.items():
-        if credit.total and is_credit_promised(terms, period, subscription.starts_on):
-            add_count(months[month_of_period(period, zone)].credits, subscription.currency, credit.total)
+def _add_credits(months: Months, view: SubscriptionView, terms: TermsVersions) -> None:
+    subscription = view.subscription
+    for key, credit in granted_credits(view):
+        if credit.total and is_credit_promised(terms, key.period, subscription.starts_on):
+            tally = months[month_of_period(key.period, terms.zone)]
+            add_count(tally.credits, subscription.currency, credit.total)
+            if key.cause == "response":
+                add_count(tally.late_credits, subscription.currency, credit.total)
 
 
 def _add_quota(months: Months, history: History, subscription: SubscriptionHistory) -> None:
@@ -144,6 +143,8 @@ def _add_quota(months: Months, history: History, subscription: SubscriptionHisto
 def _add_responses(months: Months, history: History, tickets: list[str]) -> None:
     for name in tickets:
         ticket = history.tickets[name]
+        month = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
         if (outcome := response_outcome(ticket, history.terms)) in COUNTED_OUTCOMES:
-            month = calendar.month_of(calendar.local_date(ticket.received_at, history.terms.zone))
             add_count(months[month].responses, f"{ticket.severity} {outcome}", 1)
+        if (resolution := resolution_of(ticket)) and resolution.outcome in COUNTED_OUTCOMES:
+            add_count(months[month].resolutions, resolution.outcome, 1)

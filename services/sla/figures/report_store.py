@@ -157,6 +157,7 @@ def _urgency(tally: Tally) -> int:
     """One number, in whose sum over any months each count outweighs all that follow it: 10,000 customers are
     then ranked for any period within milliseconds. It is never 0."""
     late = tally.count_responses("late") + tally.count_responses("missed")
+    late += tally.resolutions.get("late", 0) + tally.resolutions.get("missed", 0)
     urgency = 0
     for count in (tally.periods_missed, late, tally.years_exceeded, tally.down_ms):
         urgency = (urgency + count) << 64

@@ -39,6 +39,11 @@ class Tally(Struct, array_like=True, gc=False):
     credits: dict[str, int] = {}
     responses: dict[str, int] = {}
     """By severity and outcome, such as "down late"."""
+    resolutions: dict[str, int] = {}
+    """By outcome."""
+    late_credits: dict[str, int] = {}
+    """The part of `credits` that is for late responses."""
+    termination_rights: int = 0
 
     def add(self, other: Tally, sign: int = 1) -> None:
         for name in self.__struct_fields__:
@@ -79,6 +84,9 @@ def figures_of(tally: Tally) -> dict[str, Any]:
         "credits": [_credits(tally, currency) for currency in sorted({*tally.fees, *tally.credits})],
         "responses": _responses(tally, _SEVERITIES),
         "responses_by_severity": {one: _responses(tally, (one,)) for one in _SEVERITIES if one in severities},
+        "resolutions": _outcomes(*(tally.resolutions.get(one, 0) for one in COUNTED_OUTCOMES))
+        if tally.resolutions
+        else None,
         "quota": ReportQuota(
             used_minutes=tally.used_minutes,
             included_minutes=tally.included_minutes,
@@ -107,6 +115,7 @@ def _uptime(tally: Tally) -> ReportUptime:
         periods_missed=tally.periods_missed,
         periods_unmeasured=tally.periods_unmeasured,
         months_open=tally.months_open,
+        termination_rights=tally.termination_rights,
     )
 
 
@@ -117,11 +126,15 @@ def _credits(tally: Tally, currency: str) -> ReportCredits:
         fees=format_amount(fees),
         credits=format_amount(credits),
         percent_of_fees=format_amount(round_half_up(Fraction(credits * 10_000, fees))) if fees else None,
+        late_credits=format_amount(late) if (late := tally.late_credits.get(currency)) else None,
     )
 
 
 def _responses(tally: Tally, severities: tuple[Severity, ...]) -> ReportResponses:
-    in_time, late, unanswered, waiting = (tally.count_responses(one, severities) for one in COUNTED_OUTCOMES)
+    return _outcomes(*(tally.count_responses(one, severities) for one in COUNTED_OUTCOMES))
+
+
+def _outcomes(in_time: int, late: int, unanswered: int, waiting: int) -> ReportResponses:
     decided = in_time + late + unanswered
     return ReportResponses(
         in_time=in_time,

@@ -8,11 +8,12 @@ from typing import Annotated
 from fastapi import APIRouter, Path
 
 from services.sla.figures.account_month import read_account_month
+from services.sla.figures.consequences import read_consequences
 from services.sla.figures.monthly_list import list_month
 from services.sla.figures.replica import JournalReplica
 from services.status.evidence.signer import Signer
 from shared.clock import Clock
-from shared.contracts.status.account_month import AccountMonth
+from shared.contracts.status.account_month import AccountMonth, Consequences
 from shared.contracts.status.late_facts import LateFact
 from shared.web.api import AnyId
 
@@ -38,6 +39,18 @@ def account_routes(replica: JournalReplica, clock: Clock, signer: Signer | None 
             listed = list_month(account, owned, date.fromisoformat(f"{figures.month}-01"))
         signed_list = signer.sign(f"{listed.model_dump_json()}\n".encode())
         return figures.model_copy(update={"signed_list": signed_list.decode()})
+
+    return routes
+
+
+def consequence_routes(replica: JournalReplica, clock: Clock) -> APIRouter:
+    """For the console's page of a customer."""
+    routes = APIRouter(tags=["figures"])
+
+    @routes.get("/accounts/{account}/consequences")
+    def list_consequences(account: AnyId) -> list[Consequences]:
+        """A customer's rights to terminate, and credits that came to nothing, in the last twelve months."""
+        return read_consequences(replica, account, clock())
 
     return routes
 

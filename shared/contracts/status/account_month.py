@@ -93,6 +93,14 @@ class ZeroCredit(Figures):
     reason: Literal["cap", "minimum"]
 
 
+class Consequences(Figures):
+    """What the present month and the twelve before it have led to for a subscription, besides credits."""
+
+    subscription: str
+    termination: TerminationRight | None = Field(description="The latest")
+    zero_credits: list[ZeroCredit] = Field(description="The oldest first")
+
+
 class SubscriptionMonth(Figures):
     subscription: str
     plan: str | None
@@ -147,3 +155,4 @@ class AccountMonth(Figures):
 
 GET_ACCOUNT_MONTH = Endpoint("GET", "/accounts/{account}/months/{month}", AccountMonth)
 GET_PORTAL_MONTH = Endpoint("GET", "/portal/accounts/{account}/months/{month}", AccountMonth)
+LIST_CONSEQUENCES = Endpoint("GET", "/accounts/{account}/consequences", list[Consequences])

@@ -5,8 +5,10 @@ Customers keep these for years, so a new field needs a default.
 
 from __future__ import annotations
 
+from operator import not_
 from typing import Literal
 
+from shared.contracts.answer import Field
 from shared.contracts.fields import Money, Time
 from shared.contracts.status.figures import Figures
 
@@ -31,6 +33,7 @@ class SignedVerdict(Figures):
     down_ms: int
     uptime_percent: str | None
     met: bool | None
+    may_terminate: bool = Field(default=False, exclude_if=not_)  # so that other lists keep their bytes
 
 
 class SignedCredit(Figures):

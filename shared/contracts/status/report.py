@@ -26,6 +26,7 @@ class ReportUptime(Figures):
     periods_missed: int
     periods_unmeasured: int = Field(description="Closed without a verdict, since nothing was measured")
     months_open: int = Field(description="Months of single subscriptions that are not closed, and left out")
+    termination_rights: int = Field(default=0, description="Periods that gave the right to terminate")
 
 
 class ReportCredits(Figures):
@@ -35,10 +36,11 @@ class ReportCredits(Figures):
     fees: str
     credits: str
     percent_of_fees: str | None = Field(description="Null without fees")
+    late_credits: str | None = Field(default=None, description="The part for late responses, if any")
 
 
 class ReportResponses(Figures):
-    """Tickets with a deadline, by what became of their first response."""
+    """Tickets with a deadline, by what became of their first response, or of their resolution."""
 
     in_time: int
     late: int
@@ -59,6 +61,7 @@ class ReportFigures(Figures):
     responses: ReportResponses
     responses_by_severity: dict[Severity, ReportResponses] = Field(description="Those with any ticket")
     quota: ReportQuota
+    resolutions: ReportResponses | None = Field(default=None, description="Null without any such deadline")
 
 
 class MonthReport(ReportFigures):

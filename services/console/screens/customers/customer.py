@@ -30,6 +30,7 @@ from shared.contracts.billing.subscriptions import (
     SubscriptionResponse,
 )
 from shared.contracts.sla import LIST_TARGET_STATES, TargetStateResponse
+from shared.contracts.status.account_month import LIST_CONSEQUENCES
 from shared.contracts.status.budgets import LIST_ACCOUNT_BUDGETS, Budget
 from shared.contracts.status.late_facts import LIST_LATE_FACTS
 from shared.contracts.status.targets import GET_MEASURING, LIST_TARGETS, Measuring
@@ -122,6 +123,7 @@ def show(request: StaffRequest, account: str) -> Response:
     down = start(lambda: request.sla.call(LIST_TARGET_STATES, state="down"))
     wait_for_budgets = request.start(lambda: fetch_budgets(request.status, LIST_ACCOUNT_BUDGETS, account))
     late_facts = start(lambda: fetch_budgets(request.status, LIST_LATE_FACTS, account) or [])
+    notes = start(lambda: fetch_budgets(request.status, LIST_CONSEQUENCES, account) or [])
     wait_for_address = request.start(lambda: read_address(request, account))
 
     events = [(one, cast(SubscriptionEvent, decode_event(encode(one.event)))) for one in reversed(recorded())]
@@ -153,6 +155,7 @@ def show(request: StaffRequest, account: str) -> Response:
         budgets={one.subscription: one for one in budgets or ()},
         lacks_budgets=budgets is None and any(one.targets for one in subscriptions),
         wording=BudgetWording(request.locale.language),
+        notes={one.subscription: one for one in notes()},
         late_facts=late_facts(),
         credits=credits(),
         invoices=invoices(),

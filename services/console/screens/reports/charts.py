@@ -23,10 +23,12 @@ class Charts(NamedTuple):
     responses: Chart
     severities: Chart
     quota: Chart
+    resolutions: Chart | None = None
 
 
 def draw_charts(locale: Locale, months: Sequence[MonthReport], total: ReportFigures) -> Charts:
     by_month = [_responses(locale, *_names(locale, months, one), one.responses) for one in months]
+    resolved = [_responses(locale, *_names(locale, months, one), one.resolutions) for one in months]
     severities = {locale.text(f"severity_{name}"): one for name, one in total.responses_by_severity.items()}
     by_severity = [_responses(locale, name, name, one) for name, one in severities.items()]
     write_number = partial(_write_number, locale)
@@ -46,6 +48,7 @@ def draw_charts(locale: Locale, months: Sequence[MonthReport], total: ReportFigu
         },
         responses=lay_out_chart(by_month, write_number, _ONE),
         severities=lay_out_chart(by_severity, write_number, _ONE),
+        resolutions=lay_out_chart(resolved, write_number, _ONE) if total.resolutions else None,
         quota=lay_out_chart(
             [_quota(locale, *_names(locale, months, one), one) for one in months],
             lambda hours: f"{write_number(hours)}\u00a0h",
@@ -86,7 +89,9 @@ def _credits(locale: Locale, label: str, name: str, month: MonthReport, currency
     return Column(label, f"{name}{locale.text('colon')}{locale.money(amount, currency)}", Decimal(amount))
 
 
-def _responses(locale: Locale, label: str, name: str, responses: ReportResponses) -> Column:
+def _responses(locale: Locale, label: str, name: str, responses: ReportResponses | None) -> Column:
+    if responses is None:
+        return Column(label, name)
     late = responses.late + responses.unanswered
     share = locale.text("some_of", some=responses.in_time, all=responses.in_time + late)
     return Column(label, f"{name}{locale.text('colon')}{share}", responses.in_time, late)

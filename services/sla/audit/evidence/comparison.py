@@ -121,6 +121,7 @@ def describe_figure(figure: SignedOutage | SignedVerdict | SignedCredit, zone: s
         return f"outage of {figure.subscription} on {format_local_time(figure.starts_at, zone)}", down
     uptime = f"{figure.uptime_percent}%" if figure.uptime_percent else "unmeasured"
     verdict = {True: ", promise met", False: ", promise missed", None: ""}[figure.met]
+    verdict += ", right to terminate" * figure.may_terminate
     return f"uptime of {figure.subscription} in {figure.period}", f"{uptime} ({down}{verdict})"
 
 

@@ -1,0 +1,40 @@
+"""Rights to terminate and credits that came to nothing, in words that suit both staff and customers."""
+
+from __future__ import annotations
+
+from shared.contracts.status.account_month import TerminationRight, ZeroCredit
+from shared.figures.late_wording import late_locale
+from shared.locales.locale import Language, Locale
+from shared.terms.credit_periods import is_quarter, period_dates
+from shared.time import parse_instant
+
+
+def name_period(period: str, locale: Locale) -> str:
+    """The name of a month or a quarter, such as "2027-01" or "2027-Q1"."""
+    if (dates := period_dates(period)) is None:
+        return period
+    return locale.quarter(dates[0]) if is_quarter(period) else locale.month(dates[0])
+
+
+def word_termination(right: TerminationRight, language: Language) -> str:
+    """Why the customer may terminate."""
+    locale = late_locale(language)
+    periods = locale.listing([name_period(each, locale) for each in right.periods])
+    key = "below_target" if right.below_percent is None else "below_percent"
+    reason = locale.text(key, periods=periods, percent=locale.percent(right.below_percent))
+    rule = locale.text(
+        "termination_rule" if right.missed > 1 else "termination_once", n=right.missed, of=right.of
+    )
+    return f"{reason} {rule}"
+
+
+def word_zero_credit(credit: ZeroCredit, language: Language, zone: str) -> str:
+    """What earned nothing, and why."""
+    locale, name = late_locale(language), credit.name
+    if credit.cause != "response":
+        name = (
+            locale.instant(parse_instant(name), zone)
+            if credit.cause == "outage"
+            else name_period(name, locale)
+        )
+    return locale.text(f"zero_{credit.cause}", name=name, reason=locale.text(f"zero_{credit.reason}"))
