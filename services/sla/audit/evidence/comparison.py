@@ -173,7 +173,7 @@ def _facts(lines: Sequence[ReplayLine]) -> Iterator[tuple[int, events.Event, byt
 
 def _describe_line(line: ReplayLine, zone: str) -> str:
     event = decode_event(line.event)
-    what = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(event).__name__.removesuffix("V2")).lower()
+    what = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", re.sub(r"V\d$", "", type(event).__name__)).lower()
     if isinstance(event, events.TargetStateChanged):
         what = f"{event.target} {event.state}"
     return f'"{what}", recorded {format_local_time(line.recorded_at, zone)}'

@@ -22,6 +22,8 @@ class Results(Struct):
     """By ticket."""
     quota: dict[tuple[str, date], events.QuotaOpened | events.QuotaUsed] = {}
     """By subscription and the first day of the year."""
+    resolutions: dict[str, events.ResolutionDue | events.ResolutionMet | events.ResolutionMissed] = {}
+    """By ticket."""
 
     def add(self, event: events.EmittedEvent) -> None:
         """Takes note of the next event that the projection has emitted."""
@@ -34,6 +36,10 @@ class Results(Struct):
                 self.deadlines[event.ticket] = event
             case events.ResponseMet() | events.ResponseMissed() | events.ResponseLate():
                 self.responses[event.ticket] = event
+            case events.ResolutionDue() | events.ResolutionMet() | events.ResolutionMissed():
+                self.resolutions[event.ticket] = event
+            case events.DeadlineLifted():
+                (self.deadlines if event.deadline == "response" else self.resolutions).pop(event.ticket, None)
             case events.QuotaOpened() | events.QuotaUsed():
                 self.quota[event.subscription, event.year_starts_on] = event
 
@@ -64,7 +70,10 @@ def _figures(results: Results) -> dict[str, object]:
     for (subscription, name), month in results.months.items():
         if month.window_ms:
             times = month.window_ms, month.excluded_ms, month.unmeasured_ms, month.down_ms
-            figures[f"month {name} of {subscription}"] = times, month.uptime_percent, month.met, month.quarter
+            verdict = month.uptime_percent, month.met, month.quarter, month.may_terminate
+            figures[f"month {name} of {subscription}"] = times, verdict
+    for ticket, resolution in results.resolutions.items():
+        figures[f"resolution of ticket {ticket}"] = type(resolution), resolution.due_at
     for ticket, deadline in results.deadlines.items():
         response = results.responses.get(ticket)
         outcome = type(response), getattr(response, "at", None)

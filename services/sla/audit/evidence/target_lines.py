@@ -15,6 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from services.sla.audit.evidence.account_history import AccountHistory, Line, StatedLine, replay_contracts
+from services.sla.audit.evidence.account_lines import plans_by_version
 from services.sla.audit.evidence.edge_states import EdgeStates
 from services.sla.audit.journal import Journal
 from services.sla.audit.late_facts.facts import ProbeWatch
@@ -43,6 +44,8 @@ class _Version(NamedTuple):
     times: dict[str, Spans]
     bridge_ms: int
     """The longest gap in the measurements that any terms count as down."""
+    by_requests: bool = False
+    """Whether any terms of the account measure by requests. No other account learns the vendor's traffic."""
 
 
 def target_lines(
@@ -88,7 +91,13 @@ def _times_in_service(own: AccountHistory, subscriptions: set[str]) -> Iterator[
                 for target in targets:
                     times[target] = merge_overlaps([*times.get(target, ()), (start, end)])
         bridge_hours = max(one.terms.bridge_hours for one in then.history.terms.since(date.min))
-        yield _Version(line, times, bridge_hours * HOUR)
+        by_requests = any(
+            uptime.measure == "requests"
+            for number, plans in plans_by_version([then]).items()
+            for plan in plans
+            if (uptime := then.history.terms.numbered(number).for_plan(plan).terms.uptime)
+        )
+        yield _Version(line, times, bridge_hours * HOUR, by_requests)
 
 
 class _Targets:
@@ -98,6 +107,7 @@ class _Targets:
         self._versions = deque([_Version(Line(0, -1, events.ClockAdvanced()), {}, 0), *versions])
         """The current version and all later ones. An entry is visible within the times of any of them."""
         self._names = names
+        self._by_requests = any(one.by_requests for one in self._versions)
         self._visible = self._merge_versions()
         self._states = {target: EdgeStates() for target in names}
         self._next_start = NEVER
@@ -134,6 +144,8 @@ class _Targets:
             public += self._correct(event)
         elif isinstance(event, _Maintenance) and event.target in self._names:
             public += self._maintain(line, event)
+        elif isinstance(event, events.RequestsCounted) and event.target in self._names:
+            public += self._count(event)
         elif line.recorded_at < self._next_start:
             return
         self._write_edges(line)
@@ -207,11 +219,16 @@ class _Targets:
         reason = IMPORTED if event.imported else CORRECTED
         public = replace(event, target=self._names[event.target], reason=reason, author="")
         hidden: Spans = [(event.starts_at, event.ends_at)]
-        for _, times, _ in self._versions:
+        for _, times, *_ in self._versions:
             for since, until in times.get(event.target, ()):
                 for start, end in clip(hidden, since, until):
                     yield replace(public, starts_at=Instant(start), ends_at=Instant(end))
                 hidden = clip(hidden, -NEVER, since) + clip(hidden, until, NEVER)
+
+    def _count(self, event: events.RequestsCounted) -> Iterator[events.Event]:
+        """A count stays whole: its numbers are those of the whole interval, and pieces would round anew."""
+        if self._by_requests and clip(self._visible[event.target], event.since, event.until):
+            yield replace(event, target=self._names[event.target])
 
     def _maintain(self, line: Line, event: _Maintenance) -> Iterator[events.Event]:
         """A visible announcement is shown with whatever cancels or replaces it."""
@@ -219,7 +236,7 @@ class _Targets:
         was_visible = key in self._announced
         if isinstance(event, events.MaintenanceAnnounced):
             self._announced.discard(key)
-            for cause, times, _ in self._versions:
+            for cause, times, *_ in self._versions:
                 if clip(times.get(event.target, []), event.starts_at, event.ends_at):
                     since = (*max(cause[:2], line[:2]), line.offset)
                     self._shown_since[key] = min(since, self._shown_since.get(key, since))
