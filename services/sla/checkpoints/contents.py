@@ -16,6 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from services.sla.audit.credit_revisions import target_event
+from services.sla.projections.deadlines import TicketHistory
 from services.sla.projections.history import History
 from services.sla.projections.subscriptions import SubscriptionHistory
 from shared.events.codec import Undecodable, decode_credit, encode_state
@@ -41,6 +42,8 @@ class CreditState(Struct, frozen=True):
     """The history without subscriptions, targets and tickets: position, digest, sources and terms."""
     subscriptions: dict[str, bytes]
     timelines: dict[str, bytes]
+    tickets: dict[str, bytes] = {}
+    """By subscription, the tickets that have a late credit or can still earn one."""
 
 
 class Checkpoint(Struct, frozen=True, array_like=True):
@@ -55,6 +58,7 @@ class Checkpoint(Struct, frozen=True, array_like=True):
     timelines: Shards
     events: bytes
     """Compressed: a list with the offset of the entry and the bytes of each event."""
+    tickets: Shards = []
 
 
 def credit_state(history: History) -> CreditState:
@@ -71,7 +75,21 @@ def credit_state(history: History) -> CreditState:
         encode_state(common),
         {name: _encode_subscription(one, history.recorded_at) for name, one in history.subscriptions.items()},
         {name: encode_state(timeline) for name, timeline in history.targets.items()},
+        _encode_tickets(history),
     )
+
+
+def _encode_tickets(history: History) -> dict[str, bytes]:
+    plans = (terms for version in history.terms.accepted for terms in version.terms.of_all_plans())
+    if not any(terms.support and terms.support.late_credit for terms in plans):
+        return {}
+    kept: dict[str, dict[str, TicketHistory]] = {}
+    for name, ticket in history.tickets.items():
+        if ticket.ending is not None:
+            is_open = ticket.response_at is None and not ticket.withdrawn
+            if is_open or name in (history.subscriptions[ticket.subscription].late_tickets or ()):
+                kept.setdefault(ticket.subscription, {})[name] = replace(ticket, work={}, resolution=None)
+    return {subscription: encode_state(tickets) for subscription, tickets in kept.items()}
 
 
 def _encode_subscription(subscription: SubscriptionHistory, now: int) -> bytes:
@@ -87,12 +105,15 @@ def _encode_subscription(subscription: SubscriptionHistory, now: int) -> bytes:
 def pack_checkpoint(state: CreditState, events: list[tuple[int, bytes]]) -> Checkpoint:
     """Returns the checkpoint with this state, and the events after it by the offsets of their entries."""
     packed_events = zlib.compress(msgspec.msgpack.encode(events))
-    return Checkpoint(state.common, _pack(state.subscriptions), _pack(state.timelines), packed_events)
+    return Checkpoint(
+        state.common, _pack(state.subscriptions), _pack(state.timelines), packed_events, _pack(state.tickets)
+    )
 
 
 def unpack_state(checkpoint: Checkpoint) -> CreditState:
     """Returns the whole state in a checkpoint."""
-    return CreditState(checkpoint.common, _unpack(checkpoint.subscriptions), _unpack(checkpoint.timelines))
+    parts = checkpoint.subscriptions, checkpoint.timelines, checkpoint.tickets
+    return CreditState(checkpoint.common, *map(_unpack, parts))
 
 
 def unpack_events(checkpoint: Checkpoint) -> dict[int, list[bytes]]:

@@ -28,6 +28,7 @@ from services.sla.checkpoints.contents import Checkpoint, Shards, look_up, unpac
 from services.sla.checkpoints.saved_facts import load_facts
 from services.sla.checkpoints.store import Catalog, CheckpointReader, CheckpointUnusable, Listed, decoding
 from services.sla.fetching.range_reader import open_range_reader
+from services.sla.projections.deadlines import TicketHistory
 from services.sla.projections.history import History, extend_digest
 from services.sla.projections.sla_projection import SlaProjection
 from services.sla.projections.subscriptions import SubscriptionHistory, all_targets
@@ -50,6 +51,7 @@ from shared.topics import CREDITS, JOURNAL
 _history = state_decoder(History)
 _subscription = state_decoder(SubscriptionHistory)
 _timeline = state_decoder(Timeline)
+_tickets = state_decoder(dict[str, TicketHistory])
 _ONLY_TIME = events.ClockAdvanced()
 
 
@@ -159,8 +161,8 @@ def _check_digests(
 def _check_calculation(
     history: History, checkpoint: Checkpoint, records: Sequence[Record], published: Sequence[CreditRevision]
 ) -> None:
-    """Adds the credit's subscription and its targets to `history`, and applies `records` to them alone: no
-    other subscription, target or ticket has a bearing on a credit."""
+    """Adds the credit's subscription, its targets and its tickets to `history`, and applies `records` to
+    them alone: nothing else has a bearing on a credit."""
     credit, position = published[-1].credit, history.position
     entries = [_decode(record) for record in records]
     targets = _named_targets(entries, credit.subscription)
@@ -169,6 +171,9 @@ def _check_calculation(
         targets |= all_targets(history.subscriptions[name])
     for name, data in look_up(checkpoint.timelines, targets).items():
         history.targets[name] = _timeline.decode(data)
+    for data in look_up(checkpoint.tickets, (credit.subscription,)).values():
+        for name, ticket in _tickets.decode(data).items():
+            history.tickets[name] = ticket
     projection = SlaProjection(history)
     calculated: list[events.Credit] = []
     for record, entry in zip(records, entries, strict=True):
@@ -218,6 +223,10 @@ def _narrow(event: events.Event, subscription: str, targets: set[str]) -> events
             return event
         case events.SubscriptionStarted() | events.SubscriptionChanged() | events.SubscriptionCancelled():
             return event if event.subscription == subscription else _ONLY_TIME
+        case events.WorkLogged() | events.WorkCorrected():
+            return _ONLY_TIME
+        case _ if isinstance(event, events.TicketEvent):
+            return event  # without its subscription, another's ticket is uncovered or unknown
         case _:
             return event if getattr(event, "target", None) in targets else _ONLY_TIME
 

@@ -32,7 +32,7 @@ from shared.topics import CREDITS, JOURNAL, MAX_RECORD_BYTES, SLA_STATE, Topic
 
 T = TypeVar("T")
 
-VERSION = (2, STATE_VERSION, RULES_VERSION)
+VERSION = (3, STATE_VERSION, RULES_VERSION)
 """Of the checkpoints' own form, of the state in them, and of the rules that led to it."""
 CATALOG_KEY = b"checkpoints"
 INTERVAL = 1_000
